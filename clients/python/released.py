@@ -1,6 +1,6 @@
 """Records the Python SDK's public names and signatures at a release, and keeps generated models compatible with them.
 
-At a release, run `python released.py > released.txt` in this folder.
+At a release, run `python released.py` in this folder, which updates released.txt.
 """
 
 import ast
@@ -56,14 +56,14 @@ def released_api() -> Iterator[tuple[str, str, list[str] | None]]:
 
 
 def released_models() -> Iterator[tuple[str, str, list[str]]]:
-    """Yields the module, the class name and the fields, in order, of each generated model that was released."""
+    """Yields the module, the class name and the fields of each released model. `=` marks an optional field."""
     for module, name, signature in released_api():
         if ".models." in module and name.endswith(".__init__") and signature:
-            yield module, name.removesuffix(".__init__"), [field.rstrip("=") for field in signature[1:]]
+            yield module, name.removesuffix(".__init__"), signature[1:]
 
 
 def relax_required(schemas: dict[str, Any]) -> None:
-    """Makes new properties optional, and those that follow an optional one in the released order."""
+    """Leaves required only the leading properties that were released as required and still are."""
     for _, name, fields in released_models():
         if "required" in schemas.get(name, {}):
             required = {field.lower().replace("-", "_"): field for field in schemas[name]["required"]}
@@ -82,9 +82,18 @@ def restore_field_order(root: Path) -> None:
             continue
         by_name = {ast.unparse(node.target): f"    {ast.unparse(node)}" for node in declared}
         lines = source.split("\n")
-        lines[declared[0].lineno - 1 : declared[-1].end_lineno] = [*map(by_name.pop, fields), *by_name.values()]
+        released = [by_name.pop(field.rstrip("=")) for field in fields]
+        lines[declared[0].lineno - 1 : declared[-1].end_lineno] = [*released, *by_name.values()]
         path.write_text("\n".join(lines), "utf-8")
 
 
+def record() -> None:
+    """Keeps the earlier names that `public_api` no longer lists, such as a class that is now only re-exported."""
+    lines = {line.partition("(")[0]: line for line in public_api()}
+    for line in RECORD.read_text("utf-8").splitlines():
+        lines.setdefault(line.partition("(")[0], line)
+    RECORD.write_text("".join(f"{line}\n" for line in lines.values()), "utf-8")
+
+
 if __name__ == "__main__":
-    print("\n".join(public_api()))
+    record()

@@ -221,6 +221,18 @@ tests:
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryClaimsLapse", alertstate="firing", job="belfry", severity="warning"}' }
 
+  - name: a worker stalls on one of two nodes
+    interval: 1m
+    input_series:
+      - { series: 'belfry_worker_stalled{job="belfry", instance="a", task="digests"}', values: '0x5 1x10' }
+      - { series: 'belfry_worker_stalled{job="belfry", instance="b", task="digests"}', values: '0x16' }
+    promql_expr_test:
+      - { eval_time: 5m, expr: 'ALERTS{alertname="BelfryWorkerStalled", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryWorkerStalled", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryWorkerStalled", alertstate="firing", job="belfry", severity="critical", task="digests"}' }
+
   - name: a task panics
     interval: 1m
     input_series:

@@ -228,6 +228,16 @@ groups:
           description: "This is a bug in Belfry. The node keeps running; save its log and report the bug."
           runbook: docs/runbooks.md#task_panicked
 
+      - alert: BelfryWorkerStalled
+        expr: max without (instance, pod) (belfry_worker_stalled) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A background worker is making no progress ({{ $labels.task }})."
+          description: "It hangs, or panics after every restart. Save the node's log, then restart the node."
+          runbook: docs/runbooks.md#worker_stalled
+
       - alert: BelfryFlowTroubled
         expr: min without (instance, pod) (belfry_source_healthy) == 0 or min without (instance, pod) (belfry_sink_healthy) == 0
         for: 5m

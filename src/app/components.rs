@@ -8,16 +8,17 @@ use belfry_api::{ApiLimits, Deps, Drain};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Rng, TaskSpawner as _};
+use belfry_core::ports::clock::Rng;
 use belfry_core::ports::provider::Receipt;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::system::{SystemClock, SystemRng, SystemTasks};
+use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::{Engine, EngineRoles};
 use belfry_service::accept::canonical::Secret;
 use belfry_service::accept::{Intake, IntakeDeps, PolicySource};
 use belfry_service::broadcasts::BroadcastService;
-use belfry_service::broadcasts::fan_out::{self, FanOutWorker};
+use belfry_service::broadcasts::fan_out;
 use belfry_service::broadcasts::row_service::RowService;
 use belfry_service::digests::{self, DigestService};
 use belfry_service::pauses::PauseService;
@@ -49,6 +50,7 @@ pub(super) struct AppComponents {
     pub(super) roles: Roles,
     pub(super) clock: Arc<SystemClock>,
     pub(super) tasks: Arc<SystemTasks>,
+    pub(super) supervisor: Supervisor,
     pub(super) recorder: Arc<Recorder>,
     pub(super) stores: Stores,
     pub(super) vault: Arc<Vault>,
@@ -170,40 +172,33 @@ impl AppComponents {
         config: &Config,
         receipt_receiver: mpsc::Receiver<Receipt>,
         intake: &Arc<Intake>,
-    ) -> Result<(Engine, Option<FanOutWorker>), StoreError> {
+    ) -> Result<Engine, StoreError> {
         self.register_sinks(config).await;
         let engine = self.start_engine(config, receipt_receiver, intake).await?;
         intake.attach_worker(engine.local_worker());
-        self.start_mailbox_reader(intake);
         self.start_history(config);
-        self.tasks.spawn(
-            "steering",
-            Box::pin(self.policy_manager.clone().poll_overrides(engine.clone(), self.clock.clone())),
-        );
+        let policy_manager = self.policy_manager.clone();
+        self.supervisor.spawn("provider overrides", engine.clone(), move |engine, context| {
+            policy_manager.clone().poll_overrides(engine, context)
+        });
         if self.roles.has(Role::Scheduler) {
             self.start_maintenance(config);
-            self.tasks.spawn("opt-outs", Box::pin(OptOutService::new(intake, self.stores.api_keys.clone()).run()));
+            self.supervisor.spawn("mailboxes", Arc::new(ReceiptService::new(intake)), mailbox_worker::run);
+            let opt_outs = Arc::new(OptOutService::new(intake, self.stores.api_keys.clone()));
+            self.supervisor.spawn("opt-outs", opt_outs, OptOutService::run);
         }
-        if !self.roles.has(Role::Worker) {
-            return Ok((engine, None));
+        if self.roles.has(Role::Worker) {
+            let vault = self.vault.clone();
+            let clock = self.clock.clone();
+            self.supervisor.spawn("sender refusals", engine.clone(), move |engine, context| {
+                super::sender_refusals::poll_sender_refusals(vault.clone(), engine, clock.clone(), context)
+            });
+            self.start_queue_workers(config, intake)?;
+            self.start_digest_worker(intake);
+            self.start_schedule_worker(intake.clone());
+            self.start_fan_out(intake);
         }
-        let refusal_poller =
-            super::sender_refusals::poll_sender_refusals(self.vault.clone(), engine.clone(), self.clock.clone());
-        self.tasks.spawn("sender refusals", Box::pin(refusal_poller));
-        self.start_queue_workers(config, intake)?;
-        self.start_digest_worker(intake);
-        self.start_schedule_worker(intake.clone());
-        Ok((engine, Some(self.start_fan_out(intake))))
-    }
-
-    /// Starts the task that reads bounce mailboxes.
-    fn start_mailbox_reader(&self, intake: &Arc<Intake>) {
-        if self.roles.has(Role::Scheduler) {
-            let policy = self.policy_manager.effective.subscribe();
-            let policy: PolicySource = Arc::new(move || policy.borrow().clone());
-            let reader = mailbox_worker::run(ReceiptService::new(intake), policy, self.clock.clone());
-            self.tasks.spawn("mailboxes", Box::pin(reader));
-        }
+        Ok(engine)
     }
 
     /// Starts the digest worker.
@@ -216,7 +211,7 @@ impl AppComponents {
             rng: Arc::new(SystemRng),
             telemetry: self.recorder.clone(),
         };
-        self.tasks.spawn("gatherer", Box::pin(digests::worker::run(worker)));
+        self.supervisor.spawn("digests", Arc::new(worker), digests::worker::run);
     }
 
     /// Starts the worker that sends scheduled notifications.
@@ -228,7 +223,7 @@ impl AppComponents {
             clock: self.clock.clone(),
             telemetry: self.recorder.clone(),
         };
-        schedules::worker::start(deps, &*self.tasks);
+        self.supervisor.spawn("schedules", deps, schedules::worker::run);
     }
 
     fn broadcast_service(&self, intake: Arc<Intake>) -> Arc<BroadcastService> {
@@ -237,19 +232,19 @@ impl AppComponents {
     }
 
     /// Starts the broadcast fan-out worker.
-    fn start_fan_out(&self, intake: &Arc<Intake>) -> FanOutWorker {
+    fn start_fan_out(&self, intake: &Arc<Intake>) {
         let policy = self.policy_manager.effective.subscribe();
-        FanOutWorker::start(fan_out::FanOutDeps {
+        let deps = fan_out::FanOutDeps {
             broadcasts: self.stores.broadcasts.clone(),
             holds: self.stores.holds.clone(),
             deliveries: self.stores.deliveries.clone(),
             rows: RowService::new(intake),
             clock: self.clock.clone(),
-            tasks: self.tasks.clone(),
             telemetry: self.recorder.clone(),
             policy: Arc::new(move || policy.borrow().clone()),
             node: self.node_name.clone(),
-        })
+        };
+        self.supervisor.spawn("walker", deps, fan_out::run);
     }
 
     fn rate_limit_getter(&self) -> CurrentRateLimit {

@@ -14,7 +14,6 @@ use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::TaskSpawner;
 use belfry_core::system::SystemRng;
 use belfry_domain::Delivery;
 use belfry_engine::{MessageRenderError, MessageRenderer};
@@ -136,7 +135,7 @@ impl AppComponents {
             sso: config.oidc.as_ref().and_then(|oidc| self.build_sso(oidc)),
             trusted_proxies: TrustedProxies::parse(&config.http.trusted_proxies).unwrap_or_default(),
         });
-        self.tasks.spawn("pulse", Box::pin(admin.clone().run_heartbeats()));
+        self.supervisor.spawn("heartbeat", admin.clone(), Admin::run_heartbeats);
         admin
     }
 }

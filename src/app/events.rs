@@ -10,7 +10,6 @@ use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::policy::event_routes::SourceRules;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Clock, TaskSpawner};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::{Connector, ReceivedMessage, TransportError};
 use belfry_core::system::{SystemClock, SystemRng};
@@ -42,8 +41,6 @@ const SINK_REFRESH_INTERVAL: Duration = Duration::from_secs(3_600);
 
 /// Signals from the server to its queue consumer and publisher tasks.
 pub(super) struct QueueSignals {
-    /// Set at shutdown. Each event source reader holds a receiver until it has acknowledged its last batch.
-    pub stopping: watch::Sender<bool>,
     /// The transport settings by name, replaced on every reload.
     pub transports: watch::Sender<BTreeMap<String, TransportConfig>>,
 }
@@ -62,7 +59,7 @@ impl<T: ?Sized + 'static, D: Connector<T>, F: Fn() -> D + Send + Sync + 'static>
 
 impl QueueSignals {
     pub fn new(config: &Config) -> Self {
-        Self { stopping: watch::Sender::new(false), transports: watch::Sender::new(config.transports.clone()) }
+        Self { transports: watch::Sender::new(config.transports.clone()) }
     }
 
     pub fn reloading_connector<D, F: Fn(TransportConfig) -> D>(
@@ -83,25 +80,30 @@ impl AppComponents {
         let sink_names: Vec<String> = (config.sinks.iter())
             .flat_map(|(name, sink)| sink.events.iter().filter_map(move |kind| kind.journal_name(name)))
             .collect();
-        let report_failure = move |result| {
-            if let Err(error) = result {
-                telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "journal", error });
+        let has_sinks = !sink_names.is_empty();
+        let register = move || {
+            let journal = journal.clone();
+            let telemetry = telemetry.clone();
+            let sink_names = sink_names.clone();
+            async move {
+                if let Err(error) = journal.register_sinks(sink_names, SINK_TTL).await {
+                    telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "journal", error });
+                }
             }
         };
-        if !sink_names.is_empty() {
-            report_failure(journal.register_sinks(sink_names.clone(), SINK_TTL).await);
+        if has_sinks {
+            register().await;
         }
-        let refresh_loop = async move {
+        self.supervisor.spawn("sinks", register, |register, context| async move {
             loop {
-                SystemClock.sleep_until(SystemClock.monotonic() + SINK_REFRESH_INTERVAL).await;
-                report_failure(journal.register_sinks(sink_names.clone(), SINK_TTL).await);
+                context.sleep(SINK_REFRESH_INTERVAL).await;
+                register().await;
             }
-        };
-        self.tasks.spawn("sinks", Box::pin(refresh_loop));
+        });
     }
 
     pub(super) fn start_queue_workers(&self, config: &Config, intake: &Arc<Intake>) -> Result<(), StoreError> {
-        let Self { stores: Stores { deliveries, caps, holds, .. }, node_name: node, clock, recorder, tasks, .. } = self;
+        let Self { stores: Stores { deliveries, caps, holds, .. }, node_name: node, clock, recorder, .. } = self;
         for (name, source) in &config.sources {
             let policy = self.policy_manager.effective.subscribe();
             let consumer = Arc::new(Consumer {
@@ -123,25 +125,27 @@ impl AppComponents {
             let source_connector =
                 Arc::new(self.queue_signals.reloading_connector(source.transport.clone(), source_connector));
             for reader_number in 1..=source.readers {
-                let stopping = self.queue_signals.stopping.subscribe();
-                let reader = consumer.clone().run_reader(reader_number, source_connector.clone(), stopping);
-                tasks.spawn("consumer", Box::pin(reader));
+                let connector = source_connector.clone();
+                self.supervisor.spawn_graceful("consumer", consumer.clone(), move |consumer, context| {
+                    consumer.run_reader(reader_number, connector.clone(), context)
+                });
             }
-            tasks.spawn("lag", Box::pin(consumer.monitor_lag(source_connector)));
+            self.supervisor.spawn("consumer lag", consumer, move |consumer, context| {
+                consumer.monitor_lag(source_connector.clone(), context)
+            });
         }
         let redriver = RedriveWorker {
             dead_letters: DeadLetterService::new(intake),
             caps: caps.clone(),
             holds: holds.clone(),
-            clock: clock.clone(),
             telemetry: recorder.clone(),
         };
-        tasks.spawn("redriver", Box::pin(redriver.run()));
+        self.supervisor.spawn("redrives", Arc::new(redriver), RedriveWorker::run);
         self.start_publishers(config, intake)
     }
 
     fn start_publishers(&self, config: &Config, intake: &Intake) -> Result<(), StoreError> {
-        let Self { stores: Stores { deliveries, journal, .. }, node_name: node, clock, recorder, tasks, .. } = self;
+        let Self { stores: Stores { deliveries, journal, .. }, node_name: node, clock, recorder, .. } = self;
         for (name, SinkConfig { transport, to, tenant, environment, states, events }) in config.sinks.clone() {
             let sink_connector =
                 move |transport| SinkConnector { transport, destination: to.clone(), clock: Arc::new(SystemClock) };
@@ -159,7 +163,7 @@ impl AppComponents {
                 clock: clock.clone(),
                 telemetry: recorder.clone(),
             };
-            tasks.spawn("publisher", Box::pin(publisher.run()));
+            self.supervisor.spawn("publisher", Arc::new(publisher), Publisher::run);
         }
         Ok(())
     }

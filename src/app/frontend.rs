@@ -61,6 +61,10 @@ impl StoreHealthListener for StartupMonitor {
         }
         self.recorder.report(event);
     }
+
+    fn telemetry(&self) -> Arc<dyn TelemetrySink> {
+        self.recorder.clone()
+    }
 }
 
 impl TelemetrySink for StartupMonitor {

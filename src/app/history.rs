@@ -3,12 +3,15 @@
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use belfry_core::crypto::vault::Vault;
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Clock, TaskSpawner as _};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::documents::DocumentStore;
+use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::store_rules::collapse::collapse_groups_of;
 use belfry_history::{ArchiveView, CombinedStore, CombinedStoreDeps, Mover, Pairing, RecordHasher, RecordHashes};
@@ -87,42 +90,63 @@ impl AppComponents {
         let Some(combined_store) = &self.stores.history else {
             return self.check_history_usage(config.history.abandoned);
         };
-        self.tasks.spawn("history monitor", Box::pin(combined_store.clone().monitor()));
+        self.supervisor.spawn("history monitor", combined_store.clone(), CombinedStore::monitor);
         if !self.roles.has(Role::Scheduler) {
             return;
         }
-        self.tasks.spawn("history expiry", Box::pin(combined_store.clone().run_expiry(config.engine.purge_interval.0)));
+        let interval = config.engine.purge_interval.0;
+        self.supervisor
+            .spawn("history expiry", combined_store.clone(), move |store, context| store.run_expiry(interval, context));
         if config.history.move_records {
             let policy = self.policy_manager.effective.subscribe();
             let record_retention = move || policy.borrow().record_retention;
             let mover =
                 Mover::new(combined_store.clone(), self.vault.clone(), config.history.move_after.0, record_retention);
-            self.tasks.spawn("history mover", Box::pin(mover.run()));
+            self.supervisor.spawn("history mover", Arc::new(mover), Mover::run);
         }
     }
 
     /// Warns if records were moved to a history store that is not configured on this node. With `is_abandoned`
     /// (`history.abandoned`), instead unpairs the two stores and deletes the `HistoryUsage` that causes the warning.
     fn check_history_usage(&self, is_abandoned: bool) {
-        let (vault, recorder, now) = (self.vault.clone(), self.recorder.clone(), self.clock.now());
-        let (installation, documents) = (self.stores.installation.clone(), self.stores.documents.clone());
-        let clock: Arc<dyn Clock> = self.clock.clone();
-        let check = async move {
-            if is_abandoned {
-                let abandon = async {
-                    let secret = installation.get_or_init_secret(generate_secret()).await?;
-                    Pairing::new(documents, clock, &secret, None).abandon().await?;
-                    HistoryUsage::clear(&vault).await
-                };
-                let result: Result<(), StoreError> = abandon.await;
-                if let Err(error) = result {
-                    recorder.record(&TelemetryEvent::StoreUnavailable { operation: "write", error });
-                }
-            } else if let Ok(Some(HistoryUsage { until })) = HistoryUsage::load(&vault, now).await {
-                let event = MaintenanceEvent::History(HistoryEvent::NotConfigured { until });
-                recorder.record(&TelemetryEvent::Maintenance(event));
-            }
+        let check = UsageCheck {
+            is_abandoned,
+            vault: self.vault.clone(),
+            installation: self.stores.installation.clone(),
+            documents: self.stores.documents.clone(),
+            clock: self.clock.clone(),
+            telemetry: self.recorder.clone(),
         };
-        self.tasks.spawn("history check", Box::pin(check));
+        self.supervisor.spawn("history check", check, |check, _| check.run());
+    }
+}
+
+#[derive(Clone)]
+struct UsageCheck {
+    is_abandoned: bool,
+    vault: Arc<Vault>,
+    installation: Arc<dyn InstallationStore>,
+    documents: Arc<dyn DocumentStore>,
+    clock: Arc<dyn Clock>,
+    telemetry: Arc<dyn TelemetrySink>,
+}
+
+impl UsageCheck {
+    async fn run(self) {
+        let Self { is_abandoned, vault, installation, documents, clock, telemetry } = self;
+        if is_abandoned {
+            let abandon = async {
+                let secret = installation.get_or_init_secret(generate_secret()).await?;
+                Pairing::new(documents, clock, &secret, None).abandon().await?;
+                HistoryUsage::clear(&vault).await
+            };
+            let result: Result<(), StoreError> = abandon.await;
+            if let Err(error) = result {
+                telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "write", error });
+            }
+        } else if let Ok(Some(HistoryUsage { until })) = HistoryUsage::load(&vault, clock.now()).await {
+            let event = MaintenanceEvent::History(HistoryEvent::NotConfigured { until });
+            telemetry.record(&TelemetryEvent::Maintenance(event));
+        }
     }
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use belfry_brokers::SinkConnector;
 use belfry_brokers::files::{FileSink, RotationPolicy};
-use belfry_core::ports::clock::TaskSpawner as _;
 use belfry_core::ports::events::{Connector, EventSink};
 use belfry_core::ports::workflows::RunEraser;
 use belfry_core::system::SystemClock;
@@ -46,7 +45,7 @@ impl AppComponents {
                 clock: self.clock.clone(),
                 telemetry: self.recorder.clone(),
             };
-            self.tasks.spawn("archiver", Box::pin(archiver.run()));
+            self.supervisor.spawn("archiver", Arc::new(archiver), Archiver::run);
         }
         let reconcile_config = &config.reconcile;
         let reconciler = Reconciler {
@@ -64,7 +63,7 @@ impl AppComponents {
             node: self.node_name.clone(),
             telemetry: self.recorder.clone(),
         };
-        self.tasks.spawn("reconciler", Box::pin(reconciler.run()));
+        self.supervisor.spawn("reconciler", Arc::new(reconciler), Reconciler::run);
     }
 
     fn archive_sink(&self, config: &Config) -> Option<(Box<dyn Connector<dyn EventSink>>, ArchiveFormat)> {

@@ -34,9 +34,9 @@ use belfry_core::observe::{StartupInfo, TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::clock::Clock;
 use belfry_core::system::{SystemClock, SystemTasks};
+use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::Engine;
-use belfry_service::broadcasts::fan_out::FanOutWorker;
 use belfry_telemetry::{LabelNames, Recorder};
 use belfry_templates::TemplateCatalog;
 use belfry_templates::stored::StoredTemplates;
@@ -80,13 +80,13 @@ pub struct RunningApp {
     pub first_api_key: Option<String>,
     pub roles: Roles,
     pub admin: Arc<Admin>,
+    pub recorder: Arc<Recorder>,
     config: Mutex<Config>,
     stores: Stores,
     provider_factory: ProviderFactory,
     engine: Engine,
-    fan_out_worker: Option<FanOutWorker>,
+    supervisor: Supervisor,
     tasks: Arc<SystemTasks>,
-    recorder: Arc<Recorder>,
     policy_manager: Arc<PolicyManager>,
     template_catalog: watch::Sender<Arc<TemplateCatalog>>,
     workflow_definitions: Arc<Definitions>,
@@ -147,6 +147,7 @@ pub async fn start_with_callback(
     let provider_factory =
         ProviderFactory::new(&config, stores.outbox.clone(), vault.clone(), clock.clone(), receipt_sender);
     let template_catalog = watch::Sender::new(Arc::new(catalog));
+    let tasks = Arc::new(SystemTasks::default());
     let components = AppComponents {
         node_name: monitoring.alerts.node.clone(),
         roles,
@@ -160,7 +161,8 @@ pub async fn start_with_callback(
         template_catalog,
         workflow_definitions: Arc::new(Definitions::new(vault.clone(), clock.clone(), load_workflows(&config, false)?)),
         api_rate_limit: watch::Sender::new(config.api_rate_limit()),
-        tasks: Arc::default(),
+        supervisor: Supervisor::new(tasks.clone(), clock.clone(), recorder.clone()),
+        tasks,
         queue_signals: events::QueueSignals::new(&config),
         vault,
         clock,
@@ -174,11 +176,12 @@ pub async fn start_with_callback(
     // Join the cluster before anything relies on this node's clock.
     components.join_cluster().await;
     let (api_deps, workflows) = components.build_api_deps(&config, &provider_factory, &frontend.drain).await?;
-    let (engine, fan_out_worker) = components.start_workers(&config, receipt_receiver, &api_deps.intake).await?;
+    let engine = components.start_workers(&config, receipt_receiver, &api_deps.intake).await?;
     components.start_workflow_worker(workflows);
     let admin = components.start_admin(&config);
     frontend.start_serving(roles, api_deps, &admin);
     let AppComponents {
+        supervisor,
         tasks,
         recorder,
         stores,
@@ -199,7 +202,7 @@ pub async fn start_with_callback(
         stores,
         provider_factory,
         engine,
-        fan_out_worker,
+        supervisor,
         tasks,
         recorder,
         policy_manager,
@@ -364,8 +367,7 @@ impl RunningApp {
             grace_period: self.grace_period,
         });
         self.frontend.drain.begin();
-        self.queue_signals.stopping.send_replace(true);
-        self.fan_out_worker.iter().for_each(FanOutWorker::stop);
+        self.supervisor.stop();
         self.stores.leave_cluster(&self.admin.deps.node).await;
         tokio::join!(self.engine.drain(self.grace_period, SETTLE_GRACE), async {
             // The listener tasks end on their own, and their results carry no information.
@@ -373,7 +375,7 @@ impl RunningApp {
         });
         // Wait for the event readers to acknowledge their batches; otherwise the broker redelivers those
         // events only after `ack_wait`.
-        tokio::time::timeout(SETTLE_GRACE, self.queue_signals.stopping.closed()).await.ok();
+        tokio::time::timeout(SETTLE_GRACE, self.supervisor.wait_for_graceful_workers()).await.ok();
         let aborted_count = self.engine.in_flight();
         self.tasks.shutdown().await;
         tokio::join!(self.admin.deregister(), self.monitoring.stop());

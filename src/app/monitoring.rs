@@ -6,8 +6,9 @@ use std::sync::{Arc, OnceLock};
 use belfry_admin::alerts::{AlertChannel, AlertDestination, AlertPlan, AlertStores, Alerts};
 use belfry_core::message::Address;
 use belfry_core::observe::TelemetrySink;
-use belfry_core::ports::clock::{Clock, Rng, TaskSpawner};
+use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::system::{SystemClock, SystemRng, SystemTasks};
+use belfry_core::worker::Supervisor;
 use belfry_domain::{ChannelKind, Priority};
 use belfry_engine::is_lane_paused;
 use belfry_provider_kit::kind::{BuildContext, RetainedState};
@@ -24,7 +25,7 @@ use crate::config::{AlertTarget, Config, ConfigErrors, ConfigProblem, StoreKind}
 pub(super) struct Monitoring {
     pub alerts: Arc<Alerts>,
     recorder: Arc<Recorder>,
-    tasks: SystemTasks,
+    tasks: Arc<SystemTasks>,
 }
 
 impl Monitoring {
@@ -45,8 +46,12 @@ impl Monitoring {
             telemetry: recorder.clone(),
             unsaved_results: Default::default(),
         });
-        let tasks = SystemTasks::default();
-        tasks.spawn("alerts", Box::pin(alerts.clone().run()));
+        let tasks = Arc::new(SystemTasks::default());
+        Supervisor::new(tasks.clone(), alerts.clock.clone(), recorder.clone()).spawn(
+            "alerts",
+            alerts.clone(),
+            Alerts::run,
+        );
         Ok(Self { alerts, recorder: recorder.clone(), tasks })
     }
 

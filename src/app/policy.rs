@@ -8,7 +8,7 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::policy::Policy;
 use belfry_core::policy::overrides::ProviderOverrides;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
+use belfry_core::worker::WorkerContext;
 use belfry_engine::Engine;
 use tokio::sync::watch;
 
@@ -37,9 +37,9 @@ impl PolicyManager {
         inputs.0 = new_policy;
     }
 
-    pub(super) async fn poll_overrides(self: Arc<Self>, engine: Engine, clock: Arc<dyn Clock>) {
+    pub(super) async fn poll_overrides(self: Arc<Self>, engine: Engine, context: WorkerContext) {
         loop {
-            clock.sleep_until(clock.monotonic() + POLL_INTERVAL).await;
+            context.sleep(POLL_INTERVAL).await;
             // Errors are ignored because the engine already reports an unavailable store. The last overrides stay in
             // effect.
             if let Ok(overrides) = ProviderOverrides::load(&self.vault).await {

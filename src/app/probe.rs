@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use belfry_admin::history::{AcceptRates, History};
 use belfry_core::history_usage::HistoryUsage;
+use belfry_core::observe::NoopTelemetry;
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock as _;
@@ -16,7 +17,6 @@ use belfry_provider_kit::kind::{BuildContext, RetainedState};
 use belfry_store_sqlite::OpenError;
 
 use super::components::{generate_secret, open_vault};
-use super::restore_hold::NoopTelemetry;
 use super::stores::StoreOptions;
 use super::{StoreNotInitializedError, StoreUnreachableError, Stores};
 use crate::config::{Config, ProviderConfig, StoreKind};

@@ -98,8 +98,10 @@ impl MessageRenderer for Templates {
         channel: ChannelKind,
         slot: &str,
     ) -> Result<RenderedMessage, MessageRenderError> {
-        let mut inputs: RenderInputs = serde_json::from_str(inputs)
-            .map_err(|_| MessageRenderError::Permanent("its stored content cannot be read".into()))?;
+        let mut inputs = RenderInputs::from_stored(inputs).map_err(|error| match error {
+            StoreError::Newer(_) => MessageRenderError::Store(error),
+            _ => MessageRenderError::Permanent("its stored content cannot be read".into()),
+        })?;
         if channel == ChannelKind::Email {
             self.load_attachments(notification, &mut inputs).await?;
         }
@@ -137,9 +139,9 @@ impl MessageRenderer for Templates {
 
     fn planned_device(&self, inputs: &str, slot: &str) -> Option<PlannedDevice> {
         let device_id = slot.strip_prefix(DEVICE_SLOT_PREFIX)?;
-        let inputs: RenderInputs = serde_json::from_str(inputs).ok()?;
-        let Device { app, environment, .. } = inputs.to.device(slot)?.clone();
-        let device = DeviceRef { recipient: inputs.to.recipient?, device: device_id.to_owned() };
+        let to = RenderInputs::json_destinations(inputs)?;
+        let Device { app, environment, .. } = to.device(slot)?.clone();
+        let device = DeviceRef { recipient: to.recipient?, device: device_id.to_owned() };
         Some(PlannedDevice { device, app, environment })
     }
 
@@ -148,7 +150,7 @@ impl MessageRenderer for Templates {
     }
 
     fn time_zone(&self, inputs: &str) -> Option<String> {
-        serde_json::from_str::<RenderInputs>(inputs).ok()?.time_zone
+        RenderInputs::json_time_zone(inputs)
     }
 
     fn phone_hashes(&self, inputs: &str) -> Vec<String> {
@@ -159,8 +161,8 @@ impl MessageRenderer for Templates {
         if !slot.starts_with("device") {
             return None;
         }
-        let inputs: RenderInputs = serde_json::from_str(inputs).ok()?;
-        let Device { app, environment, .. } = inputs.to.device(slot)?.clone();
+        let to = RenderInputs::json_destinations(inputs)?;
+        let Device { app, environment, .. } = to.device(slot)?.clone();
         Some((app, environment))
     }
 }
@@ -228,10 +230,7 @@ impl Templates {
         let stored_template = stored_template.ok_or_else(missing_error)?;
         match catalog.import(&stored_template) {
             Ok(_) => Ok(()),
-            // Treated like a temporary store failure: the delivery waits.
-            Err(TemplateImportError::TimedOut(reason)) => {
-                Err(MessageRenderError::Store(StoreError::Unavailable(reason)))
-            }
+            Err(TemplateImportError::Retryable(error)) => Err(MessageRenderError::Store(error)),
             Err(TemplateImportError::Invalid(_)) => Err(missing_error()),
         }
     }

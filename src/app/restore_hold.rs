@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::observe::{NoopTelemetry, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::system::SystemClock;
@@ -17,13 +17,6 @@ pub use belfry_service::restore::{HoldRequest, SAMPLE_SIZE};
 
 /// Delay between attempts to reach an unavailable store.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-
-/// Discards telemetry, for commands that have no log.
-pub(super) struct NoopTelemetry;
-
-impl TelemetrySink for NoopTelemetry {
-    fn record(&self, _event: &TelemetryEvent) {}
-}
 
 impl Stores {
     pub(super) fn hold_service(&self, clock: Arc<dyn Clock>, telemetry: Arc<dyn TelemetrySink>) -> RestoreHoldService {
@@ -57,7 +50,7 @@ pub(super) async fn init_restore_hold<R: TelemetrySink + StoreHealthListener>(
         match stores.holds.place_hold(now).await {
             Ok(restored_at) => break restored_at,
             Err(StoreError::Unavailable(reason)) => monitor.report(StoreHealthEvent::WaitingForServers { reason }),
-            Err(error @ StoreError::Corrupt(_)) => return Err(error.into()),
+            Err(error) => return Err(error.into()),
         }
         clock.sleep_until(clock.monotonic() + RETRY_DELAY).await;
     };

@@ -7,16 +7,22 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::policy::sender_refusals::SenderRefusals;
 use belfry_core::ports::clock::Clock;
+use belfry_core::worker::WorkerContext;
 use belfry_engine::Engine;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Polls the stored refusals and passes new ones to the engine. Runs only on workers, because a node that makes no
 /// provider calls could never close the circuit breakers again.
-pub(super) async fn poll_sender_refusals(vault: Arc<Vault>, engine: Engine, clock: Arc<dyn Clock>) {
+pub(super) async fn poll_sender_refusals(
+    vault: Arc<Vault>,
+    engine: Engine,
+    clock: Arc<dyn Clock>,
+    context: WorkerContext,
+) {
     let mut previous_refusals = SenderRefusals::default();
     loop {
-        clock.sleep_until(clock.monotonic() + POLL_INTERVAL).await;
+        context.sleep(POLL_INTERVAL).await;
         engine.close_idle_refusal_circuits();
         // Errors are ignored because the engine already reports an unavailable store.
         if let Ok(current_refusals) = SenderRefusals::load(&vault).await {

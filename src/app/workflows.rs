@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use belfry_core::ports::clock::TaskSpawner as _;
 use belfry_service::accept::Intake;
 use belfry_workflows::{WorkflowDeps, WorkflowService, worker};
 
@@ -25,7 +24,7 @@ impl AppComponents {
 
     pub(super) fn start_workflow_worker(&self, service: Arc<WorkflowService>) {
         if self.roles.has(Role::Worker) {
-            self.tasks.spawn("workflows", Box::pin(worker::run(service, self.queue_signals.stopping.subscribe())));
+            worker::start(service, &self.supervisor);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The `dead-letters` command: events that could not be accepted and deliveries that could not be delivered.
 
+use belfry_client::{Method, Request};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -7,8 +8,9 @@ use serde_json::{Value, json};
 use super::CommandContext;
 use super::client::{Client, ServerArgs};
 use super::exit::Exit;
+use super::paging::Listing;
 use super::redrives::{self, BulkRedriveArgs};
-use super::terminal::{Format, format_wrapping_table, json_cells, print, print_json};
+use super::terminal::{Format, json_cells, print, print_json};
 
 #[derive(Subcommand)]
 pub enum DeadLettersCommand {
@@ -114,37 +116,18 @@ pub fn flag_for_pointer(pointer: &str) -> Option<String> {
 }
 
 async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> anyhow::Result<()> {
-    let (mut query, mut dead_letters, mut has_more) = (json!(args.filters), Vec::new(), true);
-    while has_more && dead_letters.len() <= args.limit {
-        let query_pairs =
-            query.as_object().into_iter().flatten().filter_map(|(name, value)| Some((name, value.as_str()?)));
-        let path = format!(
-            "/v1/dead-letters?{}",
-            form_urlencoded::Serializer::new(String::new()).extend_pairs(query_pairs).finish()
-        );
-        let page =
-            client.with_retries(|| client.get(&path)).await?.error_for_status_with_flags(&flag_for_pointer)?.body;
-        dead_letters.extend(page["data"].as_array().into_iter().flatten().cloned());
-        (query["cursor"], has_more) = (page["next_cursor"].clone(), page["has_more"] == true);
+    let mut request = Request::new(Method::GET, &["dead-letters"]);
+    for (name, value) in json!(args.filters).as_object().into_iter().flatten() {
+        request = request.query(name, value.as_str().unwrap_or_default());
     }
-    let has_more = dead_letters.len() > args.limit;
-    dead_letters.truncate(args.limit);
+    let listing = Listing::fetch_with_flags(client, &request, args.limit, flag_for_pointer).await?;
     let to_row = |dead_letter: &Value| {
         json_cells(
             dead_letter,
             &["id", "since", if dead_letter["kind"] == "event" { "source" } else { "channel" }, "reason"],
         )
     };
-    let rows: Vec<_> = dead_letters.iter().map(to_row).collect();
-    let more_results_hint = if has_more { "There are more results; increase --limit to see them.\n" } else { "" };
-    match context.output.format {
-        Format::Json => print_json(&json!({"data": dead_letters, "has_more": has_more})),
-        Format::Table if rows.is_empty() && !has_more => print("No dead letters.\n"),
-        Format::Table => print(
-            &(format_wrapping_table(&context.output, &["id", "since", "source/channel", "reason"], &rows)
-                + more_results_hint),
-        ),
-    }?;
+    listing.print(context, "dead letters", &["id", "since", "source/channel", "reason"], to_row)?;
     if context.output.format == Format::Table && has_failed_runs(client).await {
         print("Workflow runs have failed; list them with `belfry workflows runs --failed`.\n")?;
     }

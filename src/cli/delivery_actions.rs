@@ -1,6 +1,7 @@
 //! The `redrive`, `send-again` and `resolve` commands: operator actions on one delivery. Each fetches the delivery
 //! first, explains what it will do, and sends an idempotency key so that repeating the command has no further effect.
 
+use belfry_api::notifications::view::{DeliveryView, NotificationView};
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
@@ -9,7 +10,6 @@ use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::send::generate_idempotency_key;
 use super::terminal::{Format, OutputStyle, print, print_json};
-use super::view::{DeliveryView, NotificationView};
 
 #[derive(Args)]
 pub struct DeliveryActionArgs {
@@ -122,8 +122,8 @@ impl DeliveryAction {
             return Err(CommandError::new(Exit::Usage, "expected a delivery id: dlv_ followed by 24 hex digits").into());
         }
         let client = Client::discover(&args.server, &context.load_config()?)?;
-        let notification =
-            NotificationView::from_response(&super::status::fetch_notification(&client, &args.id).await?)?;
+        let notification: NotificationView =
+            super::status::fetch_notification(&client, &args.id).await?.parse("a notification")?;
         let delivery = notification.deliveries.into_iter().find(|candidate| candidate.id == args.id);
         let delivery =
             delivery.ok_or_else(|| CommandError::new(Exit::Failed, "the server returned a different delivery"))?;

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use belfry_api::notifications::timeline::TimelineEntryView;
+use belfry_api::notifications::view::{DeliveryView, NotificationView};
+use belfry_api::workflows::run_view::SendingStep;
 use belfry_domain::plural;
 use clap::Args;
 use jiff::Timestamp;
@@ -9,9 +12,9 @@ use jiff::Timestamp;
 use super::CommandContext;
 use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
-use super::terminal::{Colour, Format, OutputStyle, print, print_json_text};
-use super::time_format::{format_duration, format_offset, format_time_with_offset, format_timestamp};
-use super::view::{DeliveryView, NotificationView, TimelineEntryView, WorkflowStepView};
+use super::terminal::{Colour, OutputStyle};
+use super::time_format::{api_time, format_duration, format_offset, format_time_with_offset};
+use super::view::{describe_destination, describe_skipped_devices};
 use super::workflows::{explain_run, explain_trigger};
 
 #[derive(Args)]
@@ -39,11 +42,7 @@ pub async fn run(context: &CommandContext, args: &ExplainArgs) -> anyhow::Result
         return Err(CommandError::new(Exit::Usage, message).into());
     }
     let response = super::status::fetch_notification(&client, &args.id).await?;
-    match context.output.format {
-        Format::Json => print_json_text(&response.text)?,
-        Format::Table => print(&format_notification(&context.output, &NotificationView::from_response(&response)?))?,
-    }
-    Ok(Exit::Ok)
+    response.print(context, "a notification", |notification| format_notification(&context.output, notification))
 }
 
 fn format_notification(output: &OutputStyle, notification: &NotificationView) -> String {
@@ -59,22 +58,18 @@ fn format_notification(output: &OutputStyle, notification: &NotificationView) ->
         .as_ref()
         .map(|template| format!(", rendered from {} ({})", template.name, template.locale))
         .unwrap_or_default();
-    text.push_str(&format!("Received {}{recipient_text}{template_text}.", format_timestamp(notification.created_at)));
-    if let Some(expires_at) = notification.expires_at {
-        text.push_str(&format!(" Expires {}.", format_timestamp(expires_at)));
-    }
+    text.push_str(&format!("Received {}{recipient_text}{template_text}.", notification.created_at));
+    text.push_str(&format!(" Expires {}.", notification.expires_at));
     match notification.repeats {
         0 => {}
         1 => text.push_str(" 1 duplicate request was detected and ignored."),
         count => text.push_str(&format!(" {count} duplicate requests were detected and ignored.")),
     }
-    if let Some(until) = notification.remembered_until {
-        text.push_str(&format!(" Duplicates are detected until {}.", format_timestamp(until)));
-    }
+    text.push_str(&format!(" Duplicates are detected until {}.", notification.remembered_until));
     if !notification.in_digests.is_empty() {
         text.push_str(&format!(" It is part of the digest {}.", notification.in_digests.join(" and ")));
     }
-    if let Some(WorkflowStepView { name, run, step }) = &notification.workflow {
+    if let Some(SendingStep { name, run, step }) = &notification.workflow {
         text.push_str(&format!(" It was sent by the step {step} of the workflow {name}, in {run}."));
     }
     match notification.gathered.len() {
@@ -88,17 +83,17 @@ fn format_notification(output: &OutputStyle, notification: &NotificationView) ->
     text.push('\n');
     for delivery in &notification.deliveries {
         text.push('\n');
-        text.push_str(&format_delivery(output, delivery, notification.created_at));
+        text.push_str(&format_delivery(output, delivery, api_time(&notification.created_at)));
     }
     if !notification.left_out.is_empty() {
         text.push('\n');
-        text.push_str(&notification.describe_skipped_devices());
+        text.push_str(&describe_skipped_devices(notification));
     }
     text
 }
 
 fn format_delivery(output: &OutputStyle, delivery: &DeliveryView, created_at: Timestamp) -> String {
-    let destination_text = delivery.destination();
+    let destination_text = describe_destination(delivery);
     let destination_text =
         if destination_text.is_empty() { destination_text } else { format!(" to {destination_text}") };
     let mut text = format!(
@@ -108,14 +103,16 @@ fn format_delivery(output: &OutputStyle, delivery: &DeliveryView, created_at: Ti
         output.paint(Colour::Faint, &delivery.id)
     );
     text.push_str(&format!("  {}\n", delivery.reason));
-    for (index, entry) in delivery.timeline.iter().enumerate() {
+    let timeline = delivery.timeline.as_deref().unwrap_or_default();
+    for (index, entry) in timeline.iter().enumerate() {
         // The provider in use at this entry: the one that the next failover left, or else the current one.
-        let provider = delivery.timeline[index..]
-            .iter()
-            .find_map(|later_entry| later_entry.from.as_ref())
-            .unwrap_or(&delivery.provider);
-        let line =
-            format!("  {:>10}  {}\n", format_offset(created_at, entry.at), describe_entry(entry, provider, created_at));
+        let provider =
+            timeline[index..].iter().find_map(|later_entry| later_entry.from.as_ref()).unwrap_or(&delivery.provider);
+        let line = format!(
+            "  {:>10}  {}\n",
+            format_offset(created_at, api_time(&entry.at)),
+            describe_entry(entry, provider, created_at)
+        );
         text.push_str(&line);
     }
     if let Some(omitted_count) = delivery.timeline_left_out {
@@ -147,7 +144,8 @@ fn describe_entry(entry: &TimelineEntryView, provider: &str, created_at: Timesta
         "deferred" => {
             let until_text = entry
                 .until
-                .map(|until| format!(" until {}", format_time_with_offset(created_at, until)))
+                .as_ref()
+                .map(|until| format!(" until {}", format_time_with_offset(created_at, api_time(until))))
                 .unwrap_or_default();
             let times_text = entry.times.map(|count| format!(", {count} times in a row")).unwrap_or_default();
             let reason = match &entry.cap {
@@ -160,7 +158,8 @@ fn describe_entry(entry: &TimelineEntryView, provider: &str, created_at: Timesta
             let cap = entry.cap.as_ref().map_or_else(|| "a cap".into(), |cap| format!("the cap \"{cap}\""));
             let until_text = entry
                 .until
-                .map(|until| format!(" before {}", format_time_with_offset(created_at, until)))
+                .as_ref()
+                .map(|until| format!(" before {}", format_time_with_offset(created_at, api_time(until))))
                 .unwrap_or_default();
             format!("not sent: {cap} has been reached and has no capacity{until_text}")
         }
@@ -257,24 +256,27 @@ mod tests {
     use belfry_domain::outcome::ReasonCode;
 
     use super::*;
+    use crate::cli::terminal::Format;
 
     const PLAIN_OUTPUT: OutputStyle = OutputStyle { format: Format::Table, colour: false, width: None };
 
     #[test]
     fn devices_are_shown_by_name_and_skipped_ones_are_listed() {
         let json = r#"{"id":"ntf_000000000000000000000001","class":"receipt","state":"accepted","recipient":"user-42",
-            "created_at":"2026-11-29T12:00:00Z","deliveries":[
+            "remembered_until":"2026-12-14T12:00:00.000Z","expires_at":"2026-11-30T12:00:00.000Z",
+            "created_at":"2026-11-29T12:00:00.000Z","deliveries":[
             {"id":"dlv_000000000000000000000002","channel":"apns","address":"…78ad","state":"accepted","reason":"R.",
              "provider":"ios","device":{"id":"phone","app":"com.example.app","environment":"sandbox"},"timeline":[
             {"at":"2026-11-29T12:00:00Z","what":"readdressed"}]},
             {"id":"dlv_000000000000000000000003","channel":"fcm","address":"…1234","state":"accepted","reason":"R.",
              "device":{"app":"com.example.app"}}],
-            "left_out":[{"device":"old","kind":"apns","why":"dead","since":"2026-11-28T10:00:00Z"},
-             {"device":"watch","kind":"apns","why":"quarantined","since":"2026-11-28T11:00:00Z"}]}"#;
+            "left_out":[{"device":"old","kind":"apns","why":"dead","since":"2026-11-28T10:00:00.000Z"},
+             {"device":"watch","kind":"apns","why":"quarantined","since":"2026-11-28T11:00:00.000Z"}]}"#;
         let view: NotificationView = serde_json::from_str(json).unwrap();
         let expected = "\
 ntf_000000000000000000000001  receipt  accepted
-Received 2026-11-29T12:00:00.000Z for user-42.
+Received 2026-11-29T12:00:00.000Z for user-42. Expires 2026-11-30T12:00:00.000Z. Duplicates are detected until \
+2026-12-14T12:00:00.000Z.
 
 apns to phone (…78ad, com.example.app, sandbox)  accepted  dlv_000000000000000000000002
   R.
@@ -312,8 +314,8 @@ Not sent to watch (apns): its token has been quarantined since 2026-11-28T11:00:
     #[test]
     fn timeline_entries_are_rendered_as_text() {
         let json = r#"{"id":"ntf_000000000000000000000001","class":"code","state":"accepted","repeats":2,
-            "created_at":"2026-11-29T12:00:00Z","remembered_until":"2026-12-14T12:00:00Z","expires_at":"2026-11-29T12:10:00Z",
-            "template":{"name":"login","version":"1","locale":"sv"},
+            "created_at":"2026-11-29T12:00:00.000Z","remembered_until":"2026-12-14T12:00:00.000Z",
+            "expires_at":"2026-11-29T12:10:00.000Z","template":{"name":"login","version":"1","locale":"sv"},
             "deliveries":[{"id":"dlv_000000000000000000000002","notification":"ntf_000000000000000000000001",
             "channel":"email","slot":"to","address":"a…@example.com","state":"accepted","provider":"main","attempts":2,
             "reason":"The provider accepted it; delivery is not confirmed.","timeline_left_out":7,"timeline":[

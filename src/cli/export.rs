@@ -7,11 +7,12 @@ use std::io::{BufWriter, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use belfry_api::notifications::view::{DeliveryView, NotificationView};
 use serde_json::{Map, Value};
 
 use super::csv;
 use super::exit::{CommandError, Exit};
-use super::view::{DeliveryView, NotificationView};
+use super::time_format::api_time;
 
 const COLUMNS: [&str; 12] = [
     "notification",
@@ -129,7 +130,7 @@ fn write_error(path: &Path, error: &std::io::Error) -> CommandError {
 fn delivery_row(notification: &NotificationView, delivery: &DeliveryView) -> [Option<String>; COLUMNS.len()] {
     [
         Some(notification.id.clone()),
-        Some(notification.created_at.to_string()),
+        Some(api_time(&notification.created_at).to_string()),
         Some(notification.class.clone()),
         notification.template.as_ref().map(|template| template.name.clone()),
         notification.recipient.clone(),
@@ -138,7 +139,7 @@ fn delivery_row(notification: &NotificationView, delivery: &DeliveryView) -> [Op
         Some(delivery.channel.clone()),
         Some(delivery.address.clone()),
         Some(delivery.state.clone()),
-        delivery.ended_at.map(|at| at.to_string()),
+        delivery.ended_at.as_ref().map(|at| api_time(at).to_string()),
         Some(delivery.reason.clone()),
     ]
 }
@@ -162,7 +163,7 @@ mod tests {
         ];
         let json = format!(
             r#"{{"id":"ntf_1","class":"receipt","state":"sending","created_at":"2026-11-29T12:00:00Z",
-                "reference":"=crm","deliveries":[{}]}}"#,
+                "remembered_until":"2026-12-14T12:00:00.000Z","reference":"=crm","deliveries":[{}]}}"#,
             deliveries.join(",")
         );
         serde_json::from_str(&json).unwrap()

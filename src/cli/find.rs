@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use belfry_api::notifications::view::{DeliveryView, NotificationView};
+use belfry_client::{Method, Page, Pager, Request};
 use clap::Args;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 
 use super::CommandContext;
 use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::filters::{NotificationFilters, flag_for_pointer};
 use super::terminal::{Format, OutputStyle, format_table, print, print_json_text};
-use super::view::{DeliveryView, NotificationView, Page};
+use super::time_format::api_time;
+use super::view::describe_destination;
 
 #[derive(Args)]
 pub struct FindArgs {
@@ -29,13 +31,7 @@ pub struct FindArgs {
 }
 
 /// A page of search results, kept as raw JSON so that large numbers do not lose precision.
-#[derive(Default, Deserialize, Serialize)]
-struct RawPage {
-    data: Vec<Box<RawValue>>,
-    has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next_cursor: Option<String>,
-}
+type RawPage = Page<Box<RawValue>>;
 
 pub async fn run(context: &CommandContext, args: &FindArgs) -> anyhow::Result<Exit> {
     let client = Client::discover(&args.server, &context.load_config()?)?;
@@ -50,22 +46,22 @@ pub async fn run(context: &CommandContext, args: &FindArgs) -> anyhow::Result<Ex
 /// Searches until there are `--limit` results or no more records. One request examines a bounded number of records, so
 /// its page may be short or empty.
 async fn search(client: &Client, args: &FindArgs) -> Result<RawPage, CommandError> {
-    let (mut body, limit) = (Value::from(args.filters.to_json()), usize::from(args.limit));
-    let mut merged_page = RawPage { next_cursor: args.cursor.clone(), ..RawPage::default() };
-    loop {
-        body["limit"] = (limit - merged_page.data.len()).into();
-        if let Some(cursor) = merged_page.next_cursor.take() {
-            body["cursor"] = cursor.into();
-        }
-        let response = client.with_retries(|| client.post("/v1/notifications/search", None, body.to_string())).await?;
-        let page: RawPage =
-            response.error_for_status_with_flags(&flag_for_pointer)?.parse("a page of notifications")?;
-        merged_page.data.extend(page.data);
-        (merged_page.has_more, merged_page.next_cursor) = (page.has_more, page.next_cursor);
-        if merged_page.next_cursor.is_none() || merged_page.data.len() >= limit {
-            return Ok(merged_page);
-        }
+    let limit = usize::from(args.limit);
+    let mut pager = Pager::new(args.cursor.clone());
+    let mut results = RawPage::default();
+    while results.data.len() < limit {
+        let request = search_request(args.filters.to_json(), limit - results.data.len());
+        let Some(response) = client.next_page(&mut pager, &request, flag_for_pointer).await? else { break };
+        let mut page: RawPage = response.parse("a page of notifications")?;
+        page.data.splice(..0, results.data);
+        results = page;
     }
+    Ok(results)
+}
+
+pub fn search_request(mut filter: Map<String, Value>, page_size: usize) -> Request {
+    filter.insert("limit".into(), page_size.into());
+    Request::new(Method::POST, &["notifications", "search"]).json(&filter.into())
 }
 
 /// Picks the delivery to show: the one that matched the search, or else the one that determines the notification's
@@ -90,8 +86,8 @@ fn summarize_other_deliveries(notification: &NotificationView, primary: &Deliver
     if other_count == 0 { String::new() } else { format!(" +{other_count}: {}", parts.join(", ")) }
 }
 
-fn format_page(output: &OutputStyle, page: &Page) -> String {
-    if page.items().is_empty() {
+fn format_page(output: &OutputStyle, page: &Page<NotificationView>) -> String {
+    if page.data.is_empty() {
         return "no notifications found\n".into();
     }
     let to_row = |notification: &NotificationView| {
@@ -99,10 +95,10 @@ fn format_page(output: &OutputStyle, page: &Page) -> String {
         let destination_text = format!(
             "{} {}{}",
             primary.channel,
-            primary.destination(),
+            describe_destination(primary),
             summarize_other_deliveries(notification, primary)
         );
-        let received_at = format!("{:.0}", notification.created_at);
+        let received_at = format!("{:.0}", api_time(&notification.created_at));
         let was_sent = |delivery: &DeliveryView| ["accepted", "delivered"].contains(&delivery.state.as_str());
         let sent_on_other_channel = notification
             .deliveries
@@ -121,7 +117,7 @@ fn format_page(output: &OutputStyle, page: &Page) -> String {
             reason,
         ]
     };
-    let rows: Vec<Vec<String>> = page.items().iter().map(to_row).collect();
+    let rows: Vec<Vec<String>> = page.data.iter().map(to_row).collect();
     let mut text = format_table(output, &["NOTIFICATION", "RECEIVED", "CLASS", "STATE", "TO", "REASON"], &rows);
     if let Some(cursor) = &page.next_cursor {
         text.push_str(&format!("There are more results: run the command again with --cursor {cursor}\n"));
@@ -150,7 +146,7 @@ mod tests {
             ];
             let json = format!(
                 r#"{{"data":[{{"id":"ntf_000000000000000000000001","class":"receipt","state":"suppressed",
-                    "created_at":"2026-11-29T12:00:00Z","deliveries":[{}]}}]}}"#,
+                    "remembered_until":"2026-12-14T12:00:00.000Z","created_at":"2026-11-29T12:00:00Z","deliveries":[{}]}}]}}"#,
                 deliveries.join(",")
             );
             format_page(

@@ -5,7 +5,7 @@ use belfry_api::api_keys::secret::{
     INVALID_SAME_AS_MESSAGE, KEY_EXISTS_MESSAGE, LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES,
     TEST_ENVIRONMENT, environment_error, extract_random_bytes, name_error,
 };
-use belfry_api::api_keys::{CreatedKey, KeyList, KeyView};
+use belfry_api::api_keys::{ApiKeyList, CreatedKey, KeyView};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::system::{SystemClock, SystemRng};
@@ -125,7 +125,7 @@ async fn run_via_api(context: &CommandContext, command: &KeysCommand, client: &C
             print_created_key(context, &new_key, None)
         }
         KeysCommand::List { .. } => {
-            let key_list: KeyList = client.get("/v1/keys").await?.error_for_status()?.parse("a list of API keys")?;
+            let key_list: ApiKeyList = client.get("/v1/keys").await?.error_for_status()?.parse("a list of API keys")?;
             print_key_list(context, &key_list)
         }
         KeysCommand::Revoke { id, .. } => {
@@ -161,7 +161,7 @@ async fn run_via_store(
         }
         KeysCommand::List { .. } => {
             let records = key_store.list().await.map_err(map_store_error)?;
-            print_key_list(context, &KeyList::from_keys(&records))
+            print_key_list(context, &ApiKeyList::new(records.iter().map(KeyView::new), None))
         }
         KeysCommand::Revoke { id, .. } => {
             let not_found = || CommandError::new(Exit::Failed, "API key not found");
@@ -346,7 +346,7 @@ fn print_revoked_key(context: &CommandContext, key: &KeyView, already_revoked: b
     Ok(Exit::Ok)
 }
 
-fn print_key_list(context: &CommandContext, key_list: &KeyList) -> anyhow::Result<Exit> {
+fn print_key_list(context: &CommandContext, key_list: &ApiKeyList) -> anyhow::Result<Exit> {
     if context.output.format == Format::Json {
         print_json(key_list)?;
         return Ok(Exit::Ok);
@@ -369,7 +369,7 @@ fn print_key_list(context: &CommandContext, key_list: &KeyList) -> anyhow::Resul
             state,
         ]
     };
-    let rows: Vec<Vec<String>> = key_list.keys().iter().map(to_row).collect();
+    let rows: Vec<Vec<String>> = key_list.data.iter().map(to_row).collect();
     print(&format_table(
         &context.output,
         &["ID", "NAME", "TENANT", "ENV", "NAMESPACE", "PERMISSIONS", "CREATED", "STATE"],

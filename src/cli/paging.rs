@@ -1,43 +1,36 @@
 //! Reads and prints the API's paged lists.
 
+use belfry_client::{Method, Pager, Request};
 use serde_json::{Value, json};
 
 use super::CommandContext;
-use super::client::Client;
+use super::client::{ApiResponse, Client};
 use super::exit::{CommandError, Exit};
 use super::terminal::{Format, format_wrapping_table, print, print_json};
 
-/// Reads a list page by page. An empty page does not mean that the list has ended.
-pub struct Pager<'a> {
-    client: &'a Client,
-    path: &'a str,
-    cursor: Option<String>,
-    is_done: bool,
-}
-
-impl<'a> Pager<'a> {
-    /// `path` may have a query string.
-    pub const fn new(client: &'a Client, path: &'a str) -> Self {
-        Self { client, path, cursor: None, is_done: false }
-    }
-
-    /// Returns the next page's items, or `None` after the last page.
+impl Client {
+    /// Fetches the next page of `request` with retries, or returns `None` after the last. An empty page does not mean
+    /// that the list has ended.
     ///
     /// # Errors
     /// The server is unavailable or refuses the request.
-    pub async fn next_page(&mut self) -> Result<Option<Vec<Value>>, CommandError> {
-        if self.is_done {
-            return Ok(None);
-        }
-        let (client, separator) = (self.client, if self.path.contains('?') { '&' } else { '?' });
-        let path = match &self.cursor {
-            Some(cursor) => format!("{}{separator}cursor={cursor}", self.path),
-            None => self.path.to_owned(),
-        };
-        let page = client.with_retries(|| client.get(&path)).await?.error_for_status()?.body;
-        self.cursor = page["next_cursor"].as_str().map(str::to_owned);
-        self.is_done = self.cursor.is_none();
-        Ok(Some(page["data"].as_array().cloned().unwrap_or_default()))
+    pub async fn next_page(
+        &self,
+        pager: &mut Pager,
+        request: &Request,
+        flag_for_pointer: fn(&str) -> Option<String>,
+    ) -> Result<Option<ApiResponse>, CommandError> {
+        let Some(request) = pager.next_request(request) else { return Ok(None) };
+        let response = self.retrying().call(&request).await?.error_for_status_with_flags(&flag_for_pointer)?;
+        pager.advance(response.body["next_cursor"].as_str().map(str::to_owned));
+        Ok(Some(response))
+    }
+}
+
+impl ApiResponse {
+    /// Returns the items of a list.
+    pub fn items(&self) -> &[Value] {
+        self.body["data"].as_array().map(Vec::as_slice).unwrap_or_default()
     }
 }
 
@@ -51,11 +44,22 @@ impl Listing {
     /// # Errors
     /// The server is unavailable or refuses the request.
     pub async fn fetch(client: &Client, path: &str, limit: usize) -> Result<Self, CommandError> {
-        let (mut pager, mut items) = (Pager::new(client, path), Vec::new());
+        Self::fetch_with_flags(client, &Request::from_path(Method::GET, path), limit, |_| None).await
+    }
+
+    /// Like [`Self::fetch`], but reports invalid filters by their flags.
+    pub async fn fetch_with_flags(
+        client: &Client,
+        request: &Request,
+        limit: usize,
+        flag_for_pointer: fn(&str) -> Option<String>,
+    ) -> Result<Self, CommandError> {
+        let mut pager = Pager::default();
+        let mut items = Vec::new();
         while items.len() <= limit
-            && let Some(page) = pager.next_page().await?
+            && let Some(page) = client.next_page(&mut pager, request, flag_for_pointer).await?
         {
-            items.extend(page);
+            items.extend_from_slice(page.items());
         }
         let has_more = items.len() > limit;
         items.truncate(limit);

@@ -1,12 +1,10 @@
 //! The `pauses` command: lists, creates and lifts pauses set by operators.
-//!
-//! In the API's pause object, `what` is the kind of target, `lets_through` lists the exempt classes, `by` is the
-//! creator, `why` is the reason, and `held_at_least` means that `held` is a lower bound.
 
+use belfry_api::pauses::{PauseView, PauseWithCountView};
+use belfry_client::Page;
 use belfry_core::ports::pauses::PauseId;
 use belfry_domain::pause::PAUSE_KINDS;
 use clap::{Args, Subcommand};
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::CommandContext;
@@ -17,6 +15,7 @@ use super::terminal::{Format, OutputStyle, format_table, print, print_json_text}
 /// The only kind of pause that takes no name.
 const KIND_ALL: &str = "all";
 const PAUSES_PATH: &str = "/v1/pauses";
+const COLUMNS: &[&str] = &["PAUSE", "TARGET", "TENANT", "HELD", "CREATED BY"];
 
 #[derive(Subcommand)]
 pub enum PausesCommand {
@@ -66,43 +65,12 @@ pub struct ResumeArgs {
     server: ServerArgs,
 }
 
-#[derive(Deserialize)]
-struct PauseResponse {
-    id: String,
-    what: String,
-    name: Option<String>,
-    tenant: Option<String>,
-    since: String,
-    until: Option<String>,
-    forced: bool,
-    #[serde(default)]
-    lets_through: Vec<String>,
-    by: String,
-    why: Option<String>,
-    /// Number of deliveries held; present only in list responses.
-    held: Option<u64>,
-    #[serde(default)]
-    held_at_least: bool,
-}
-
-#[derive(Deserialize)]
-struct PauseListResponse {
-    #[serde(rename = "data")]
-    pauses: Vec<PauseResponse>,
-}
-
 pub async fn run(context: &CommandContext, command: &PausesCommand) -> anyhow::Result<Exit> {
     let client_for = |server: &ServerArgs| Ok::<_, anyhow::Error>(Client::discover(server, &context.load_config()?)?);
     match command {
         PausesCommand::List { server } => {
             let response = client_for(server)?.get(PAUSES_PATH).await?.error_for_status()?;
-            match context.output.format {
-                Format::Json => print_json_text(&response.text)?,
-                Format::Table => {
-                    print(&format_pauses(&context.output, &response.parse::<PauseListResponse>("pauses")?.pauses))?
-                }
-            }
-            Ok(Exit::Ok)
+            response.print(context, "pauses", |page: &Page<_>| format_list(&context.output, &page.data))
         }
         PausesCommand::Add(args) => {
             let response = client_for(&args.server)?.post(PAUSES_PATH, None, args.to_body().to_string()).await?;
@@ -144,7 +112,7 @@ fn print_added_pause(context: &CommandContext, response: &ApiResponse) -> anyhow
         print_json_text(&response.text)?;
         return Ok(Exit::Ok);
     }
-    let pause: PauseResponse = response.parse("a pause")?;
+    let pause: PauseView = response.parse("a pause")?;
     let mut text = String::new();
     if response.status != reqwest::StatusCode::CREATED {
         text.push_str("This pause already exists.\n");
@@ -153,43 +121,39 @@ fn print_added_pause(context: &CommandContext, response: &ApiResponse) -> anyhow
         let classes = pause.lets_through.join(", ");
         text.push_str(&format!("Classes exempt from this pause (use --force to include them): {classes}\n"));
     }
-    print(&format!("{}{text}", format_pauses(&context.output, &[pause])))?;
+    print(&format!("{}{text}", format_table(&context.output, COLUMNS, &[pause_row(&pause, String::new())])))?;
     Ok(Exit::Ok)
 }
 
-fn format_pauses(output: &OutputStyle, pauses: &[PauseResponse]) -> String {
+fn format_list(output: &OutputStyle, pauses: &[PauseWithCountView]) -> String {
     if pauses.is_empty() {
         return "nothing is paused\n".into();
     }
-    let to_row = |pause: &PauseResponse| {
-        let name_suffix = pause.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
-        let forced_note = if pause.forced { " (forced)" } else { "" };
-        let held_text = match pause.held {
-            Some(count) if pause.held_at_least => format!("{count} or more"),
-            Some(count) => count.to_string(),
-            None => String::new(),
-        };
-        let until_text = pause.until.as_ref().map(|until| format!(", until {until}")).unwrap_or_default();
-        let reason_text = pause.why.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
-        vec![
-            pause.id.clone(),
-            format!("{}{name_suffix}{forced_note}", pause.what),
-            pause.tenant.clone().unwrap_or_else(|| "all".into()),
-            held_text,
-            format!("{} {}{until_text}{reason_text}", pause.by, pause.since),
-        ]
+    let to_row = |PauseWithCountView { pause, held, held_at_least }: &PauseWithCountView| {
+        pause_row(pause, if *held_at_least { format!("{held} or more") } else { held.to_string() })
     };
-    let rows: Vec<Vec<String>> = pauses.iter().map(to_row).collect();
-    format_table(output, &["PAUSE", "TARGET", "TENANT", "HELD", "CREATED BY"], &rows)
+    format_table(output, COLUMNS, &Vec::from_iter(pauses.iter().map(to_row)))
 }
 
-impl PauseResponse {
-    /// Formats the pause's target as arguments for `resume`.
-    fn to_resume_args(&self) -> String {
-        let name_arg = self.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
-        let tenant_flag = self.tenant.as_ref().map(|tenant| format!(" --tenant {tenant}")).unwrap_or_default();
-        format!("{}{name_arg}{tenant_flag}", self.what)
-    }
+fn pause_row(pause: &PauseView, held_text: String) -> Vec<String> {
+    let name_suffix = pause.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
+    let forced_note = if pause.forced { " (forced)" } else { "" };
+    let until_text = pause.until.as_ref().map(|until| format!(", until {until}")).unwrap_or_default();
+    let reason_text = pause.why.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    vec![
+        pause.id.clone(),
+        format!("{}{name_suffix}{forced_note}", pause.what),
+        pause.tenant.clone().unwrap_or_else(|| "all".into()),
+        held_text,
+        format!("{} {}{until_text}{reason_text}", pause.by, pause.since),
+    ]
+}
+
+/// Formats the pause's target as arguments for `resume`.
+fn to_resume_args(pause: &PauseView) -> String {
+    let name_arg = pause.name.as_ref().map(|name| format!(" {name}")).unwrap_or_default();
+    let tenant_flag = pause.tenant.as_ref().map(|tenant| format!(" --tenant {tenant}")).unwrap_or_default();
+    format!("{}{name_arg}{tenant_flag}", pause.what)
 }
 
 /// Formats the "no matching pause" message. It lists the active pauses, so that a typo does not look like success.
@@ -217,11 +181,11 @@ async fn resume(context: &CommandContext, client: &Client, args: &ResumeArgs) ->
                 return Err(CommandError::new(Exit::Usage, message).into());
             }
         }
-        let pause_list: PauseListResponse = client.get(PAUSES_PATH).await?.error_for_status()?.parse("pauses")?;
-        active_pauses = pause_list.pauses.iter().map(PauseResponse::to_resume_args).collect();
+        let pause_list: Page<PauseView> = client.get(PAUSES_PATH).await?.error_for_status()?.parse("pauses")?;
+        active_pauses = pause_list.data.iter().map(to_resume_args).collect();
         let is_target =
-            |pause: &PauseResponse| pause.what == args.what && pause.name == args.name && pause.tenant == args.tenant;
-        pause_list.pauses.into_iter().filter(is_target).map(|pause| pause.id).collect()
+            |pause: &PauseView| pause.what == args.what && pause.name == args.name && pause.tenant == args.tenant;
+        pause_list.data.into_iter().filter(is_target).map(|pause| pause.id).collect()
     };
     for id in &pause_ids {
         // Validate the id, since it becomes part of a URL.

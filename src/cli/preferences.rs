@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use belfry_api::preferences::PreferencesLink;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_domain::ChannelKind;
 use clap::{Args, Subcommand, ValueEnum};
@@ -12,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::CommandContext;
-use super::client::{ApiResponse, Client, ServerArgs};
+use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::terminal::{Colour, Format, OutputStyle, format_table, print, print_json_text};
 
@@ -75,6 +76,8 @@ pub struct LinkArgs {
     server: ServerArgs,
 }
 
+/// Channels are map keys here, unlike in the server's view, so that `set` keeps the choices for a channel that only a
+/// newer server knows.
 #[derive(Deserialize)]
 struct PreferencesResponse {
     recipient: String,
@@ -92,12 +95,6 @@ struct EffectivePreference {
     channels: BTreeMap<String, bool>,
 }
 
-#[derive(Deserialize)]
-struct LinkResponse {
-    url: String,
-    until: String,
-}
-
 pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyhow::Result<Exit> {
     let (server, recipient) = match command {
         PreferencesCommand::Show(args) | PreferencesCommand::Delete(args) => (&args.server, &args.recipient),
@@ -106,20 +103,15 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
     };
     let path = preferences_path(recipient)?;
     let client = Client::discover(server, &context.load_config()?)?;
+    let to_text = |preferences: &PreferencesResponse| format_preferences(&context.output, preferences);
     match command {
         PreferencesCommand::Show(_) => {
-            print_response(context, &client.get(&path).await?.error_for_status()?, |response| {
-                Ok(format_preferences(&context.output, &response.parse("preferences")?))
-            })
+            client.get(&path).await?.error_for_status()?.print(context, "preferences", to_text)
         }
         PreferencesCommand::Set(args) => {
             let preferences: PreferencesResponse = client.get(&path).await?.error_for_status()?.parse("preferences")?;
             let put_response = client.put(&path, args.apply_to(preferences).to_string()).await?;
-            print_response(
-                context,
-                &put_response.error_for_status_with_flags(&|_| args.argument_label())?,
-                |response| Ok(format_preferences(&context.output, &response.parse("preferences")?)),
-            )
+            put_response.error_for_status_with_flags(&|_| args.argument_label())?.print(context, "preferences", to_text)
         }
         PreferencesCommand::Link(args) => {
             let mut body = json!({});
@@ -130,12 +122,9 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
             }
             let response = client.post(&format!("{path}/link"), None, body.to_string()).await?;
             let flag_for_pointer = |pointer: &str| Some(format!("--{}", pointer.strip_prefix('/')?));
-            print_response(context, &response.error_for_status_with_flags(&flag_for_pointer)?, |response| {
-                let link: LinkResponse = response.parse("a link")?;
-                Ok(format!(
-                    "{}\nValid until {}. Share it only with {recipient}: it requires no login.\n",
-                    link.url, link.until
-                ))
+            let response = response.error_for_status_with_flags(&flag_for_pointer)?;
+            response.print(context, "a link", |PreferencesLink { url, until }| {
+                format!("{url}\nValid until {until}. Share it only with {recipient}: it requires no login.\n")
             })
         }
         PreferencesCommand::Delete(_) => {
@@ -193,18 +182,6 @@ fn preferences_path(recipient: &str) -> Result<String, CommandError> {
         ));
     }
     Ok(format!("/v1/preferences/{recipient}"))
-}
-
-fn print_response(
-    context: &CommandContext,
-    response: &ApiResponse,
-    format_text: impl FnOnce(&ApiResponse) -> Result<String, CommandError>,
-) -> anyhow::Result<Exit> {
-    match context.output.format {
-        Format::Json => print_json_text(&response.text)?,
-        Format::Table => print(&format_text(response)?)?,
-    }
-    Ok(Exit::Ok)
 }
 
 /// Formats a table with one row per class and one column for each channel that any class uses.

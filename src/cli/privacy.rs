@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{IsTerminal as _, stdin};
 use std::time::Duration;
 
+use belfry_client::{Method, Pager, Request};
 use belfry_core::text::duration::ConfigDuration;
 use clap::Args;
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::CommandContext;
-use super::client::{ApiResponse, Client, ServerArgs};
+use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::progress::Progress;
 use super::terminal::{Format, ask_yes_no, print, print_json, print_json_text};
@@ -65,15 +66,9 @@ impl DataSubjectArgs {
     }
 }
 
-async fn post_with_retries(client: &Client, path: &str, body: &Value) -> Result<ApiResponse, CommandError> {
-    let flag_for_pointer = |pointer: &str| {
-        let flags = [("/recipient", "--recipient"), ("/addresses", "--address"), ("/purposes", "--purpose")];
-        flags.iter().find(|(field, _)| pointer.starts_with(field)).map(|(_, flag)| (*flag).to_owned())
-    };
-    client
-        .with_retries(|| client.post(path, None, body.to_string()))
-        .await?
-        .error_for_status_with_flags(&flag_for_pointer)
+fn flag_for_pointer(pointer: &str) -> Option<String> {
+    let flags = [("/recipient", "--recipient"), ("/addresses", "--address"), ("/purposes", "--purpose")];
+    flags.iter().find(|(field, _)| pointer.starts_with(field)).map(|(_, flag)| (*flag).to_owned())
 }
 
 fn confirm_erasure() -> Result<(), CommandError> {
@@ -93,7 +88,9 @@ pub async fn erase(context: &CommandContext, args: &EraseArgs) -> anyhow::Result
     body["purposes"] = json!(args.purposes);
     let (mut progress, mut time_waited) = (Progress::new("notifications", None), Duration::ZERO);
     let erasure = loop {
-        let erasure = post_with_retries(&client, "/v1/erasures", &body).await.inspect_err(|_| progress.finish())?.body;
+        let response = client.retrying().post("/v1/erasures", None, body.to_string()).await;
+        let response = response.and_then(|response| response.error_for_status_with_flags(&flag_for_pointer));
+        let erasure = response.inspect_err(|_| progress.finish())?.body;
         progress.update(erasure["notifications"].as_u64().unwrap_or(0) as usize, None);
         if erasure["done"] == true || (erasure["in_flight"] != 0 && time_waited >= args.wait.0) {
             break erasure;
@@ -149,18 +146,19 @@ struct PersonalDataExport {
     triggers: Vec<Box<RawValue>>,
     suppressions: Vec<Value>,
     notifications: Vec<Box<RawValue>>,
-    #[serde(skip_serializing)]
-    next_cursor: Option<String>,
 }
 
 /// Always prints JSON, regardless of `--output`: the export is meant for the person or their software.
 pub async fn export(context: &CommandContext, args: &ExportArgs) -> anyhow::Result<Exit> {
     let client = Client::discover(&args.server, &context.load_config()?)?;
-    let (mut body, mut merged_export, mut progress) =
-        (args.subject.to_body(), PersonalDataExport::default(), Progress::new("notifications", None));
+    let request = Request::new(Method::POST, &["exports"]).json(&args.subject.to_body());
+    let mut pager = Pager::default();
+    let mut merged_export = PersonalDataExport::default();
+    let mut progress = Progress::new("notifications", None);
     let mut suppressions_by_id = BTreeMap::new();
-    loop {
-        let response = post_with_retries(&client, "/v1/exports", &body).await.inspect_err(|_| progress.finish())?;
+    while let Some(response) =
+        client.next_page(&mut pager, &request, flag_for_pointer).await.inspect_err(|_| progress.finish())?
+    {
         let page: PersonalDataExport = serde_json::from_str(&response.text)?;
         (merged_export.recipient, merged_export.preferences) =
             (merged_export.recipient.or(page.recipient), merged_export.preferences.or(page.preferences));
@@ -172,8 +170,6 @@ pub async fn export(context: &CommandContext, args: &ExportArgs) -> anyhow::Resu
         suppressions_by_id
             .extend(page.suppressions.into_iter().map(|suppression| (suppression["id"].to_string(), suppression)));
         progress.update(merged_export.notifications.len(), None);
-        let Some(next_cursor) = page.next_cursor else { break };
-        body["cursor"] = next_cursor.into();
     }
     progress.finish();
     merged_export.suppressions = suppressions_by_id.into_values().collect();

@@ -93,10 +93,7 @@ impl IntentSource for Client {
 
     async fn fetch_page(&self, request: &IntentPageRequest) -> Result<IntentPage, CommandError> {
         let body = serde_json::json!(request).to_string();
-        self.with_retries(|| self.post("/admin/reconcile/intents", None, body.clone()))
-            .await?
-            .error_for_status()?
-            .parse("intents")
+        self.retrying().post("/admin/reconcile/intents", None, body).await?.error_for_status()?.parse("intents")
     }
 }
 
@@ -107,7 +104,7 @@ pub async fn run(context: &CommandContext, args: &ReconcileArgs) -> anyhow::Resu
         return show_saved_reports(&context.output, &client).await;
     }
     let scope: ReconcileScope =
-        client.with_retries(|| client.get("/admin/reconcile/scope")).await?.error_for_status()?.parse("a scope")?;
+        client.retrying().get("/admin/reconcile/scope").await?.error_for_status()?.parse("a scope")?;
     let (now, look_back) = (scope.now, config.reconcile.look_back.0);
     let until = args.until.map_or(now.minus(config.reconcile.delay.0), |time| time.resolve(now)).min(now);
     let from = args.from.map_or(until.minus(DAY), |time| time.resolve(now));
@@ -135,11 +132,7 @@ pub async fn run(context: &CommandContext, args: &ReconcileArgs) -> anyhow::Resu
     let mut report = result?;
     if !args.no_keep {
         let body = serde_json::to_string(&report.truncated())?;
-        match client
-            .with_retries(|| client.post(REPORTS_PATH, None, body.clone()))
-            .await
-            .and_then(|response| response.error_for_status())
-        {
+        match client.retrying().post(REPORTS_PATH, None, body).await.and_then(|response| response.error_for_status()) {
             Ok(save_response) => report.id = save_response.body["id"].as_str().map(str::to_owned),
             // Print the findings even if the report cannot be saved.
             Err(error) => eprintln!("belfry: could not save the report for the dashboard: {error}"),

@@ -65,7 +65,8 @@ pub async fn create(context: &CommandContext, args: &BulkRedriveArgs) -> anyhow:
     let (client, idempotency_key) =
         (Client::discover(&args.server, &context.load_config()?)?, format!("{:016x}", SystemRng.next_u64()));
     let created_redrive = client
-        .with_retries(|| client.post("/v1/redrives", Some(&idempotency_key), json!(args).to_string()))
+        .retrying()
+        .post("/v1/redrives", Some(&idempotency_key), json!(args).to_string())
         .await?
         .error_for_status_with_flags(&flag_for_pointer)?
         .body;
@@ -89,9 +90,7 @@ pub async fn apply_action_and_watch(
         |verb| format!("belfry dead-letters {verb} {id}{}{}", server.to_flags(), context.config_flag());
     if let Some(action) = action {
         let path = format!("/v1/redrives/{id}/{action}");
-        if client.with_retries(|| client.post(&path, None, String::new())).await?.error_for_status()?.body["state"]
-            == "running"
-        {
+        if client.retrying().post(&path, None, String::new()).await?.error_for_status()?.body["state"] == "running" {
             eprintln!(
                 "The redrive runs on the server and continues if this command exits. To stop it: {}",
                 follow_up_command("abort")
@@ -150,7 +149,7 @@ fn to_count(json_value: &Value) -> usize {
 async fn wait_until_idle(client: &Client, id: &str) -> anyhow::Result<Value> {
     let (path, mut progress) = (format!("/v1/redrives/{id}"), None);
     loop {
-        let redrive = client.with_retries(|| client.get(&path)).await?.error_for_status()?.body;
+        let redrive = client.retrying().get(&path).await?.error_for_status()?.body;
         let (done_count, total) = match redrive["state"].as_str() {
             Some("previewing") => (to_count(&redrive["found"]), None),
             Some("running") => (

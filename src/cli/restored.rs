@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use belfry_api::paging::NextPage;
 use belfry_api::problem::Problem;
 use belfry_api::restore::{CancelledView, HeldCount, HeldView, ReleasedView};
 use belfry_domain::plural;
@@ -204,13 +205,13 @@ impl StoreAccess {
     /// Fetches the remaining pages and merges them into `first_page`.
     async fn fetch_all_held(&self, first_page: HeldView) -> Result<HeldView, CommandError> {
         let mut merged_view = first_page;
-        let mut next_cursor = merged_view.next_cursor.take();
+        let mut next_cursor = merged_view.next.next_cursor.take();
         while let Some(cursor) = next_cursor {
             let mut page = self.fetch_held_page(Some(cursor)).await?;
-            next_cursor = page.next_cursor.take();
+            next_cursor = page.next.next_cursor.take();
             merge_page(&mut merged_view, page);
         }
-        merged_view.has_more = false;
+        merged_view.next.has_more = false;
         Ok(merged_view)
     }
 
@@ -330,15 +331,18 @@ async fn cancel_held(
     store_access: &StoreAccess,
     restored_at: &str,
 ) -> anyhow::Result<Exit> {
-    let mut totals = CancelledView { cancelled: 0, left: 0, has_more: true, next_cursor: None };
-    while totals.has_more {
-        let page = store_access.cancel_page(restored_at, args, totals.next_cursor.take()).await.map_err(|error| {
-            let message =
-                format!("{error}\nProgress so far: {}Run the same command again to finish.", format_cancelled(&totals));
-            if totals.cancelled == 0 { error } else { CommandError { message, ..error } }
-        })?;
+    let mut totals = CancelledView { cancelled: 0, left: 0, next: NextPage { has_more: true, next_cursor: None } };
+    while totals.next.has_more {
+        let page =
+            store_access.cancel_page(restored_at, args, totals.next.next_cursor.take()).await.map_err(|error| {
+                let message = format!(
+                    "{error}\nProgress so far: {}Run the same command again to finish.",
+                    format_cancelled(&totals)
+                );
+                if totals.cancelled == 0 { error } else { CommandError { message, ..error } }
+            })?;
         totals = CancelledView { cancelled: totals.cancelled + page.cancelled, left: totals.left + page.left, ..page };
-        if context.output.format == Format::Table && totals.has_more {
+        if context.output.format == Format::Table && totals.next.has_more {
             eprintln!("{} cancelled so far", format_delivery_count(totals.cancelled));
         }
     }

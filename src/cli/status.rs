@@ -1,13 +1,14 @@
 //! `status ID`: shows the state of a notification and its deliveries or, without an id, the server's readiness.
 
+use belfry_api::health::{Check, Readiness};
+use belfry_api::notifications::view::{DeliveryView, NotificationView};
 use clap::Args;
-use serde::Deserialize;
 
 use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print, print_json_text, wrap_text};
-use super::view::{DeliveryView, NotificationView};
+use super::view::{describe_destination, describe_skipped_devices};
 
 #[derive(Args)]
 pub struct StatusArgs {
@@ -21,45 +22,7 @@ pub async fn run(context: &CommandContext, args: &StatusArgs) -> anyhow::Result<
     let client = Client::discover(&args.server, &context.load_config()?)?;
     let Some(id) = &args.id else { return print_server_status(context, &client).await };
     let response = fetch_notification(&client, id).await?;
-    match context.output.format {
-        Format::Json => print_json_text(&response.text)?,
-        Format::Table => print(&format_notification(&context.output, &NotificationView::from_response(&response)?))?,
-    }
-    Ok(Exit::Ok)
-}
-
-/// The server's response to `/readyz?verbose`.
-#[derive(Deserialize)]
-pub struct Readiness {
-    pub ready: bool,
-    #[serde(default)]
-    checks: Vec<ReadyCheck>,
-    #[serde(default)]
-    durability: String,
-    /// Empty for older servers, which do not report roles.
-    #[serde(default)]
-    pub roles: Vec<String>,
-}
-
-impl Readiness {
-    /// Returns the details of the failing checks, separated by semicolons.
-    #[must_use]
-    pub fn failure_details(&self) -> String {
-        self.checks.iter().filter(|check| !check.ok).map(|check| check.detail.as_str()).collect::<Vec<_>>().join("; ")
-    }
-
-    /// Whether any deliveries are on hold because the store was restored from a backup.
-    #[must_use]
-    pub fn has_restore_hold(&self) -> bool {
-        self.checks.iter().any(|check| check.name == "restore")
-    }
-}
-
-#[derive(Deserialize)]
-struct ReadyCheck {
-    name: String,
-    ok: bool,
-    detail: String,
+    response.print(context, "a notification", |notification| format_notification(&context.output, notification))
 }
 
 async fn print_server_status(context: &CommandContext, client: &Client) -> anyhow::Result<Exit> {
@@ -72,16 +35,17 @@ async fn print_server_status(context: &CommandContext, client: &Client) -> anyho
     }
     let style = &context.output;
     let (label, colour) = if readiness.ready { ("ready", Colour::Green) } else { ("not ready", Colour::Red) };
-    let roles = if readiness.roles.is_empty() { String::new() } else { format!("  as {}", readiness.roles.join(", ")) };
+    let roles = readiness.roles.unwrap_or_default();
+    let roles = if roles.is_empty() { String::new() } else { format!("  as {}", roles.join(", ")) };
     let to_row =
-        |check: &ReadyCheck| vec![check.name.clone(), if check.ok { "ok" } else { "no" }.into(), check.detail.clone()];
-    let rows: Vec<Vec<String>> = readiness.checks.iter().map(to_row).collect();
+        |check: &Check| vec![check.name.clone(), if check.ok { "ok" } else { "no" }.into(), check.detail.to_string()];
+    let rows: Vec<Vec<String>> = readiness.checks.iter().flatten().map(to_row).collect();
     print(&format!(
         "{}  {}{roles}\n{}{}\n",
         style.paint(Colour::Bold, client.base_url()),
         style.paint(colour, label),
         format_wrapping_table(style, &["CHECK", "OK", "DETAIL"], &rows),
-        wrap_text(&readiness.durability, style.width, 0)
+        wrap_text(&readiness.durability.unwrap_or_default(), style.width, 0)
     ))?;
     Ok(exit)
 }
@@ -125,7 +89,7 @@ pub fn format_notification(style: &OutputStyle, notification: &NotificationView)
     let has_devices = notification.deliveries.iter().any(|delivery| delivery.device.is_some());
     let to_row = |delivery: &DeliveryView| {
         let mut row = vec![delivery.id.clone(), delivery.channel.clone()];
-        row.extend(has_devices.then(|| delivery.destination()));
+        row.extend(has_devices.then(|| describe_destination(delivery)));
         row.extend(has_providers.then(|| delivery.provider.clone()));
         row.extend([
             style.paint_state(delivery.display_state.as_ref().unwrap_or(&delivery.state)),
@@ -144,6 +108,6 @@ pub fn format_notification(style: &OutputStyle, notification: &NotificationView)
     ];
     let headers: Vec<&str> = columns.iter().filter(|(_, is_shown)| *is_shown).map(|(name, _)| *name).collect();
     text.push_str(&format_wrapping_table(style, &headers, &rows));
-    text.push_str(&notification.describe_skipped_devices());
+    text.push_str(&describe_skipped_devices(notification));
     text
 }

@@ -4,6 +4,12 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+/// Parses a time in an API response, which is always in RFC 3339 format.
+#[must_use]
+pub fn api_time(text: &str) -> Timestamp {
+    text.parse().unwrap_or_default()
+}
+
 /// Formats a timestamp as `2026-11-29T12:00:00.000Z`, always with three decimals so that timestamps line up.
 #[must_use]
 pub fn format_timestamp(at: Timestamp) -> String {

@@ -73,6 +73,14 @@ impl Api {
         self.request("GET /metrics").send().unwrap().text().unwrap()
     }
 
+    /// Saves and publishes an email template with this text.
+    pub fn publish_template(&self, name: &str, text: &str) {
+        let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
+        let files = json!({"meta.toml": meta, "subject.txt": "A note", "text.txt": text});
+        let saved_template = self.call(&format!("PUT /v1/templates/{name}"), json!({ "files": files }));
+        self.call(&format!("POST /v1/templates/{name}/publish"), json!({"version": saved_template["version"]}));
+    }
+
     /// Returns the session cookie.
     pub fn sign_in(&self, credentials: &Value) -> String {
         let response = self.request("POST /admin/login").json(credentials).send().unwrap();
@@ -86,6 +94,14 @@ impl Api {
             let messages = self.get(&format!("/v1/outbox?to={address}"))["messages"].as_array().unwrap().clone();
             if messages.len() >= count { Ok(messages) } else { Err(format!("there are {}", messages.len())) }
         })
+    }
+
+    /// The content of the outbox messages to `address`, of which there must be exactly `count`.
+    pub fn wait_for_message_contents(&self, address: &str, count: usize) -> Value {
+        let messages = self.wait_for_messages(address, count);
+        assert_eq!(messages.len(), count, "messages to {address}");
+        let content = |message: &Value| json!({"delivery": message["delivery"], "collapse": message["collapse"], "message": message["message"]});
+        messages.iter().map(content).collect()
     }
 
     /// Waits until the resource at `path` has `expected` at the JSON pointer, and returns the resource.

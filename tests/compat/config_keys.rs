@@ -4,6 +4,8 @@
 //! deliberately unknown key. In a path, `example` stands for any name, `[]` marks a list of tables, and a provider is
 //! named after its kind.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use crate::api::expect_str;
@@ -22,16 +24,19 @@ struct Prober {
 impl Prober {
     fn new() -> Self {
         let mut prober = Self { directory: tempfile::tempdir().unwrap(), unknown_key_message_prefix: String::new() };
-        let (_, message) = prober.probe_problems(UNKNOWN_KEY).remove(0);
+        let (_, message) = prober.probe_problems(&[UNKNOWN_KEY]).remove(0);
         prober.unknown_key_message_prefix = message.split(' ').take(2).collect::<Vec<_>>().join(" ");
         prober
     }
 
-    /// The key and the message of each problem that setting `path` causes.
-    fn probe_problems(&self, path: &str) -> Vec<(String, String)> {
-        let mut config = format!("{} = [[0.5]]", path.replace("[].", " = [{ "));
-        config += &" }]".repeat(path.matches("[].").count());
-        if let ["providers", kind, key, ..] = path.split('.').collect::<Vec<_>>()[..]
+    /// The key and the message of each problem that setting `paths`, which are keys of one table, causes.
+    fn probe_problems(&self, paths: &[&str]) -> Vec<(String, String)> {
+        let mut config = String::new();
+        for path in paths {
+            config +=
+                &format!("{} = [[0.5]]{}\n", path.replace("[].", " = [{ "), " }]".repeat(path.matches("[].").count()));
+        }
+        if let ["providers", kind, key, ..] = paths[0].split('.').collect::<Vec<_>>()[..]
             && key != "kind"
         {
             config += &format!("\nproviders.{kind}.kind = \"{kind}\"");
@@ -51,9 +56,19 @@ impl Prober {
         let kind_key = path.strip_prefix("providers.").and_then(|rest| rest.split_once('.'));
         let kind_key = kind_key.map(|(kind, _)| format!("providers.{kind}.kind"));
         let is_rejection = |(key, message): &(String, String)| {
-            message.contains(&self.unknown_key_message_prefix) || Some(key) == kind_key.as_ref()
+            message.contains(&self.unknown_key_message_prefix)
+                || message.starts_with("unknown channel")
+                || Some(key) == kind_key.as_ref()
         };
-        self.probe_problems(path).into_iter().find(is_rejection).map(|(_, message)| message)
+        self.probe_problems(&[path]).into_iter().find(is_rejection).map(|(_, message)| message)
+    }
+
+    /// Whether a single probe shows that all of a table's `paths` exist: only an unknown key after them is rejected.
+    fn knows_all(&self, table: &str, paths: &[&str]) -> bool {
+        let control_key = format!("{table}.{UNKNOWN_KEY}");
+        let mut problems = self.probe_problems(&[paths, &[control_key.as_str()]].concat());
+        problems.retain(|(_, message)| message.contains(&self.unknown_key_message_prefix));
+        matches!(&problems[..], [(key, _)] if *key == control_key)
     }
 
     /// Adds the keys below `prefix`, parsed from the valid keys that an "unknown key" error lists. Returns whether
@@ -78,7 +93,7 @@ impl Prober {
 
 /// The comma-separated names at the end of a message.
 fn parse_trailing_list(message: &str) -> Vec<&str> {
-    let names = message.rsplit(':').next().unwrap().split(',').filter_map(|item| item.rsplit(' ').next());
+    let names = message.rsplit("expected one of").next().unwrap().split(',').filter_map(|item| item.rsplit(' ').next());
     names.map(|name| name.trim_matches(['"', '`', '.'])).filter(|name| !name.is_empty()).collect()
 }
 
@@ -93,7 +108,8 @@ pub fn discover_keys() -> Names {
     names
 }
 
-fn assert_keys_remain(is_selected: impl Fn(&str) -> bool) {
+#[test]
+fn keys_remain() {
     let prober = Prober::new();
     for control_key in ["http.listenx", "classes.example.retry.basex", "providers.smtp.urlx", "providers.smtpx.url"] {
         assert!(
@@ -101,17 +117,14 @@ fn assert_keys_remain(is_selected: impl Fn(&str) -> bool) {
             "the probe does not detect that {control_key} is unknown"
         );
     }
-    let mut missing_keys = recorded_names(SNAPSHOT);
-    missing_keys.retain(|key| is_selected(key) && prober.rejection_message(key).is_some());
+    assert!(!prober.knows_all("providers.smtp", &["providers.smtp.url", "providers.smtp.urlx"]));
+    let keys = recorded_names(SNAPSHOT);
+    let mut keys_by_table: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for key in &keys {
+        keys_by_table.entry(key.rsplit_once('.').unwrap_or_default().0).or_default().push(key);
+    }
+    keys_by_table.retain(|table, keys| !prober.knows_all(table, keys));
+    let missing_keys: Vec<&str> =
+        keys_by_table.into_values().flatten().filter(|key| prober.rejection_message(key).is_some()).collect();
     assert!(missing_keys.is_empty(), "entries of {SNAPSHOT} have disappeared: {missing_keys:#?}");
-}
-
-#[test]
-fn provider_keys_remain() {
-    assert_keys_remain(|key| key.starts_with("providers."));
-}
-
-#[test]
-fn other_keys_remain() {
-    assert_keys_remain(|key| !key.starts_with("providers."));
 }

@@ -38,7 +38,7 @@ impl Fixture {
         self.directory.join("inputs")
     }
 
-    fn path(&self, store: Store, file: &str) -> PathBuf {
+    pub fn path(&self, store: Store, file: &str) -> PathBuf {
         self.directory.join(store.name()).join(file)
     }
 
@@ -74,11 +74,14 @@ impl Fixture {
     }
 }
 
-/// Returns the union of the entries in every release's snapshot `file`.
+/// Returns the union of the entries in the snapshot `file` of every release that has one.
 pub fn recorded_names(file: &str) -> Names {
-    let texts =
-        Fixture::fixtures().into_iter().map(|fixture| fs::read_to_string(fixture.directory.join(file)).unwrap());
-    texts.flat_map(|text| text.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
+    let mut names = Names::new();
+    for path in Fixture::fixtures().iter().map(|fixture| fixture.directory.join(file)).filter(|path| path.exists()) {
+        names.extend(fs::read_to_string(path).unwrap().lines().map(str::to_owned));
+    }
+    assert!(!names.is_empty(), "no release has {file}");
+    names
 }
 
 /// Fails if an entry of the snapshot `file` is missing from `current_names`.

@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use belfry_test_support::postgres::PostgresServer;
 use jiff::Timestamp;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -18,6 +19,8 @@ use crate::wait::wait_for;
 pub enum Store {
     Sqlite,
     Redis,
+    /// Redis, with finished records in Postgres.
+    History,
 }
 
 impl Store {
@@ -25,6 +28,7 @@ impl Store {
         match self {
             Self::Sqlite => "sqlite",
             Self::Redis => "redis",
+            Self::History => "history",
         }
     }
 }
@@ -33,9 +37,10 @@ pub struct Installation {
     // Declared first, so that the processes end before their directory is removed.
     server: Option<ChildGuard>,
     redis: Option<ChildGuard>,
-    store: Store,
+    pub store: Store,
     directory: tempfile::TempDir,
     pub provider: MockProvider,
+    pub postgres: Option<PostgresServer>,
     /// Whether webhooks may go to loopback. False for recorded stores: their endpoints name a port that may now belong
     /// to something else.
     pub allow_loopback_receivers: bool,
@@ -72,7 +77,8 @@ impl Installation {
         assert!(vapid_output.status.success(), "{vapid_output:?}");
         let provider = MockProvider::start();
         fs::write(directory.path().join("mock-ca.pem"), &provider.certificate_pem).unwrap();
-        Self { server: None, redis: None, store, directory, provider, allow_loopback_receivers: false }
+        let postgres = (store == Store::History).then(PostgresServer::start);
+        Self { server: None, redis: None, store, postgres, directory, provider, allow_loopback_receivers: false }
     }
 
     pub fn store_file(&self) -> PathBuf {
@@ -85,18 +91,21 @@ impl Installation {
 
     /// Starts the store and the server with their clocks set to `time`, and waits until the server is ready.
     pub fn start(&mut self, time: &str) -> Api {
-        #[expect(clippy::disallowed_methods, reason = "libfaketime takes an offset from the real time")]
-        let clock_offset_secs = time.parse::<Timestamp>().unwrap().as_second() - Timestamp::now().as_second();
+        let clock_offset_secs = clock_offset_secs(time);
         let mut command = belfry_command(self.directory.path());
         command.args(["serve", "--config", "belfry.toml", "--port", "0"]);
-        command.env("BELFRY_BOOTSTRAP_KEY", BOOTSTRAP_KEY).env("BELFRY__STORE__KIND", self.store.name());
+        command.env("BELFRY_BOOTSTRAP_KEY", BOOTSTRAP_KEY);
+        command.env("BELFRY__STORE__KIND", if self.store == Store::Sqlite { "sqlite" } else { "redis" });
+        if let Some(postgres) = &self.postgres {
+            command.env("BELFRY__HISTORY__URL", postgres.url()).env("BELFRY__HISTORY__MOVE_AFTER", "0s");
+        }
         command.env("BELFRY__PROVIDERS__GATEWAY__URL", format!("{}/sms", self.provider.url));
         if self.allow_loopback_receivers {
             command.env("BELFRY__PROVIDERS__HOOKS__ALLOW_HTTP", "true");
             command.env("BELFRY__PROVIDERS__BROWSERS__ALLOW_INTERNAL", "true");
             command.env("BELFRY__PROVIDERS__HOOKS__ALLOW_NETWORKS", r#"["127.0.0.1/32"]"#);
         }
-        if self.store == Store::Redis {
+        if self.store != Store::Sqlite {
             command
                 .env("BELFRY__STORE__REDIS__URL", format!("redis://127.0.0.1:{}", self.start_redis(clock_offset_secs)));
         }
@@ -115,7 +124,7 @@ impl Installation {
     }
 
     /// Starts Redis and returns its port. Tries again if another process takes the port first.
-    fn start_redis(&mut self, clock_offset_secs: i64) -> u16 {
+    pub fn start_redis(&mut self, clock_offset_secs: i64) -> u16 {
         let log_file = self.path("redis.log");
         let read_log = || fs::read_to_string(&log_file).unwrap();
         for _ in 0..5 {
@@ -155,6 +164,11 @@ impl Drop for Installation {
             eprintln!("end of the server's log:\n{}", lines[lines.len().saturating_sub(10)..].join("\n"));
         }
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "libfaketime takes an offset from the real time")]
+pub fn clock_offset_secs(time: &str) -> i64 {
+    time.parse::<Timestamp>().unwrap().as_second() - Timestamp::now().as_second()
 }
 
 fn shift_clock(command: &mut Command, offset_seconds: i64) {

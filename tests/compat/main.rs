@@ -1,19 +1,24 @@
 //! Compatibility with earlier releases: their stores still work, and their public names still exist.
+//! `newer_records` covers the other direction.
 //!
 //! Each folder in `fixtures/` was written by `scripts/record-compat` with the release it is named after. Do not edit
 //! or re-record one to make a test pass. The tests use only the built program (or `BELFRY_TEST_PROGRAM`), and need
-//! `redis-server` and libfaketime.
+//! `redis-server`, Postgres, libfaketime and `BELFRY_TEST_NODE_MODULES`.
 
 #![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod api;
 mod commands;
 mod config_keys;
+mod exports;
 mod fixture;
+mod history;
 mod installation;
 mod json;
 mod mock_provider;
+mod newer_records;
 mod program;
+mod raw_store;
 mod recorder;
 mod replay;
 mod scenario;
@@ -21,3 +26,17 @@ mod source_literals;
 mod stored_names;
 mod telemetry;
 mod wait;
+
+use installation::{Installation, Store};
+
+/// The checks share one run of the scenario, which is the costly part.
+#[test]
+fn the_scenario_emits_and_stores_the_released_names() {
+    let mut installation = Installation::new(Store::Sqlite, &program::repository_root().join("tests/compat/inputs"));
+    let (api, _) = scenario::run(&mut installation);
+    telemetry::wait_for_recorded_metrics(&api);
+    installation.stop();
+    fixture::assert_none_removed(telemetry::LOG_FIELDS, &telemetry::log_fields(&installation));
+    stored_names::assert_same_as_released(&installation.store_file());
+    newer_records::assert_render_inputs_drop_no_field(&installation.store_file());
+}

@@ -20,6 +20,11 @@ pub fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
+/// The checkout whose sources are read for names: this one, unless another is being recorded.
+pub fn source_root() -> PathBuf {
+    env_var("BELFRY_RECORD_SOURCES").map_or_else(|| repository_root().to_owned(), PathBuf::from)
+}
+
 /// All files below `directory`, recursively.
 pub fn files_below(directory: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());

@@ -5,22 +5,38 @@ use crate::installation::{Installation, Store};
 use crate::json::stable_part;
 use crate::program::{copy_directory, env_var, repository_root};
 use crate::replay::{READ, REPEAT, RESUME, SEND};
-use crate::{commands, config_keys, scenario, source_literals, stored_names, telemetry};
+use crate::{commands, config_keys, exports, history, scenario, source_literals, stored_names, telemetry};
+
+fn new_fixture() -> Fixture {
+    let fixture = Fixture::for_version(&env_var("BELFRY_RECORD_VERSION").expect("run scripts/record-compat"));
+    std::fs::create_dir_all(&fixture.directory).unwrap();
+    fixture
+}
 
 #[test]
 #[ignore = "writes a fixture; run by scripts/record-compat"]
-fn record() {
-    let Some(version) = env_var("BELFRY_RECORD_VERSION") else { return };
-    let fixture = Fixture::for_version(&version);
-    assert!(!fixture.directory.exists(), "{version} is already recorded");
-    copy_directory(&repository_root().join("tests/compat/inputs"), &fixture.inputs());
+fn record_names() {
+    let fixture = new_fixture();
+    assert!(!fixture.directory.join(commands::SNAPSHOT).exists(), "this version is already recorded");
     fixture.write_names(commands::SNAPSHOT, &commands::discover_names());
     fixture.write_names(config_keys::SNAPSHOT, &config_keys::discover_keys());
     fixture.write_names(source_literals::LOG_EVENTS, &source_literals::log_events());
     fixture.write_names(source_literals::METRICS, &source_literals::metric_names_and_labels());
-    for store in [Store::Sqlite, Store::Redis] {
-        record_store(&fixture, store);
-    }
+    fixture.write_names(exports::RUST, &exports::rust_names());
+    fixture.write_names(exports::TYPESCRIPT, &exports::typescript_names());
+}
+
+#[test]
+#[ignore = "writes a fixture; run by scripts/record-compat"]
+fn record_stores() {
+    let fixture = new_fixture();
+    assert!(!fixture.inputs().exists(), "this version is already recorded");
+    copy_directory(&repository_root().join("tests/compat/inputs"), &fixture.inputs());
+    std::thread::scope(|scope| {
+        scope.spawn(|| record_store(&fixture, Store::Sqlite));
+        scope.spawn(|| record_store(&fixture, Store::Redis));
+        history::record(&fixture);
+    });
 }
 
 fn record_store(fixture: &Fixture, store: Store) {

@@ -6,7 +6,7 @@ use crate::api::{Api, PASSWORD, expect_str};
 use crate::fixture::Fixture;
 use crate::installation::Store;
 use crate::json::differences;
-use crate::scenario::{email_request, notification_path, requests};
+use crate::scenario::{email_request, notification_path, requests, workflows};
 use crate::wait::wait_for;
 
 /// A sequence of API calls against a recorded store, whose results are compared with the recorded results.
@@ -17,21 +17,42 @@ pub struct Replay {
     pub start_times: [&'static str; 2],
     /// Makes the calls, given the fixture's manifest, and returns their results.
     run: fn(&Api, &Value) -> Value,
+    /// The same for topics, templates, brands and workflows, if the fixture has them.
+    run_workflows: fn(&Api, &Value) -> Value,
 }
 
 const SHORTLY_AFTER_RECORDING: [&str; 2] = ["2026-01-15T12:01:00Z", "2026-01-15T12:03:30Z"];
 const NEXT_DAY: [&str; 2] = ["2026-01-16T01:00:00Z", "2026-01-16T02:10:30Z"];
 
-pub const READ: Replay = Replay { name: "read", start_times: SHORTLY_AFTER_RECORDING, run: read_everything };
-pub const REPEAT: Replay =
-    Replay { name: "repeat", start_times: SHORTLY_AFTER_RECORDING, run: send_duplicate_requests };
-pub const RESUME: Replay = Replay { name: "resume", start_times: SHORTLY_AFTER_RECORDING, run: resume_work };
-pub const SEND: Replay = Replay { name: "send", start_times: NEXT_DAY, run: send_due_deliveries };
+pub const READ: Replay =
+    Replay { name: "read", start_times: SHORTLY_AFTER_RECORDING, run: read_everything, run_workflows: workflows::read };
+pub const REPEAT: Replay = Replay {
+    name: "repeat",
+    start_times: SHORTLY_AFTER_RECORDING,
+    run: send_duplicate_requests,
+    run_workflows: workflows::repeat_triggers,
+};
+pub const RESUME: Replay = Replay {
+    name: "resume",
+    start_times: SHORTLY_AFTER_RECORDING,
+    run: resume_work,
+    run_workflows: workflows::use_token_and_cancel,
+};
+pub const SEND: Replay =
+    Replay { name: "send", start_times: NEXT_DAY, run: send_due_deliveries, run_workflows: workflows::finish_runs };
 
 impl Replay {
     pub fn run_and_collect(&self, fixture: &Fixture, store: Store, time: &str) -> Value {
         let mut installation = fixture.open(store);
-        (self.run)(&installation.start(time), &fixture.read_json(store, "manifest"))
+        let api = installation.start(time);
+        let manifest = fixture.read_json(store, "manifest");
+        let mut results = (self.run)(&api, &manifest);
+        if manifest.get("triggers").is_some() {
+            results["workflows"] = (self.run_workflows)(&api, &manifest);
+        }
+        let newer_record = installation.log().into_iter().find(|line| line["fact"] == "store_newer_record");
+        assert_eq!(newer_record, None, "a field that this release stored is no longer known");
+        results
     }
 
     fn assert_matches_recording(&self, store: Store) {
@@ -143,7 +164,7 @@ fn resume_work(api: &Api, manifest: &Value) -> Value {
     results["broadcast"] = api.wait_for_value(broadcast_path, "/state", "done")["progress"].take();
     api.call(&format!("DELETE /v1/pauses/{}", expect_str(&manifest["pause"])), Value::Null);
     for name in ["row1", "row2", "row3", "ann"] {
-        results[format!("messages to {name}")] = wait_for_message_contents(api, &format!("{name}@example.com"), 1);
+        results[format!("messages to {name}")] = api.wait_for_message_contents(&format!("{name}@example.com"), 1);
     }
     results
 }
@@ -188,23 +209,15 @@ fn send_due_deliveries(api: &Api, manifest: &Value) -> Value {
     for (name, count) in
         expected_counts.chain([("throttled", 2), ("daily", 2), ("cancelled", 0), ("paused", 0), ("never", 0)])
     {
-        results[format!("messages to {name}")] = wait_for_message_contents(api, &format!("{name}@example.com"), count);
+        results[format!("messages to {name}")] = api.wait_for_message_contents(&format!("{name}@example.com"), count);
     }
     if manifest.get("notification scheduled-branded").is_some() {
-        results["messages to branded"] = wait_for_message_contents(api, "branded@example.com", 1);
+        results["messages to branded"] = api.wait_for_message_contents("branded@example.com", 1);
     }
-    results["messages to the phone"] = wait_for_message_contents(api, &"bb".repeat(32), 2);
-    results["messages to the tablet"] = wait_for_message_contents(api, &"fake-fcm-token".repeat(4), 2);
-    results["messages to the chat"] = wait_for_message_contents(api, "telegram:12345", 1);
+    results["messages to the phone"] = api.wait_for_message_contents(&"bb".repeat(32), 2);
+    results["messages to the tablet"] = api.wait_for_message_contents(&"fake-fcm-token".repeat(4), 2);
+    results["messages to the chat"] = api.wait_for_message_contents("telegram:12345", 1);
     results
-}
-
-/// The content of the outbox messages to `address`, of which there must be exactly `count`.
-fn wait_for_message_contents(api: &Api, address: &str, count: usize) -> Value {
-    let messages = api.wait_for_messages(address, count);
-    assert_eq!(messages.len(), count, "messages to {address}");
-    let content = |message: &Value| json!({"delivery": message["delivery"], "collapse": message["collapse"], "message": message["message"]});
-    messages.iter().map(content).collect()
 }
 
 macro_rules! tests_for {

@@ -5,16 +5,16 @@
 use std::fs;
 
 use crate::fixture::{Names, recorded_names};
-use crate::program::{files_below, repository_root};
+use crate::program::{files_below, source_root};
 
 pub const LOG_EVENTS: &str = "log-events.txt";
 pub const METRICS: &str = "metric-literals.txt";
 
 /// The text of each Rust file of the product, without tests and comments.
 fn read_product_sources() -> Vec<String> {
-    let files = ["src", "crates"].into_iter().flat_map(|directory| files_below(&repository_root().join(directory)));
+    let files = ["src", "crates"].into_iter().flat_map(|directory| files_below(&source_root().join(directory)));
     let product_files = files.filter(|file| {
-        let path = file.strip_prefix(repository_root()).unwrap().to_string_lossy();
+        let path = file.strip_prefix(source_root()).unwrap().to_string_lossy();
         path.ends_with(".rs") && !path.ends_with("tests.rs") && !path.contains("/tests/")
     });
     product_files.map(|file| strip_tests_and_comments(&fs::read_to_string(file).unwrap())).collect()

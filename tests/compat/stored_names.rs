@@ -9,10 +9,8 @@ use rusqlite::Connection;
 use rusqlite::types::ValueRef;
 use serde_json::Value;
 
-use crate::fixture::{Names, assert_none_removed};
-use crate::installation::{Installation, Store};
-use crate::program::repository_root;
-use crate::scenario;
+use crate::fixture::{Names, assert_none_removed, recorded_names};
+use crate::raw_store::sealing_key;
 
 pub const SNAPSHOT: &str = "stored-names.txt";
 
@@ -20,26 +18,51 @@ pub const SNAPSHOT: &str = "stored-names.txt";
 const ENUM_MEMBER_NAMES: &str = "can channel code is kind outcome policy priority push_type standing state stop \
     suppressed_at_accept to unless urgency verb via what why";
 
+/// The kinds of encrypted record whose names are compared, each with a member that identifies it. Statistics and other
+/// records whose members depend on timing are left out.
+const ENCRYPTED_KINDS: [(&str, &str); 10] = [
+    ("brand", "logo_url"),
+    ("template", "publications"),
+    ("template_version", "sources"),
+    ("workflow", "definition"),
+    ("trigger", "phase"),
+    ("trigger_content", "program"),
+    ("batch", "closes_at"),
+    ("inbox", "entries"),
+    ("inbox_message", "payload"),
+    ("endpoint", "url"),
+];
+
 /// Returns every JSON path in the database, such as `deliveries.body.timeline.entries[].what=attempt`.
 pub fn read_stored_names(database: &Path) -> Names {
     let connection = Connection::open(database).unwrap();
     let mut tables = connection.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").unwrap();
     let mut names = Names::new();
+    let key = sealing_key();
     for table in tables.query_map([], |row| row.get::<_, String>(0)).unwrap().map(Result::unwrap) {
         let mut select = connection.prepare(&format!("SELECT * FROM \"{table}\"")).unwrap();
         let columns: Vec<String> = select.column_names().map(|column| format!("{table}.{column}")).collect();
         let mut rows = select.query([]).unwrap();
         while let Some(row) = rows.next().unwrap() {
             for (index, column) in columns.iter().enumerate() {
-                if let ValueRef::Text(bytes) | ValueRef::Blob(bytes) = row.get_ref_unwrap(index)
-                    && let Ok(value @ (Value::Object(_) | Value::Array(_))) = serde_json::from_slice(bytes)
-                {
+                let (ValueRef::Text(bytes) | ValueRef::Blob(bytes)) = row.get_ref_unwrap(index) else { continue };
+                if let Ok(value @ (Value::Object(_) | Value::Array(_))) = serde_json::from_slice(bytes) {
                     collect_json_paths(column, &value, &mut names);
+                } else if let Some((kind, value)) = key.open_bytes(bytes).as_deref().and_then(parse_decrypted) {
+                    collect_json_paths(kind, &value, &mut names);
                 }
             }
         }
     }
     names
+}
+
+/// Parses a document, which is a JSON pair of its key and value, or a workflow record, which follows its 12-byte key.
+fn parse_decrypted(plaintext: &[u8]) -> Option<(&'static str, Value)> {
+    let document = serde_json::from_slice::<(String, Value)>(plaintext).map(|(_, value)| value);
+    let value = document.or_else(|_| serde_json::from_slice(&plaintext[12..])).ok()?;
+    let (kind, _) = ENCRYPTED_KINDS.into_iter().find(|(_, member)| value.get(member).is_some())?;
+    Some((kind, value))
 }
 
 fn collect_json_paths(path: &str, value: &Value, names: &mut Names) {
@@ -60,10 +83,10 @@ fn is_enum_variant(path: &str, text: &str) -> bool {
         && text.chars().all(|ch| ch.is_ascii_lowercase() || ch == '_')
 }
 
-#[test]
-fn sqlite_is_written_with_the_same_json_names() {
-    let mut installation = Installation::new(Store::Sqlite, &repository_root().join("tests/compat/inputs"));
-    scenario::run(&mut installation);
-    installation.stop();
-    assert_none_removed(SNAPSHOT, &read_stored_names(&installation.store_file()));
+/// Fails if a name has gone, or if one is written that no release knows although the scenario uses nothing new.
+pub fn assert_same_as_released(database: &Path) {
+    let names = read_stored_names(database);
+    assert_none_removed(SNAPSHOT, &names);
+    let added_names = &names - &recorded_names(SNAPSHOT);
+    assert!(added_names.is_empty(), "omit these when they are unused, or older nodes must wait: {added_names:#?}");
 }

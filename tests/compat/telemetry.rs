@@ -1,10 +1,8 @@
 //! The metrics and log events that the scenario produces, with their label and field names.
 
 use crate::api::Api;
-use crate::fixture::{Names, assert_none_removed, recorded_names};
-use crate::installation::{Installation, Store};
-use crate::program::repository_root;
-use crate::scenario;
+use crate::fixture::{Names, recorded_names};
+use crate::installation::Installation;
 use crate::wait::wait_for;
 
 pub const METRICS: &str = "metrics.txt";
@@ -32,17 +30,12 @@ pub fn log_fields(installation: &Installation) -> Names {
     names
 }
 
-#[test]
-fn emitted_metrics_and_log_events_keep_their_names() {
-    let mut installation = Installation::new(Store::Sqlite, &repository_root().join("tests/compat/inputs"));
-    let (api, _) = scenario::run(&mut installation);
+pub fn wait_for_recorded_metrics(api: &Api) {
     let recorded_metrics = recorded_names(METRICS);
     // Some gauges appear only after a periodic refresh.
     wait_for("the entries of metrics.txt", || {
-        let current_metrics = collect_metric_names(&api);
+        let current_metrics = collect_metric_names(api);
         let missing_metrics: Vec<&String> = recorded_metrics.difference(&current_metrics).collect();
         if missing_metrics.is_empty() { Ok(()) } else { Err(format!("these have disappeared: {missing_metrics:#?}")) }
     });
-    installation.stop();
-    assert_none_removed(LOG_FIELDS, &log_fields(&installation));
 }

@@ -113,7 +113,7 @@ async function preferencesAreSavedAndRepliesArrive({ bob, cat }) {
 async function main() {
   const url = await startApp();
   const browser = await chromium.launch({
-    executablePath: "/usr/bin/chromium",
+    executablePath: "/usr/bin/chromium-headless-shell",
     args: ["--no-sandbox", "--no-proxy-server", "--disable-site-isolation-trials"],
   });
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, reducedMotion: "reduce" });

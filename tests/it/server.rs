@@ -110,7 +110,7 @@ impl LiveServer {
         Config::load(&self.write_config_file(sections)).unwrap()
     }
 
-    fn app(&self) -> &RunningApp {
+    pub fn app(&self) -> &RunningApp {
         self.app.as_ref().unwrap()
     }
 

@@ -8,14 +8,8 @@ use reqwest::Method;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::client::check_key;
-use crate::{Accepted, Client, Error, Intent, Problem, Request};
-
-#[derive(Deserialize)]
-struct BatchResponse {
-    #[serde(rename = "data")]
-    items: Vec<BatchItemResult>,
-}
+use crate::request::check_key;
+use crate::{Accepted, Client, Error, Intent, Page, Problem, Request};
 
 #[derive(Deserialize)]
 struct BatchItemResult {
@@ -114,15 +108,15 @@ impl Client {
             keys_and_intents().map(|(key, intent)| intent.clone().with("key", key)).collect();
         let request = Request::new(Method::POST, &["notifications", "batch"]).repeatable();
         let response = self.call(&request.json(&json!({ "items": keyed_intents }))).await?;
-        let batch_response: BatchResponse = response.json()?;
-        if !batch_response.items.iter().map(|item| item.key.as_str()).eq(keys_and_intents().map(|(key, _)| key)) {
+        let batch_response: Page<BatchItemResult> = response.json()?;
+        if !batch_response.data.iter().map(|item| item.key.as_str()).eq(keys_and_intents().map(|(key, _)| key)) {
             return Err(Error::Unreadable("the batch results do not match the items that were sent".to_owned()));
         }
         let to_result = |item: BatchItemResult| match item.notification {
             Some(accepted) => Ok(Accepted { replayed: item.replayed, home: response.home.clone(), ..accepted }),
             None => Err(Problem { status: item.status, ..item.problem.unwrap_or_default() }.into()),
         };
-        let results = batch_response.items.into_iter().map(to_result).collect();
+        let results = batch_response.data.into_iter().map(to_result).collect();
         Ok((response.home, results))
     }
 }

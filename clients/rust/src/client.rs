@@ -3,28 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap};
 use reqwest::{Method, redirect};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::regions::{Region, Regions};
-use crate::{Accepted, Cancellation, Error, Intent, Notification, Problem, Retry, retry};
-
-/// Maximum response size. The largest expected response is an outbox page of large emails.
-const MAX_RESPONSE_BYTES: usize = 256 << 20;
+use crate::{Accepted, Answer, Cancellation, Error, Intent, Notification, Request, Retry};
 
 /// A Belfry API client. Cheap to clone; clones share their connections. Needs a Tokio runtime.
 #[derive(Clone, Debug)]
 pub struct Client {
-    http: reqwest::Client,
+    pub(crate) http: reqwest::Client,
     pub(crate) regions: Arc<Regions>,
     /// The region that each call is sent to first.
     pub(crate) start_region: Region,
     pub(crate) retry: Retry,
-    timeout: Duration,
+    pub(crate) timeout: Duration,
 }
 
 #[must_use]
@@ -34,9 +29,21 @@ pub struct Builder {
     root_certificates: Vec<Vec<u8>>,
     retry: Retry,
     timeout: Duration,
+    connect_timeout: Option<Duration>,
 }
 
 impl Builder {
+    fn new(primary_region: Result<Region, Error>) -> Self {
+        Self {
+            primary_region,
+            additional_regions: Vec::new(),
+            root_certificates: Vec::new(),
+            retry: Retry::default(),
+            timeout: Duration::from_secs(30),
+            connect_timeout: None,
+        }
+    }
+
     /// Adds another region ("home") and its API key. Once any region is added, the client contacts only configured
     /// regions. Otherwise it follows redirects to any `https` URL, using the original API key.
     pub fn home(mut self, url: &str, api_key: &str) -> Self {
@@ -61,6 +68,12 @@ impl Builder {
         self
     }
 
+    /// Limits the part of each attempt that is spent connecting.
+    pub fn connect_timeout(mut self, timeout: Duration) -> Self {
+        self.connect_timeout = Some(timeout);
+        self
+    }
+
     /// # Errors
     /// A URL, an API key or a root certificate is invalid.
     pub fn build(self) -> Result<Client, Error> {
@@ -68,9 +81,12 @@ impl Builder {
             primary: self.primary_region?,
             additional: self.additional_regions.into_iter().collect::<Result<_, _>>()?,
         };
-        let http = reqwest::Client::builder();
+        let mut http = reqwest::Client::builder();
+        if let Some(timeout) = self.connect_timeout {
+            http = http.connect_timeout(timeout);
+        }
         // Bypass the environment's proxy for loopback: the proxy would send local traffic over the network unencrypted.
-        let http = if regions.primary.is_loopback() { http.no_proxy() } else { http }
+        let http = if regions.primary.bypasses_proxy() { http.no_proxy() } else { http }
             .tls_backend_preconfigured(tls_config(&self.root_certificates)?)
             .redirect(redirect::Policy::none())
             .user_agent(concat!("belfry-client/", env!("CARGO_PKG_VERSION")))
@@ -101,116 +117,14 @@ fn tls_config(extra_roots: &[Vec<u8>]) -> Result<rustls::ClientConfig, Error> {
     Ok(config.with_root_certificates(roots).with_no_client_auth())
 }
 
-/// An arbitrary API request, for [`Client::call`].
-#[derive(Clone)]
-#[must_use]
-pub struct Request {
-    method: Method,
-    path_segments: Vec<String>,
-    query: Vec<(String, String)>,
-    idempotency_key: Option<String>,
-    body: Option<String>,
-    is_idempotent: bool,
-    /// How long the server may delay its response (long polling); added to the timeout.
-    pub(crate) long_poll: Duration,
-}
-
-impl Request {
-    /// `path` holds the unescaped segments after `/v1`; the client escapes them.
-    pub fn new(method: Method, path: &[&str]) -> Self {
-        let (is_idempotent, path) = (method.is_idempotent(), path.iter().map(|&part| part.to_owned()).collect());
-        Self {
-            method,
-            path_segments: path,
-            query: Vec::new(),
-            idempotency_key: None,
-            body: None,
-            is_idempotent,
-            long_poll: Duration::ZERO,
-        }
-    }
-
-    pub fn query(mut self, name: &str, value: impl ToString) -> Self {
-        self.query.push((name.to_owned(), value.to_string()));
-        self
-    }
-
-    /// Sets the `Idempotency-Key` header, for endpoints that take one. This makes a `POST` retryable.
-    pub fn key(mut self, key: &str) -> Self {
-        self.idempotency_key = Some(key.to_owned());
-        self.repeatable()
-    }
-
-    /// Marks a `POST` without a key, such as a search, as idempotent and therefore safe to retry.
-    pub fn repeatable(mut self) -> Self {
-        self.is_idempotent = true;
-        self
-    }
-
-    pub fn json(self, body: &Value) -> Self {
-        self.raw_body(body.to_string())
-    }
-
-    /// Sets `cursor` in the JSON body or, without one, in the query.
-    pub(crate) fn with_cursor(mut self, cursor: &str) -> Self {
-        if let Some(Value::Object(mut body)) = self.body.as_deref().and_then(|body| serde_json::from_str(body).ok()) {
-            body.insert("cursor".to_owned(), cursor.into());
-            return self.json(&Value::Object(body));
-        }
-        self.query.retain(|(name, _)| name != "cursor");
-        self.query("cursor", cursor)
-    }
-
-    fn raw_body(mut self, body: String) -> Self {
-        self.body = Some(body);
-        self
-    }
-}
-
-/// A successful (2xx) HTTP response.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Answer {
-    pub status: u16,
-    pub headers: HeaderMap,
-    pub body: Vec<u8>,
-    /// URL of the region that responded.
-    pub home: String,
-}
-
-impl Answer {
-    /// # Errors
-    /// The body cannot be deserialized as `T`.
-    pub fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        // Omit serde's error message, because it quotes values from the body, which may be personal data.
-        serde_json::from_slice(&self.body)
-            .map_err(|error| Error::Unreadable(format!("unexpected JSON at column {}", error.column())))
-    }
-}
-
-/// Checks that an idempotency key is valid both in a header and in a batch.
-pub(crate) fn check_key(key: &str) -> Result<(), Error> {
-    let is_valid = (1..=255).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic());
-    // The server strips quotes around a key in a header, but in a batch they would be part of the key.
-    if is_valid && !key.starts_with('"') {
-        return Ok(());
-    }
-    Err(Error::Usage(
-        "an idempotency key must be 1 to 255 visible ASCII characters and must not start with a double quote"
-            .to_owned(),
-    ))
-}
-
 impl Client {
     pub fn builder(url: &str, api_key: &str) -> Builder {
-        let (retry, timeout) = (Retry::default(), Duration::from_secs(30));
-        Builder {
-            primary_region: Region::new(url, api_key),
-            additional_regions: Vec::new(),
-            root_certificates: Vec::new(),
-            retry,
-            timeout,
-        }
+        Builder::new(Region::new(url, api_key))
+    }
+
+    /// Like [`Self::builder`], but sends no API key: for health checks, or for credentials set with [`Request::header`].
+    pub fn builder_without_key(url: &str) -> Builder {
+        Builder::new(Region::without_key(url))
     }
 
     /// Returns a client that sends its calls to another region first, such as the one in [`Accepted::home`].
@@ -231,8 +145,8 @@ impl Client {
     }
 
     pub(crate) async fn send_raw(&self, key: &str, body: String) -> Result<Accepted, Error> {
-        let response = self.call(&Request::new(Method::POST, &["notifications"]).key(key).raw_body(body)).await?;
-        let replayed = response.headers.get("idempotency-replayed").is_some_and(|value| value == "true");
+        let response = self.call(&Request::new(Method::POST, &["notifications"]).key(key).json_text(body)).await?;
+        let replayed = response.replayed();
         let accepted = response.json()?;
         Ok(Accepted { replayed, home: response.home, ..accepted })
     }
@@ -255,62 +169,50 @@ impl Client {
     /// # Errors
     /// The call did not end in a 2xx response.
     pub async fn call(&self, request: &Request) -> Result<Answer, Error> {
-        request.idempotency_key.as_deref().map(check_key).transpose()?;
-        if request.path_segments.iter().any(|part| matches!(part.as_str(), "" | "." | "..")) {
-            return Err(Error::Usage("a path segment must not be empty, \".\" or \"..\"".to_owned()));
-        }
-        let (mut region, mut redirect_count, mut failure_count) = (self.start_region.clone(), 0, 0);
+        let mut region = self.start_region.clone();
+        let mut redirect_count = 0;
+        let mut retry_count = 0;
         loop {
-            let error = match self.send_once(&region, request).await {
-                Ok(response) => return Ok(response),
-                Err(error) => error,
+            let backoff = |attempt: Result<&Answer, &Error>| {
+                let error = match attempt {
+                    Ok(answer) => answer.problem()?.into(),
+                    Err(error) => error.clone(),
+                };
+                let delay = self.retry.next_delay(retry_count + 1, &error, request.is_idempotent)?;
+                retry_count += 1;
+                Some(delay)
             };
-            if let Some(target) = error.problem().and_then(Problem::redirect_target) {
-                region = self.regions.follow_redirect(target, redirect_count)?;
-                redirect_count += 1;
-                continue;
-            }
-            failure_count += 1;
-            let Some(delay) = self.retry.next_delay(failure_count, &error, request.is_idempotent) else {
-                return Err(error);
-            };
-            tokio::time::sleep(delay).await;
+            let answer = self.call_region(&region, request, backoff).await?;
+            let Some(problem) = answer.problem() else { return Ok(answer) };
+            let Some(target) = problem.redirect_target() else { return Err(problem.into()) };
+            region = self.regions.follow_redirect(target, redirect_count)?;
+            redirect_count += 1;
         }
     }
 
-    async fn send_once(&self, region: &Region, request: &Request) -> Result<Answer, Error> {
-        let mut url = region.url.clone();
-        if let Ok(mut path) = url.path_segments_mut() {
-            path.pop_if_empty().push("v1").extend(&request.path_segments);
+    /// Sends a request under your own retry policy, follows no redirect, and returns a response of any status. After
+    /// each attempt, `retry_delay` returns the time to wait before the next one, or `None` to stop.
+    ///
+    /// # Errors
+    /// The request is invalid, or the last attempt received no complete response.
+    pub async fn call_raw(
+        &self,
+        request: &Request,
+        retry_delay: impl FnMut(Result<&Answer, &Error>) -> Option<Duration>,
+    ) -> Result<Answer, Error> {
+        self.call_region(&self.start_region, request, retry_delay).await
+    }
+
+    async fn call_region(
+        &self,
+        region: &Region,
+        request: &Request,
+        mut retry_delay: impl FnMut(Result<&Answer, &Error>) -> Option<Duration>,
+    ) -> Result<Answer, Error> {
+        loop {
+            let attempt = Answer::receive(self.prepare(region, request)?, region).await;
+            let Some(delay) = retry_delay(attempt.as_ref()) else { return attempt };
+            tokio::time::sleep(delay).await;
         }
-        if !request.query.is_empty() {
-            url.query_pairs_mut().extend_pairs(&request.query);
-        }
-        let mut builder = self
-            .http
-            .request(request.method.clone(), url)
-            .header(AUTHORIZATION, region.bearer.clone())
-            .header(ACCEPT, "application/json")
-            .timeout(self.timeout.saturating_add(request.long_poll));
-        if let Some(key) = &request.idempotency_key {
-            builder = builder.header("idempotency-key", key);
-        }
-        if let Some(body) = &request.body {
-            builder = builder.header(CONTENT_TYPE, "application/json").body(body.clone());
-        }
-        let mut response = builder.send().await?;
-        let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await? {
-            if body.len() + chunk.len() > MAX_RESPONSE_BYTES {
-                return Err(Error::Unreadable("the body is larger than 256 MiB".to_owned()));
-            }
-            body.extend_from_slice(&chunk);
-        }
-        let (status, headers) = (response.status(), std::mem::take(response.headers_mut()));
-        if status.is_success() {
-            return Ok(Answer { status: status.as_u16(), headers, body, home: region.base_url().to_owned() });
-        }
-        let problem: Problem = serde_json::from_slice(&body).unwrap_or_default();
-        Err(Problem { status: status.as_u16(), retry_after: retry::parse_retry_after(&headers), ..problem }.into())
     }
 }

@@ -12,6 +12,7 @@
 //! # Ok(()) }
 //! ```
 
+mod answer;
 mod batch;
 mod client;
 mod error;
@@ -20,21 +21,25 @@ mod intent;
 mod outbox;
 mod pages;
 mod regions;
+mod request;
 mod responses;
 mod retry;
 mod sender;
 mod system;
 mod tokens;
 mod topics;
+mod upload;
 pub mod webhook;
 mod workflows;
 
-pub use client::{Answer, Builder, Client, Request};
+pub use answer::Answer;
+pub use client::{Builder, Client};
 pub use error::{Error, FieldProblem, Problem};
 pub use files::FileStore;
 pub use intent::Intent;
 pub use outbox::{Mailbox, OutboxMessage};
-pub use pages::Items;
+pub use pages::{Items, Page, Pager};
+pub use request::Request;
 pub use reqwest::Method;
 pub use responses::{Accepted, Cancellation, Delivery, Notification, State};
 pub use retry::Retry;

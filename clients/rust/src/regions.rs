@@ -15,13 +15,18 @@ pub(crate) const MAX_REDIRECTS: u32 = 3;
 pub(crate) struct Region {
     pub url: Url,
     /// The `Authorization` header value. Marked sensitive, so that it is not printed.
-    pub bearer: HeaderValue,
+    pub bearer: Option<HeaderValue>,
 }
 
 impl Region {
-    pub(crate) fn new(url: &str, api_key: &str) -> Result<Self, Error> {
+    pub(crate) fn without_key(url: &str) -> Result<Self, Error> {
         let message = "the server URL must be http(s)://host[:port][/path], without a user, a query or a fragment";
         let url = parse_base_url(url).ok_or_else(|| Error::Usage(message.to_owned()))?;
+        Ok(Self { url, bearer: None })
+    }
+
+    pub(crate) fn new(url: &str, api_key: &str) -> Result<Self, Error> {
+        let region = Self::without_key(url)?;
         let api_key = api_key.trim();
         let is_valid = !api_key.is_empty() && api_key.bytes().all(|byte| byte.is_ascii_graphic());
         let bearer = HeaderValue::try_from(format!("Bearer {api_key}")).ok().filter(|_| is_valid);
@@ -29,11 +34,11 @@ impl Region {
             Error::Usage("the API key must be non-empty and contain only visible ASCII characters".to_owned())
         })?;
         bearer.set_sensitive(true);
-        Ok(Self { url, bearer })
+        Ok(Self { bearer: Some(bearer), ..region })
     }
 
-    pub(crate) fn is_loopback(&self) -> bool {
-        is_loopback(&self.url)
+    pub(crate) fn bypasses_proxy(&self) -> bool {
+        is_loopback(&self.url) || self.url.host_str() == Some("localhost.")
     }
 
     /// Returns the base URL without a trailing slash.
@@ -96,4 +101,31 @@ fn parse_base_url(text: &str) -> Option<Url> {
 fn is_loopback(url: &Url) -> bool {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Region;
+
+    #[test]
+    fn only_loopback_hosts_bypass_the_proxy() {
+        for url in [
+            "http://localhost",
+            "http://localhost:8080/a",
+            "http://127.0.0.1:80",
+            "https://127.9.9.9",
+            "http://[::1]:1",
+        ] {
+            assert!(Region::without_key(url).is_ok_and(|region| region.bypasses_proxy()), "{url}");
+        }
+        for url in [
+            "http://localhost.example.com",
+            "http://127.example.com",
+            "http://localhost@example.com",
+            "http://[::2]",
+            "",
+        ] {
+            assert!(!Region::without_key(url).is_ok_and(|region| region.bypasses_proxy()), "{url}");
+        }
+    }
 }

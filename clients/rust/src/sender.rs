@@ -7,7 +7,7 @@ use std::io;
 use async_trait::async_trait;
 use jiff::Timestamp;
 
-use crate::client::check_key;
+use crate::request::check_key;
 use crate::{Accepted, Client, Error, Intent, Problem, system};
 
 /// Storage for pending sends: [`FileStore`](crate::FileStore), or your own table. Bodies contain addresses and content.

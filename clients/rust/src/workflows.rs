@@ -158,7 +158,7 @@ impl Client {
 
     pub(crate) async fn post_trigger(&self, path: &[&str], key: &str, body: &Value) -> Result<Triggered, Error> {
         let response = self.call(&Request::new(Method::POST, path).key(key).json(body)).await?;
-        let replayed = response.headers.get("idempotency-replayed").is_some_and(|value| value == "true");
+        let replayed = response.replayed();
         let triggered = response.json()?;
         Ok(Triggered { replayed, home: response.home, ..triggered })
     }

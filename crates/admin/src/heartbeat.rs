@@ -8,7 +8,8 @@ use belfry_core::observe::counters::{Counters, OMITTED_ANNOTATIONS, Tally, Tally
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::observe::outcomes::OutcomeTally;
 use belfry_core::ports::documents::DocumentKey;
-use belfry_domain::UnixMs;
+use belfry_core::worker::WorkerContext;
+use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::logs::{LogKind, LogLine};
@@ -62,6 +63,11 @@ impl Document for Heartbeat {
     fn retain_until(&self) -> Option<UnixMs> {
         None
     }
+
+    /// Ignores unknown fields, so that upgraded nodes are listed too. A node writes only its own heartbeat.
+    fn decode(json: &[u8]) -> Result<(Key, Self)> {
+        belfry_core::stored::decode_known_fields("a heartbeat", json)
+    }
 }
 
 /// Identifies the most recent reload request.
@@ -90,7 +96,7 @@ fn heartbeat_key(node: &str) -> DocumentKey {
 }
 
 impl Admin {
-    pub async fn run_heartbeats(self: Arc<Self>) {
+    pub async fn run_heartbeats(self: Arc<Self>, context: WorkerContext) {
         let (clock, mut last_reload_nonce) = (&self.deps.clock, None);
         let started_at = clock.now();
         for heartbeat_number in 1_u64.. {
@@ -102,7 +108,7 @@ impl Admin {
             if heartbeat_number.is_multiple_of(20) {
                 self.sweep_logs().await.and(self.load_heartbeats().await).ok();
             }
-            clock.sleep_until(clock.monotonic() + HEARTBEAT_INTERVAL).await;
+            context.sleep(HEARTBEAT_INTERVAL).await;
         }
     }
 

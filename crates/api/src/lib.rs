@@ -17,6 +17,7 @@ pub mod notifications;
 pub mod openapi;
 pub mod otp;
 pub mod outbox;
+pub mod paging;
 pub mod pauses;
 pub mod preferences;
 pub mod privacy;

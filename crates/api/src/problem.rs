@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use belfry_core::policy::regions::HomeRegion;
 use belfry_service::accept::regions::find_home_region;
 use belfry_service::request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 macro_rules! codes {
@@ -254,7 +254,7 @@ pub struct ProblemBody {
     pub errors: Vec<ErrorBody>,
 }
 
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = FieldProblem)]
 pub struct ErrorBody {
     /// JSON pointer into the request; `/query/<name>` for a query parameter, `/path/<name>` for a part of the path.

@@ -184,7 +184,7 @@ impl Api {
     /// safe to repeat.
     ///
     /// # Errors
-    /// 503 if the store is unavailable; 500 if it holds unreadable data.
+    /// 503 if the store is unavailable or a record is from a newer version; 500 if a record is corrupt.
     pub fn call_store<T>(
         &self,
         operation: &'static str,
@@ -196,6 +196,10 @@ impl Api {
                 "The store contains data that cannot be read; an operator must investigate.",
             ),
             StoreError::Unavailable(_) => Problem::new(Code::StoreUnavailable, describe_unavailability(&error)),
+            StoreError::Newer(_) => Problem::new(
+                Code::StoreUnavailable,
+                format!("This node cannot serve the request, because {error}. Retry when the node has been upgraded."),
+            ),
         })
     }
 
@@ -212,7 +216,7 @@ impl Api {
         // request.
         tokio::time::timeout(self.deps.limits.store_deadline, call).map(move |result| {
             let result = result.unwrap_or_else(|_| Err(self.timeout_error()));
-            if let Err(error @ StoreError::Unavailable(_)) = &result {
+            if let Err(error @ (StoreError::Unavailable(_) | StoreError::Newer(_))) = &result {
                 self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error: error.clone() });
             }
             result

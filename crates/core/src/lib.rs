@@ -16,6 +16,8 @@ pub mod policy;
 pub mod ports;
 pub mod simulated_failures;
 pub mod store_rules;
+pub mod stored;
 pub mod system;
 pub mod text;
 pub mod tls;
+pub mod worker;

@@ -1,6 +1,6 @@
 //! The activity list: filtered notifications, polling for new ones (the live tail), and their recipients and subjects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use axum::Json;
 use axum::extract::{Extension, Request, State};
@@ -8,24 +8,41 @@ use belfry_admin::content::MAX_SUMMARIES;
 use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::notifications::Id;
-use belfry_api::notifications::filters::address_variant_hashes;
-use belfry_api::notifications::lists::{LIST_PARAMETERS, SEARCH_FIELDS, load_page, parse_search};
+use belfry_api::notifications::lists::{LIST_PARAMETERS, Search, load_page};
 use belfry_api::notifications::view::{NotificationList, NotificationView};
+use belfry_api::paging::Page;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::auth::{Authorized, CanRead};
-use belfry_api::state::SharedApi;
+use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
+use belfry_api::state::{Api, SharedApi};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::NotificationId;
-use belfry_service::request::fields::{ObjectReader, Problems, single_line};
+use belfry_service::request::caller::Caller;
+use belfry_service::request::json::Node;
+use belfry_service::request::object::{RequestObject as _, members, request};
+use belfry_service::request::rules::{self, Reader, Rule};
+use belfry_service::request::schema::Kind;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::names::find_names;
 use crate::{AdminExtension, JsonResult};
 
-/// Request fields in addition to those of the API's search: `provider` is a filter, `head` is the newest notification
-/// id from the live tail's previous poll, and `refresh` lists the rows to reload.
-const ACTIVITY_FIELDS: &[&str] = &["provider", "head", "refresh"];
+request! {
+    struct ActivitySearch {
+        #[flatten]
+        search: Search,
+        provider: Option<String> = text(255),
+        /// The newest notification id from the live tail's previous poll.
+        head: Option<String> = custom(Kind::String, |node, _| node.text().map(str::to_owned)),
+        /// The rows to reload.
+        refresh: Vec<NotificationId> = notification_ids(),
+    }
+
+    struct Reveal {
+        ids: Vec<NotificationId> = notification_ids(),
+    }
+}
 
 struct ActivityRequest {
     query: SearchQuery,
@@ -49,17 +66,29 @@ pub(crate) struct ActivityPage {
     names: BTreeMap<String, String>,
 }
 
-/// Parses a list of notification ids, dropping repeated ones.
-fn parse_ids(object: &ObjectReader<'_, '_>, name: &str, problems: &mut Problems) -> Vec<NotificationId> {
-    let mut ids = Vec::new();
-    for (pointer, node) in object.list(name, MAX_SUMMARIES, problems) {
-        match node.text().and_then(|text| text.parse::<NotificationId>().ok()) {
-            Some(id) if ids.contains(&id) => {}
-            Some(id) => ids.push(id),
-            None => problems.add(pointer, "must be a notification id"),
-        }
-    }
-    ids
+/// A list of notification ids, without repeated ones.
+fn notification_ids<'a>() -> Rule<impl Reader<'a, Vec<NotificationId>>> {
+    let id = rules::identifier(|text| text.parse::<NotificationId>().or(Err("must be a notification id")));
+    rules::list(MAX_SUMMARIES, id).then(|mut ids, _| {
+        let mut seen_ids = HashSet::new();
+        ids.retain(|id| seen_ids.insert(*id));
+        Some(ids)
+    })
+}
+
+fn parse_request(api: &Api, caller: &Caller, json: &Node<'_>) -> Result<ActivityRequest, Problem> {
+    let is_support_filter =
+        |name: &str| Search::field_names().contains(&name) && name != "asked_by" && !LIST_PARAMETERS.contains(&name);
+    ActivitySearch::parse_with(json, |ActivitySearch { search, provider, head, refresh }, problems| {
+        Some(ActivityRequest {
+            address_variant_hashes: search.filter.address_variant_hashes(api),
+            query: SearchQuery { provider, ..search.into_query(api, caller, problems) },
+            has_support_filter: members(json).any(|(name, _)| is_support_filter(name)),
+            known_head: head,
+            refresh_ids: refresh,
+        })
+    })
+    .map_err(Problem::invalid)
 }
 
 /// Whether the query filters on a field that changes after a notification is accepted, so that an existing notification
@@ -75,19 +104,8 @@ pub(crate) async fn list(
     auth: Authorized<CanRead>,
     request: Request,
 ) -> Result<Json<ActivityPage>, Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let is_allowed_for_all_roles =
-            |name: &str| name == "asked_by" || LIST_PARAMETERS.contains(&name) || ACTIVITY_FIELDS.contains(&name);
-        let provider = object.text("provider", single_line(255), problems);
-        Some(ActivityRequest {
-            query: SearchQuery { provider, ..parse_search(&api, &auth.caller, object, problems) },
-            address_variant_hashes: address_variant_hashes(&api, object),
-            has_support_filter: object.members().any(|(name, _)| !is_allowed_for_all_roles(name)),
-            known_head: object.get("head").and_then(|node| node.text()).map(str::to_owned),
-            refresh_ids: parse_ids(object, "refresh", problems),
-        })
-    };
-    let request = api.parse_fields(request, &[SEARCH_FIELDS, ACTIVITY_FIELDS].concat(), parse).await?;
+    let request =
+        parse_request(&api, &auth.caller, &api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?.json()?)?;
     if request.has_support_filter && !session.permissions.contains(&DashboardPermission::Support) {
         let detail = "Your role does not allow searching by recipient, address or external id.";
         admin.audit_denial(DeniedActor::User(&session.name), "POST /admin/api/activity", detail).await;
@@ -101,7 +119,7 @@ pub(crate) async fn list(
     let head = newest_page.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
     let is_unchanged = request.known_head.as_ref() == Some(&head) && !filters_on_mutable_field(&request.query);
     let page = if is_unchanged {
-        NotificationList { data: Vec::new(), has_more: false, next_cursor: None }
+        Page::new([], None)
     } else {
         load_page(&api, request.query, &request.address_variant_hashes).await?.0
     };
@@ -124,7 +142,7 @@ pub(crate) async fn reveal_content(
     auth: Authorized<CanRead>,
     request: Request,
 ) -> JsonResult {
-    let ids = api.parse_fields(request, &["ids"], |object, problems| Some(parse_ids(object, "ids", problems))).await?;
+    let ids = api.parse_fields(request, |Reveal { ids }, _| Some(ids)).await?;
     let owner = auth.caller.owner();
     api.call_store("audit", admin.audit_view(&session.name, &owner, "recipients and subjects")).await?;
     let summaries = api.call_store("read", admin.summarize_content(owner, ids)).await?;

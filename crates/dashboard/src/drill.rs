@@ -6,10 +6,18 @@ use belfry_admin::drill::HOPS;
 use belfry_admin::users::Session;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::state::SharedApi;
-use belfry_service::request::fields::{ObjectReader, Problems};
+use belfry_service::request::object::request;
 use serde_json::json;
 
 use crate::{AdminExtension, JsonResult};
+
+const INVALID_HOP_MESSAGE: &str = "must be app, balancer, api, queue, worker, provider, device or callback";
+
+request! {
+    struct NewDrill {
+        hop: Option<&'static str> = line().parse(one_of(&HOPS, |hop| hop, INVALID_HOP_MESSAGE)),
+    }
+}
 
 pub(crate) async fn latest(State(api): State<SharedApi>, admin: AdminExtension) -> JsonResult {
     Ok(Json(json!({"hops": HOPS, "run": api.call_store("drill", admin.latest_drill()).await?})))
@@ -21,14 +29,7 @@ pub(crate) async fn start(
     Extension(session): Extension<Session>,
     request: Request,
 ) -> Result<(), Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        Some(object.parse_text("hop", problems, |text| {
-            HOPS.into_iter()
-                .find(|hop| *hop == text)
-                .ok_or("must be app, balancer, api, queue, worker, provider, device or callback")
-        }))
-    };
-    let hop = api.parse_fields(request, &["hop"], parse).await?;
+    let hop = api.parse_fields(request, |NewDrill { hop }, _| Some(hop)).await?;
     if api.call_store("drill", admin.start_drill(&session.name, hop)).await? {
         return Ok(());
     }

@@ -13,7 +13,7 @@ use belfry_admin::users::Session;
 use belfry_api::notifications::Id;
 use belfry_api::problem::Problem;
 use belfry_api::state::SharedApi;
-use belfry_service::request::fields::single_line;
+use belfry_service::request::object::request;
 use futures::StreamExt;
 use serde_json::{Value, json};
 
@@ -22,6 +22,12 @@ use crate::{AdminExtension, JsonResult};
 const EVENT_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of events after which a stream ends. The browser then reconnects, so its session is checked again.
 const EVENTS_PER_STREAM: u32 = 15;
+
+request! {
+    struct Annotation {
+        why: Option<String> = text(300).required(),
+    }
+}
 
 pub(crate) async fn stream_overview(State(api): State<SharedApi>, admin: AdminExtension) -> impl IntoResponse {
     let drain = api.deps.drain.clone();
@@ -99,9 +105,7 @@ pub(crate) async fn add_note(
     Extension(session): Extension<Session>,
     request: Request,
 ) -> Result<(), Problem> {
-    let text = api
-        .parse_fields(request, &["why"], |object, problems| object.required_text("why", single_line(300), problems))
-        .await?;
+    let text = api.parse_fields(request, |Annotation { why }, _| why).await?;
     api.call_store("audit", admin.write_log(LogKind::Annotations, &admin.new_log_line(&session.name, "note", &text)))
         .await
 }

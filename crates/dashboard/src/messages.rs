@@ -18,7 +18,7 @@ use belfry_service::accept::plan::Arrival;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::request::fields::single_line;
+use belfry_service::request::object::request;
 use belfry_templates::inputs::RenderInputs;
 use belfry_templates::lint::{LintFinding, lint_catalog};
 use belfry_templates::preview;
@@ -28,6 +28,12 @@ use crate::{AdminExtension, JsonResult};
 
 /// Number of a broadcast's rows that are rendered for its sample.
 const SAMPLE_ROWS: usize = 3;
+
+request! {
+    struct TestSend {
+        locale: Option<String> = text(35).required(),
+    }
+}
 
 /// Converts a message to JSON for display: without attachment contents, and with the segment count of an SMS.
 pub(crate) fn message_json(mut message: RenderedContent) -> Value {
@@ -156,11 +162,7 @@ pub(crate) async fn send_test_email(
         via: EntryPoint::Http,
         traceparent: None,
     };
-    let locale = api
-        .parse_fields(request, &["locale"], |object, problems| {
-            object.required_text("locale", single_line(35), problems)
-        })
-        .await?;
+    let locale = api.parse_fields(request, |TestSend { locale }, _| locale).await?;
     let (catalog, intake) = (admin.deps.node_services.template_catalog(), &api.deps.intake);
     let sample = catalog.sample(&name, Some(&locale)).ok_or_else(Problem::not_found)?;
     let class = catalog.meta(&name).and_then(|meta| meta.class.as_deref()).unwrap_or("transactional");

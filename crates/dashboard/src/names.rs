@@ -8,7 +8,7 @@ use belfry_api::request::auth::{Authorized, CanRead};
 use belfry_api::state::{Api, SharedApi};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::BroadcastId;
-use belfry_service::request::fields::{ObjectReader, Problems, read_text, single_line};
+use belfry_service::request::object::request;
 use futures::future::join_all;
 use serde_json::json;
 
@@ -16,13 +16,14 @@ use crate::JsonResult;
 
 const MAX_IDS: usize = 100;
 
+request! {
+    struct NameLookup {
+        ids: Vec<String> = list(MAX_IDS, text(255)),
+    }
+}
+
 pub(crate) async fn look_up(State(api): State<SharedApi>, auth: Authorized<CanRead>, request: Request) -> JsonResult {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let nodes = object.list("ids", MAX_IDS, problems).into_iter();
-        let ids = nodes.filter_map(|(pointer, node)| read_text(node, &pointer, single_line(255), problems));
-        Some(ids.collect::<BTreeSet<String>>())
-    };
-    let ids = api.parse_fields(request, &["ids"], parse).await?;
+    let ids = api.parse_fields(request, |NameLookup { ids }, _| Some(BTreeSet::from_iter(ids))).await?;
     Ok(Json(json!({"names": find_names(&api, &auth.caller.owner(), ids).await})))
 }
 

@@ -13,11 +13,20 @@ use belfry_domain::ChannelKind;
 use belfry_domain::timeline::EntryPoint;
 use belfry_service::accept::channels::ALL_PUSH_CHANNELS;
 use belfry_service::accept::plan::Arrival;
-use belfry_service::otp::CodeScope;
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
+use belfry_service::otp::CodeHolder;
+use belfry_service::request::fields::FieldProblem;
+use belfry_service::request::object::request;
 use serde_json::json;
 
 use crate::JsonResult;
+
+request! {
+    struct Resend {
+        #[flatten]
+        holder: CodeHolder,
+        channel: Option<String> = text(16).required(),
+    }
+}
 
 /// Allows one more code request for a recipient and purpose that have reached the request limit.
 pub(crate) async fn lift_cap(
@@ -25,7 +34,7 @@ pub(crate) async fn lift_cap(
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<(), Problem> {
-    let scope = api.parse_fields(request, &["recipient", "purpose"], CodeScope::parse).await?;
+    let scope = api.parse_fields(request, |holder: CodeHolder, _| holder.into_scope()).await?;
     api.call_store("code", api.services.otp.lift_cap(&auth.caller, &scope)).await
 }
 
@@ -45,10 +54,8 @@ pub(crate) async fn resend_on_channel(
     request: Request,
 ) -> JsonResult {
     let key = format!("code desk {}", idempotency_key(request.headers())?);
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        CodeScope::parse(object, problems).zip(object.required_text("channel", single_line(16), problems))
-    };
-    let (scope, channel) = api.parse_fields(request, &["recipient", "purpose", "channel"], parse).await?;
+    let (scope, channel) =
+        api.parse_fields(request, |Resend { holder, channel }, _| holder.into_scope().zip(channel)).await?;
     let (otp, caller) = (&api.services.otp, &auth.caller);
     if api.call_store("code", otp.status(caller, &scope)).await?.valid_until.is_none() {
         let detail = "has no valid code; the recipient must request one first";

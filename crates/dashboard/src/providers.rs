@@ -11,10 +11,18 @@ use belfry_api::state::SharedApi;
 use belfry_core::policy::Policy;
 use belfry_core::policy::overrides::{ProviderOverride, ProviderOverrides};
 use belfry_domain::plural;
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
+use belfry_service::request::fields::{FieldProblem, Problems};
+use belfry_service::request::object::request;
 use serde_json::json;
 
 use crate::{AdminExtension, JsonResult};
+
+request! {
+    struct OverrideRequest {
+        what: Option<String> = text(16).required(),
+        rate: Option<i64> = integer(),
+    }
+}
 
 #[derive(Clone, Copy)]
 enum ProviderAction {
@@ -27,9 +35,9 @@ enum ProviderAction {
 }
 
 impl ProviderAction {
-    fn parse(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<Self> {
-        let rate = object.integer("rate", problems).and_then(|rate| u32::try_from(rate).ok());
-        let action = match (object.required_text("what", single_line(16), problems)?.as_str(), rate) {
+    fn parse(OverrideRequest { what, rate }: OverrideRequest, problems: &mut Problems) -> Option<Self> {
+        let rate = rate.and_then(|rate| u32::try_from(rate).ok());
+        let action = match (what?.as_str(), rate) {
             ("try_one", _) => Ok(Self::TrialCall),
             ("drain", Some(1..=ProviderOverride::MAX_RATE)) => Ok(Self::LimitRate(rate)),
             ("drain", _) => {
@@ -90,7 +98,7 @@ pub(crate) async fn apply_override(
     Id(provider): Id<String>,
     request: Request,
 ) -> Result<(), Problem> {
-    let action = api.parse_fields(request, &["what", "rate"], ProviderAction::parse).await?;
+    let action = api.parse_fields(request, ProviderAction::parse).await?;
     let (policy, now) = ((api.deps.policy)(), api.deps.clock.now());
     if !policy.providers.contains_key(&provider) {
         return Err(Problem::not_found());

@@ -22,8 +22,11 @@ use belfry_core::ports::search::{NamedRecipient, SearchQuery};
 use belfry_core::ports::suppressions::{Addressee, supports_suppression};
 use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
 use belfry_domain::ChannelKind;
-use belfry_service::request::address;
-use belfry_service::request::fields::{ObjectReader, Problems, single_line};
+use belfry_service::request::fields::Problems;
+use belfry_service::request::json::Node;
+use belfry_service::request::object::request;
+use belfry_service::request::schema::Kind;
+use belfry_service::request::{address, rules};
 use serde_json::{Value, json};
 
 use crate::{AdminExtension, JsonResult};
@@ -31,11 +34,25 @@ use crate::{AdminExtension, JsonResult};
 /// Number of a recipient's latest notifications whose addresses are checked for suppressions.
 const MAX_NOTIFICATIONS_TO_CHECK: u16 = 20;
 
+request! {
+    struct RecipientLookup {
+        recipient: Option<String> = text(255).required(),
+    }
+
+    struct RecipientQuery {
+        query: Option<String> = custom(Kind::String, read_search_text),
+        cursor: Option<String> = text(4_096),
+        reveal: Option<bool> = boolean(),
+    }
+}
+
+/// An empty search box lists everybody.
+fn read_search_text(node: &Node<'_>, problems: &mut Problems) -> Option<String> {
+    if node.text().is_some_and(|text| text.trim().is_empty()) { None } else { rules::text(255).read(node, problems) }
+}
+
 async fn parse_recipient_id(api: &Api, request: Request) -> Result<String, Problem> {
-    api.parse_fields(request, &["recipient"], |object, problems| {
-        object.required_text("recipient", single_line(255), problems)
-    })
-    .await
+    api.parse_fields(request, |RecipientLookup { recipient }, _| recipient).await
 }
 
 fn named_recipient(api: &Api, owner: &Owner, name: String) -> NamedRecipient {
@@ -49,19 +66,10 @@ pub(crate) async fn list(
     auth: Authorized<CanRead>,
     request: Request,
 ) -> JsonResult {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let reveal = object.get("reveal").map_or("false", |node| node.raw);
-        if !["true", "false"].contains(&reveal) {
-            problems.add("/reveal", "must be true or false");
-        }
-        // An empty search box lists everybody.
-        let is_blank = object.get("query").and_then(|node| node.text()).is_some_and(|text| text.trim().is_empty());
-        let text = if is_blank { None } else { object.text("query", single_line(255), problems) };
-        Some((text, object.text("cursor", single_line(4_096), problems), reveal == "true"))
-    };
-    let (text, cursor, is_reveal_requested) = api.parse_fields(request, &["query", "cursor", "reveal"], parse).await?;
+    let RecipientQuery { query: text, cursor, reveal } =
+        api.parse_fields(request, |query: RecipientQuery, _| Some(query)).await?;
     let owner = auth.caller.owner();
-    let reveals_addresses = is_reveal_requested && session.permissions.contains(&DashboardPermission::Operate);
+    let reveals_addresses = reveal == Some(true) && session.permissions.contains(&DashboardPermission::Operate);
     if reveals_addresses {
         api.call_store("audit", admin.audit_view(&session.name, &owner, "recipients' addresses")).await?;
     }

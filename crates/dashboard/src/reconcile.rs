@@ -8,14 +8,23 @@ use belfry_api::problem::{Code, Problem};
 use belfry_api::request::auth::{Authorized, CanAdmin};
 use belfry_api::request::body::MAX_BODY_BYTES;
 use belfry_api::state::SharedApi;
+use belfry_domain::UnixMs;
 use belfry_maintenance::reconcile::compare::IntentSource as _;
 use belfry_maintenance::reconcile::store::ReconcileStore;
 use belfry_maintenance::reconcile::{ReconcileReport, TimeRange, to_timestamp};
-use belfry_service::request::fields::{ObjectReader, Problems};
+use belfry_service::request::fields::Problems;
+use belfry_service::request::object::request;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::{AdminExtension, JsonResult};
+
+request! {
+    struct Period {
+        from: Option<UnixMs> = timestamp(),
+        until: Option<UnixMs> = timestamp(),
+    }
+}
 
 pub(crate) fn routes() -> Router<SharedApi> {
     Router::new()
@@ -75,16 +84,15 @@ async fn request_run(
     request: Request,
 ) -> Result<(), Problem> {
     let now = api.deps.clock.now();
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let (from, until) =
-            (object.instant("from", problems), object.instant("until", problems).map_or(now, |time| time.min(now)));
+    let parse = |Period { from, until }, problems: &mut Problems| {
+        let until = until.map_or(now, |time| time.min(now));
         if from.is_none_or(|from| from >= until) {
             problems.add("/from", "must be a time before until, and before now");
         }
         Some(TimeRange::new(from?, until))
     };
     let (reconcile_store, period) =
-        (authorize_reconcile_store(&api, &admin, &auth)?, api.parse_fields(request, &["from", "until"], parse).await?);
+        (authorize_reconcile_store(&api, &admin, &auth)?, api.parse_fields(request, parse).await?);
     let is_queued = api.call_store("reconcile", reconcile_store.request_run(period, &auth.caller.key_id)).await?;
     let detail = "Too many reconciliation runs are waiting. Check that a node has the scheduler role.";
     is_queued.then_some(()).ok_or_else(|| Problem::new(Code::InvalidState, detail))

@@ -18,7 +18,7 @@ use belfry_domain::subject::CallSubject;
 use belfry_domain::{ChannelKind, Delivery, DeliveryId, Notification, NotificationId, UnixMs, plural};
 use belfry_service::pauses::describe_pause_target;
 use belfry_service::request::address;
-use belfry_service::request::fields::{ObjectReader, Problems, read_text, single_line};
+use belfry_service::request::object::request;
 use belfry_templates::inputs::RenderInputs;
 use futures::future::try_join_all;
 use serde::Serialize;
@@ -161,31 +161,18 @@ async fn blocking_rules(
     Ok(rules)
 }
 
-/// The deliveries whose caps to check, and the phone number that the user searched for. The number is needed because a
-/// login code's phone number is purged together with its content.
-struct CapQuery {
-    deliveries: Vec<DeliveryId>,
-    phone_number: Option<String>,
-    cap_name: Option<String>,
+request! {
+    struct CapQuery {
+        /// The deliveries whose caps to check. Other ids are ignored.
+        deliveries: Vec<DeliveryId> = list(MAX_DELIVERIES, text(64).then(|id, _| id.parse::<DeliveryId>().ok())),
+        /// The phone number that the user searched for, because a login code's number is purged with its content.
+        address: Option<String> = text(4_096).then(|text, _| Some(address::parse_phone(&text).ok()?.0)),
+        /// The name of a cap.
+        name: Option<String> = text(64),
+    }
 }
 
 impl CapQuery {
-    const FIELDS: &[&str] = &["deliveries", "address", "name"];
-
-    fn parse(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<Self> {
-        let id_nodes = object.list("deliveries", MAX_DELIVERIES, problems).into_iter();
-        let deliveries = id_nodes
-            .filter_map(|(pointer, node)| read_text(node, &pointer, single_line(64), problems)?.parse().ok())
-            .collect();
-        let phone_number =
-            object.text("address", single_line(4_096), problems).and_then(|text| address::parse_phone(&text).ok());
-        Some(Self {
-            deliveries,
-            phone_number: phone_number.map(|phone_number| phone_number.0),
-            cap_name: object.text("name", single_line(64), problems),
-        })
-    }
-
     /// Returns the caps that apply to the deliveries, listing each ledger once.
     async fn distinct_caps(&self, api: &Api, owner: &Owner) -> Result<Vec<(CapUsage, CapLimit)>, Problem> {
         let reads = self.deliveries.iter().map(|id| api.deps.deliveries.read_by_delivery(owner, *id));
@@ -198,7 +185,7 @@ impl CapQuery {
                 let phone_number = sms_inputs
                     .and_then(|stored| stored.to.phone)
                     .map(|stored| stored.0)
-                    .or_else(|| self.phone_number.clone());
+                    .or_else(|| self.address.clone());
                 for (cap, ledger) in applicable_caps(api, (delivery, notification), phone_number.as_deref()) {
                     if usages.iter().all(|(_, seen_ledger)| *seen_ledger != ledger) {
                         usages.push((CapUsage::new(cap, delivery, notification), ledger));
@@ -240,7 +227,7 @@ pub(crate) async fn list_cap_usage(
     auth: Authorized<CanRead>,
     request: Request,
 ) -> JsonResult {
-    let query = api.parse_fields(request, CapQuery::FIELDS, CapQuery::parse).await?;
+    let query = api.parse_fields(request, |query: CapQuery, _| Some(query)).await?;
     let usages = query.distinct_caps(&api, &auth.caller.owner()).await?;
     let lookups = try_join_all(usages.iter().map(|(_, ledger)| admin.deps.support.cap_usage(*ledger)));
     let current_usages = api.call_store("caps", lookups).await?;
@@ -259,9 +246,9 @@ pub(crate) async fn lift_cap(
     auth: Authorized<CanRead>,
     request: Request,
 ) -> Result<(), Problem> {
-    let query = api.parse_fields(request, CapQuery::FIELDS, CapQuery::parse).await?;
+    let query = api.parse_fields(request, |query: CapQuery, _| Some(query)).await?;
     let usages = query.distinct_caps(&api, &auth.caller.owner()).await?;
     let (_, ledger) =
-        usages.iter().find(|(usage, _)| Some(&usage.cap) == query.cap_name.as_ref()).ok_or_else(Problem::not_found)?;
+        usages.iter().find(|(usage, _)| Some(&usage.cap) == query.name.as_ref()).ok_or_else(Problem::not_found)?;
     api.call_store("caps", admin.deps.support.lift_cap_once(*ledger)).await
 }

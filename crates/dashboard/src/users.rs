@@ -16,28 +16,63 @@ use belfry_api::api_keys::secret;
 use belfry_api::key_audit::PendingAudit;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::auth::{Authorized, CanAdmin};
+use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
 use belfry_api::server::PeerAddress;
 use belfry_api::state::SharedApi;
 use belfry_core::ports::StoreError;
 use belfry_domain::plural;
-use belfry_service::request::fields::{ObjectReader, Problems, single_line};
+use belfry_service::request::fields::Problems;
+use belfry_service::request::json::Node;
+use belfry_service::request::object::{Field, RequestObject as _, request};
+use belfry_service::request::rules::{self, Reader, Rule};
 use serde_json::{Value, json};
 
 use crate::session_auth::{SESSION_COOKIE, cookie_value, session_token};
 use crate::{AdminExtension, JsonResult};
 
-fn parse_user_name(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<String> {
-    let user_name = object.required_text("name", single_line(64), problems)?.trim().to_lowercase();
-    if !is_valid_user_name(&user_name) {
-        problems.add("/name", "must be letters and digits, or an email address");
+request! {
+    struct Login {
+        name: Option<String> = user_name(),
+        password: Field<String> = text(256).required(),
+        /// The setup token, with which the first user is created.
+        first: Option<String> = text(512),
     }
-    Some(user_name)
+
+    struct PasswordChange {
+        old: Option<String> = text(256).required(),
+        password: Field<String> = new_password(),
+    }
+
+    struct UserRequest {
+        name: Field<String> = user_name(),
+        role: Option<String> = text(16).required(),
+        password: Field<String> = new_password(),
+    }
 }
 
-fn parse_new_password(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<String> {
-    object.parse_text("password", problems, |text| {
-        (12..=256).contains(&text.chars().count()).then(|| text.into()).ok_or("must have 12 to 256 characters")
+fn user_name<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::text(64).required().then(|text: String, problems| {
+        let name = text.trim().to_lowercase();
+        if !is_valid_user_name(&name) {
+            problems.add("", "must be letters and digits, or an email address");
+        }
+        Some(name)
     })
+}
+
+fn new_password<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::line().ensure(|text| (12..=256).contains(&text.chars().count()), "must have 12 to 256 characters")
+}
+
+/// Returns the user name, the password and the setup token.
+fn parse_login(json: &Node<'_>) -> Result<(String, String, Option<String>), Problem> {
+    Login::parse_with(json, |Login { name, mut password, first }, problems| {
+        if first.is_some() {
+            Field::read(json, "password", &new_password()).take(problems);
+        }
+        Some((name?, password.take(problems)?, first))
+    })
+    .map_err(Problem::invalid)
 }
 
 /// Runs a store call with a longer timeout, for calls that wait in the password hashing queue.
@@ -141,17 +176,9 @@ pub(crate) async fn log_in(
     key: Result<Authorized<CanAdmin>, Problem>,
     request: Request,
 ) -> Result<Response, Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let setup_token =
-            object.text("first", single_line(512), problems).inspect(|_| drop(parse_new_password(object, problems)));
-        Some((
-            parse_user_name(object, problems)?,
-            object.required_text("password", single_line(256), problems)?,
-            setup_token,
-        ))
-    };
     let (headers, client) = (request.headers().clone(), client_address(&admin, &request));
-    let (name, password, setup_token) = api.parse_fields(request, &["name", "password", "first"], parse).await?;
+    let (name, password, setup_token) =
+        parse_login(&api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?.json()?)?;
     let requester = if setup_token.is_some() {
         LoginRequester::Trusted
     } else {
@@ -208,10 +235,8 @@ pub(crate) async fn change_password(
     Extension(session): Extension<Session>,
     request: Request,
 ) -> Result<Response, Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        Some((object.required_text("old", single_line(256), problems)?, parse_new_password(object, problems)?))
-    };
-    let (current_password, new_password) = api.parse_fields(request, &["old", "password"], parse).await?;
+    let parse = |PasswordChange { old, mut password }, problems: &mut Problems| Some((old?, password.take(problems)?));
+    let (current_password, new_password) = api.parse_fields(request, parse).await?;
     let current_proof = verify_password(&api, &admin, LoginRequester::Trusted, &session.name, current_password).await?;
     let new_proof = with_hashing_timeout(&api, admin.set_password(current_proof, new_password))
         .await?
@@ -228,17 +253,17 @@ pub(crate) async fn change_user(
     admin: AdminExtension,
     request: Request,
 ) -> Result<(), Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let role = Some(object.required_text("role", single_line(16), problems)?).filter(|role| role != "none");
+    let parse = |UserRequest { mut name, role, mut password }, problems: &mut Problems| {
+        let role = Some(role?).filter(|role| role != "none");
         let role = serde_json::from_value(json!(role))
             .map_err(|_| problems.add("/role", "must be viewer, support, editor, operator, admin or none"))
             .ok()?;
         Some(UserChange {
-            name: parse_user_name(object, problems)?,
+            name: name.take(problems)?,
             role,
-            password: parse_new_password(object, problems),
+            password: password.take(problems),
             only_if_no_admin: false,
         })
     };
-    apply_user_change(&api, &admin, api.parse_fields(request, &["name", "role", "password"], parse).await?).await
+    apply_user_change(&api, &admin, api.parse_fields(request, parse).await?).await
 }

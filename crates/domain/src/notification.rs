@@ -102,6 +102,7 @@ pub struct WorkflowOrigin {
 
 /// A template as frozen at accept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct TemplateRef {
     pub name: String,
     /// Content-addressed: the same files give the same version.

@@ -11,6 +11,7 @@ use belfry_core::policy::Policy;
 use belfry_core::ports::claim_at_accept::{ClaimOffer, LocalWorker, PendingAccept};
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::{Claim, DeliveryStore, MAX_BATCH_ITEMS, NewNotification};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::pause::{self, Pause};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Delivery, DeliveryId, Lane, Notification, UnixMs};
@@ -168,10 +169,10 @@ fn is_paused(policy: &Policy, pauses: &[Pause], delivery: &Delivery, notificatio
 }
 
 /// Starts the attempts of granted claims. Claims of concurrent accepts share one consent lookup.
-pub(super) async fn start_attempts(engine: SharedState) {
+pub(super) async fn start_attempts(engine: SharedState, context: WorkerContext) {
     let mut granted_claims = Vec::new();
     loop {
-        engine.accept_offers.claim_granted.notified().await;
+        context.idle(engine.accept_offers.claim_granted.notified()).await;
         // One store reply completes many accepts. Yield, so that they can all add their claims to this batch.
         yield_once().await;
         std::mem::swap(&mut granted_claims, &mut *engine.accept_offers.lock_granted_claims());

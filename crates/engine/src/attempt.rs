@@ -11,8 +11,10 @@ use belfry_core::message::OutgoingMessage;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{ConfiguredProvider, DeviceScope, Policy, Route};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{Claim, MarkAttemptedRequest, Owner, WriteResult};
 use belfry_core::ports::provider::{CallContext, UpstreamService};
+use belfry_core::stored::NEWER_RETRY_DELAY;
 use belfry_domain::admission::{AdmissionVerdict, check_expiry_and_stop_requests};
 use belfry_domain::caps::Cap;
 use belfry_domain::delivery::{DeferReason, ParkReason, State};
@@ -182,6 +184,12 @@ impl EngineState {
         {
             counter.record_sent(settled_delivery, &claim.notification, self.deps.clock.now());
         }
+    }
+
+    /// Reports a [`StoreError::Newer`], and defers the delivery so that an upgraded node can take it.
+    pub(super) fn defer_for_newer_version(&self, error: StoreError) -> DeliveryEvent {
+        self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "read", error });
+        self.defer_for(NEWER_RETRY_DELAY, DeferReason::Retry)
     }
 
     pub(super) fn defer_for(&self, delay: std::time::Duration, reason: DeferReason) -> DeliveryEvent {
@@ -442,6 +450,9 @@ impl<'a> Attempt<'a> {
                 Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::ShutDown) }
             }
         };
+        if let Some(error) = call.newer_record.get() {
+            return self.engine.defer_for_newer_version(error.clone());
+        }
         let duration = clock.monotonic().saturating_sub(started_at);
         tracer.inspect(|tracer| tracer.record_call(self.claim, duration, &outcome));
         self.engine.call_slots.record_duration(&claimed.delivery.lane.provider, duration);

@@ -10,6 +10,7 @@ use std::time::Duration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::worker::WorkerContext;
 use futures::future::BoxFuture;
 use tokio::sync::{Mutex, Notify, mpsc, oneshot};
 
@@ -97,18 +98,18 @@ pub(super) trait BatchItemResult {
 }
 
 impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
-    pub(super) async fn run(&self) {
+    pub(super) async fn run(self: Arc<Self>, context: WorkerContext) {
         tokio::select! {
             biased;
-            () = self.write_new_batches() => {}
+            () = self.write_new_batches(&context) => {}
             () = self.retry_failed_writes() => {}
         }
     }
 
-    async fn write_new_batches(&self) {
+    async fn write_new_batches(&self, context: &WorkerContext) {
         let mut receiver = self.receiver.lock().await;
         let mut batch = Vec::with_capacity(MAX_BATCH_ITEMS);
-        while receiver.recv_many(&mut batch, MAX_BATCH_ITEMS).await > 0 {
+        while context.idle(receiver.recv_many(&mut batch, MAX_BATCH_ITEMS)).await > 0 {
             self.fill_batch(&mut receiver, &mut batch).await;
             self.write_batch(std::mem::take(&mut batch)).await;
         }

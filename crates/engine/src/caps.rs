@@ -81,15 +81,8 @@ impl CapWriter {
 
 impl CapLoops {
     pub(super) fn start(self, engine: &SharedState) {
-        let Self { reserve, finalize } = self;
-        engine.spawn_supervised("take batches", move |_| {
-            let reserve = reserve.clone();
-            async move { reserve.run().await }
-        });
-        engine.spawn_supervised("end batches", move |_| {
-            let finalize = finalize.clone();
-            async move { finalize.run().await }
-        });
+        engine.supervisor.spawn("take batches", self.reserve, BatchLoop::run);
+        engine.supervisor.spawn("end batches", self.finalize, BatchLoop::run);
     }
 }
 

@@ -5,8 +5,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::{Claim, ClaimBatch, ClaimRequest, DueUrgency, MAX_BATCH_ITEMS};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::pause::Pause;
 use belfry_domain::{Lane, Priority};
 use futures::future::OptionFuture;
@@ -21,7 +23,7 @@ use crate::{IsolatedAttemptGuard, attempt, consent, pauses, provider_lanes};
 const REROUTE_CONCURRENCY: u16 = 64;
 const STORE_RETRY_DELAY: Duration = Duration::from_millis(250);
 
-pub(super) async fn run(engine: SharedState) {
+pub(super) async fn run(engine: SharedState, context: WorkerContext) {
     let mut store_unavailable = false;
     let mut last_request_claimed_work = false;
     loop {
@@ -34,7 +36,7 @@ pub(super) async fn run(engine: SharedState) {
         let ClaimableLanes { lanes, recheck_at, awaits_permit } = claimable_lanes(&engine);
         if lanes.is_empty() {
             drop(claim_guard);
-            wait_for_work(&engine, Some(permit_freed), recheck_at, false).await;
+            context.idle(wait_for_work(&engine, Some(permit_freed), recheck_at, false)).await;
             continue;
         }
         let is_isolated = !last_request_claimed_work
@@ -42,6 +44,7 @@ pub(super) async fn run(engine: SharedState) {
             && engine.isolated_may_be_due.swap(false, Ordering::Relaxed);
         let result = claim_and_start(&engine, &lanes, is_isolated).await;
         drop(claim_guard);
+        context.report_progress();
         match result {
             Ok((started_count, next_due)) => {
                 if std::mem::take(&mut store_unavailable) {
@@ -55,7 +58,7 @@ pub(super) async fn run(engine: SharedState) {
                     let wake_at = next_due.map_or(recheck_at, |wake_at| wake_at.min(recheck_at));
                     // Wake on a freed permit only if a lane is waiting for one. Otherwise every delivery that was
                     // claimed at accept would be followed by an empty claim request.
-                    wait_for_work(&engine, awaits_permit.then_some(permit_freed), wake_at, true).await;
+                    context.idle(wait_for_work(&engine, awaits_permit.then_some(permit_freed), wake_at, true)).await;
                 }
             }
             Err(error) => {
@@ -181,7 +184,7 @@ async fn claim_and_start(
     engine: &SharedState,
     lanes: &[(Lane, u16)],
     is_isolated: bool,
-) -> Result<(usize, Option<MonotonicTime>), belfry_core::ports::StoreError> {
+) -> Result<(usize, Option<MonotonicTime>), StoreError> {
     // Read the clock before the store request: this worker's lease must end no later than the store's.
     let requested_at = engine.deps.clock.monotonic();
     let request = ClaimRequest {
@@ -195,7 +198,13 @@ async fn claim_and_start(
         // The response may have been lost after the claims were made. Retrying with the same nonce returns them.
         Err(_) => engine.deps.deliveries.claim(request).await?,
     };
-    let ClaimBatch { claims, next_due } = response;
+    let ClaimBatch { claims, mut next_due, has_postponed_newer } = response;
+    if has_postponed_newer {
+        let error = StoreError::Newer("a delivery or its notification");
+        engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "claim", error });
+        // The postponed deliveries used up part of the request's limit, so others may be due behind them.
+        next_due = Some(engine.deps.clock.now());
+    }
     let started_count = claims.len();
     if !is_isolated {
         record_backlogs(engine, lanes, &claims);

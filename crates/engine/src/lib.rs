@@ -48,14 +48,14 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::message::{Address, RenderedContent};
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::observe::TelemetrySink;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::sender_refusals::SenderRefusal;
 use belfry_core::policy::{ConfiguredProvider, Policy};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::claim_at_accept::LocalWorker;
-use belfry_core::ports::clock::{BoxFuture, Clock, MonotonicTime, Rng, TaskSpawner};
+use belfry_core::ports::clock::{Clock, MonotonicTime, Rng, TaskSpawner};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::endpoints::EndpointStore;
@@ -64,10 +64,10 @@ use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::provider::Receipt;
 use belfry_core::ports::recipients::{PlannedDevice, RecipientStore};
 use belfry_core::ports::suppressions::SuppressionStore;
+use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::StepContext;
 use belfry_domain::{ChannelKind, DeliveryId, Lane, NotificationId, Priority};
-use futures::FutureExt;
 use tokio::sync::{Notify, mpsc, watch};
 
 /// A message rendered from the inputs frozen at accept time.
@@ -177,6 +177,7 @@ impl EngineRoles {
 pub(crate) struct EngineState {
     deps: EngineDeps,
     settings: EngineSettings,
+    supervisor: Supervisor,
     leases: leases::LeaseTable,
     permits: permits::Permits,
     accept_offers: accept_offers::AcceptOffers,
@@ -236,6 +237,7 @@ impl Engine {
         let worker_name = roles.work.then_some(settings.worker_name.as_str());
         let accept_offers = accept_offers::AcceptOffers::new(worker_name, deps.rng.next_u64());
         let state = Arc::new(EngineState {
+            supervisor: Supervisor::new(deps.tasks.clone(), deps.clock.clone(), deps.telemetry.clone()),
             leases: leases::LeaseTable::new(deps.clock.clone()),
             permits: permits::Permits::default(),
             accept_offers,
@@ -348,15 +350,8 @@ impl Engine {
 
 impl EngineState {
     fn start_worker_tasks(self: &Arc<Self>, loops: settle::SettlerLoops, receipts: mpsc::Receiver<Receipt>) {
-        let (settles, attempt_marks) = (loops.settles, loops.attempt_marks);
-        self.spawn_supervised("settle batches", move |_| {
-            let settles = settles.clone();
-            async move { settles.run().await }
-        });
-        self.spawn_supervised("spend batches", move |_| {
-            let attempt_marks = attempt_marks.clone();
-            async move { attempt_marks.run().await }
-        });
+        self.supervisor.spawn("settle batches", loops.settles, batcher::BatchLoop::run);
+        self.supervisor.spawn("spend batches", loops.attempt_marks, batcher::BatchLoop::run);
         self.spawn_supervised("pacer", rate_limiter::run);
         self.spawn_supervised("claimer", claimer::run);
         self.spawn_supervised("accepted claims", accept_offers::start_attempts);
@@ -364,23 +359,16 @@ impl EngineState {
         self.spawn_supervised("renewer", renewer::run);
         self.spawn_supervised("sparing", token_restore::run);
         let receiver = Arc::new(tokio::sync::Mutex::new(receipts));
-        self.spawn_supervised("receipts", move |state| receipts::run(state, receiver.clone()));
+        self.spawn_supervised("receipts", move |state, context| receipts::run(state, receiver.clone(), context));
     }
 
-    /// Spawns `run` and restarts it after a panic. A task that died silently would stop deliveries permanently.
+    /// Spawns a worker that runs on the engine's state.
     fn spawn_supervised<F, R>(self: &Arc<Self>, name: &'static str, run: F)
     where
-        F: Fn(Arc<Self>) -> R + Send + Sync + 'static,
+        F: Fn(Arc<Self>, WorkerContext) -> R + Send + Sync + 'static,
         R: Future<Output = ()> + Send + 'static,
     {
-        let state = self.clone();
-        let task: BoxFuture = Box::pin(async move {
-            while std::panic::AssertUnwindSafe(run(state.clone())).catch_unwind().await.is_err() {
-                state.deps.telemetry.record(&TelemetryEvent::TaskPanicked { task: name });
-                state.sleep(Duration::from_secs(1)).await;
-            }
-        });
-        self.deps.tasks.spawn(name, task);
+        self.supervisor.spawn(name, self.clone(), run);
     }
 
     async fn sleep(&self, duration: Duration) {

@@ -9,6 +9,7 @@ use belfry_core::observe::{PauseEvent, TelemetryEvent};
 use belfry_core::pause_cache::PauseSnapshot;
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::StoreError;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::pause::{self, Pause};
 use belfry_domain::subject::CallSubject;
@@ -23,7 +24,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// A read that takes longer is abandoned: the store is hanging, and the last list read stays in effect.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub(super) async fn run(engine: SharedState) {
+pub(super) async fn run(engine: SharedState, context: WorkerContext) {
     let mut pause_changes = engine.deps.pauses.subscribe();
     pause_changes.mark_changed();
     let (mut reported_count, mut is_store_unavailable) = (None, false);
@@ -43,7 +44,7 @@ pub(super) async fn run(engine: SharedState) {
                         return;
                     }
                 }
-                () = engine.deps.clock.sleep_until(next_refresh) => break,
+                () = context.sleep_until(next_refresh) => break,
             }
             let snapshot = pause_changes.borrow_and_update().1.clone();
             if let Some(snapshot) = snapshot {

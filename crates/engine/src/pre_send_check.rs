@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::pause_cache::{PauseCache, PauseSnapshot};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::provider::LeaseGate;
 use belfry_domain::admission::AdmissionVerdict;
@@ -92,12 +93,13 @@ impl Attempt<'_> {
     }
 
     /// Whether an operator, or a receipt for an earlier call, has stopped the delivery. If the store does not respond,
-    /// the state read with the claim applies.
+    /// the state read with the claim applies. A change that only a newer version can read may be a stop.
     async fn is_stop_requested(&self, delivery: &Delivery) -> bool {
         let deliveries = self.engine.deps.deliveries.load(vec![delivery.id]).await;
-        deliveries.is_ok_and(|deliveries| {
-            deliveries.iter().any(|stored| stored.stop_request.is_some() || stored.is_reported_accepted())
-        })
+        matches!(deliveries, Err(StoreError::Newer(_)))
+            || deliveries.is_ok_and(|deliveries| {
+                deliveries.iter().any(|stored| stored.stop_request.is_some() || stored.is_reported_accepted())
+            })
     }
 
     /// Creates the [`SendGate`] for the delivery's call.
@@ -129,7 +131,6 @@ mod tests {
 
     use super::*;
     use crate::leases::LeaseTable;
-    use belfry_core::ports::StoreError;
     use belfry_core::ports::deliveries::ClaimToken;
     use belfry_core::ports::due::{DueIndex, DueQuery};
     use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore, PutPauseResult, WaitingPage};

@@ -11,6 +11,7 @@ use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::policy::Policy;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::paces::{SHARE_LEASE, ShareRequest};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::pace::TokenBucket;
 use belfry_domain::warm_up::EffectivePace;
 use belfry_domain::{Lane, Pace, PacePlan, Priority, UnixMs};
@@ -235,7 +236,7 @@ impl SendRateLimiter {
     }
 }
 
-pub(super) async fn run(engine: SharedState) {
+pub(super) async fn run(engine: SharedState, context: WorkerContext) {
     let mut policy_receiver = engine.deps.policy.clone();
     let mut can_reload = true;
     while !engine.rate_limiter.is_stopped.load(Ordering::SeqCst) {
@@ -247,8 +248,8 @@ pub(super) async fn run(engine: SharedState) {
         let next_refresh = engine.deps.clock.monotonic() + SHARE_REFRESH_INTERVAL;
         tokio::select! {
             biased;
-            changed = policy_receiver.changed(), if can_reload => can_reload = changed.is_ok(),
-            () = engine.deps.clock.sleep_until(next_refresh), if has_limits => {}
+            changed = context.idle(policy_receiver.changed()), if can_reload => can_reload = changed.is_ok(),
+            () = context.sleep_until(next_refresh), if has_limits => {}
         }
     }
 }

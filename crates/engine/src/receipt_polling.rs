@@ -5,6 +5,7 @@
 //! provider does not delay the recovery of leases. Two nodes may poll for the same receipt, which is applied once.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use belfry_core::message::Address;
@@ -15,6 +16,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::provider::ReceiptPoller;
 use belfry_core::ports::recipients::{DeadToken, DeviceRef};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::device::TokenRejection;
 use belfry_domain::report::{DeliveryReport, PollResult};
 use belfry_domain::{Delivery, DeliveryEvent, ReasonCode};
@@ -38,15 +40,13 @@ pub(super) fn ensure_running(engine: &SharedState) {
     if engine.is_polling_receipts.swap(true, Ordering::SeqCst) {
         return;
     }
-    let guard = RunningGuard(engine.clone());
-    let task = async move {
+    let guard = Arc::new(RunningGuard(engine.clone()));
+    engine.supervisor.spawn("receipt polling", guard, |guard, context| async move {
         let engine = &guard.0;
-        if let Err(error) = poll_due_receipts(engine).await {
+        if let Err(error) = poll_due_receipts(engine, &context).await {
             engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "apply", error });
         }
-        drop(guard);
-    };
-    engine.deps.tasks.spawn("receipt polling", Box::pin(task));
+    });
 }
 
 /// Clears the running flag on drop, so that the sweeper can restart the task however it ended.
@@ -58,7 +58,7 @@ impl Drop for RunningGuard {
     }
 }
 
-async fn poll_due_receipts(engine: &EngineState) -> Result<(), StoreError> {
+async fn poll_due_receipts(engine: &EngineState, context: &WorkerContext) -> Result<(), StoreError> {
     loop {
         let policy = engine.policy();
         let due_deliveries =
@@ -73,6 +73,7 @@ async fn poll_due_receipts(engine: &EngineState) -> Result<(), StoreError> {
         for (poller, deliveries) in by_provider.values() {
             poll_provider(engine, *poller, deliveries).await?;
         }
+        context.report_progress();
         if is_last_page {
             return Ok(());
         }

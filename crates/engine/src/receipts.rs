@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::provider::Receipt;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::DeliveryEvent;
 use tokio::sync::{Mutex, mpsc};
 
@@ -17,17 +18,18 @@ use crate::settle::{ApplyEventError, SharedState};
 const MAX_PENDING_RECEIPTS: usize = 10_000;
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
-pub(super) async fn run(engine: SharedState, receiver: Arc<Mutex<mpsc::Receiver<Receipt>>>) {
+pub(super) async fn run(engine: SharedState, receiver: Arc<Mutex<mpsc::Receiver<Receipt>>>, context: WorkerContext) {
     let mut receiver = receiver.lock().await;
     let mut pending_receipts: VecDeque<Receipt> = VecDeque::new();
     loop {
         let received = tokio::select! {
             biased;
-            received = receiver.recv() => received,
+            received = context.idle(receiver.recv()) => received,
             () = engine.sleep(RETRY_DELAY), if !pending_receipts.is_empty() => {
                 for _ in 0..pending_receipts.len() {
                     if let Some(receipt) = pending_receipts.pop_front() {
                         apply_receipt(&engine, receipt, &mut pending_receipts).await;
+                        context.report_progress();
                     }
                 }
                 continue;

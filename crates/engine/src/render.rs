@@ -1,6 +1,7 @@
 //! Renders the message for a call from the inputs frozen at accept time.
 
 use belfry_core::message::{OutgoingMessage, RenderedContent, hash_with_settings};
+use belfry_core::ports::StoreError;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::{Delivery, DeliveryEvent, Reason, ReasonCode};
 
@@ -29,6 +30,9 @@ impl<'a> Attempt<'a> {
             Ok(rendered) => rendered,
             Err(MessageRenderError::Permanent(location)) => {
                 return Err(DeliveryEvent::BuildFailed(Reason::with_detail(ReasonCode::RenderFailed, location)));
+            }
+            Err(MessageRenderError::Store(error @ StoreError::Newer(_))) => {
+                return Err(self.engine.defer_for_newer_version(error));
             }
             Err(MessageRenderError::Store(_)) => {
                 return Err(self.engine.defer_for(TEMPLATE_RETRY_DELAY, DeferReason::Retry));

@@ -5,13 +5,14 @@ use std::collections::HashMap;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{ClaimToken, MAX_BATCH_ITEMS};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::DeliveryId;
 
 use crate::settle::SharedState;
 
-pub(super) async fn run(engine: SharedState) {
+pub(super) async fn run(engine: SharedState, context: WorkerContext) {
     loop {
-        engine.sleep(engine.shortest_lease() / 6).await;
+        context.sleep(engine.shortest_lease() / 6).await;
         for batch in engine.leases.due_for_renewal().chunks(MAX_BATCH_ITEMS) {
             let requested_at = engine.deps.clock.monotonic();
             let claims: Vec<(DeliveryId, ClaimToken)> = batch.iter().map(|lease| (lease.id, lease.token)).collect();

@@ -10,6 +10,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::WriteResult;
 use belfry_core::ports::due::DueQuery;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::pause::{Pause, paused_until};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Delivery, DeliveryEvent, Lane, Notification, StepContext, UnixMs, step};
@@ -24,14 +25,14 @@ const PASS_DELAYS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(2), Dura
 /// How far the clock of the node that deferred a delivery may be ahead of this node's.
 const CLOCK_SKEW_MARGIN: Duration = Duration::from_secs(10);
 
-pub(super) async fn run(engine: SharedState) {
+pub(super) async fn run(engine: SharedState, worker: WorkerContext) {
     let mut pause_changes = engine.deps.pauses.subscribe();
     let mut known_pauses = engine.current_pauses();
     let (mut remaining_delays, mut next_pass_at) = (PASS_DELAYS.iter(), None);
     loop {
         tokio::select! {
             biased;
-            changed = pause_changes.changed() => {
+            changed = worker.idle(pause_changes.changed()) => {
                 if changed.is_err() {
                     return;
                 }
@@ -42,7 +43,7 @@ pub(super) async fn run(engine: SharedState) {
                 remaining_delays = PASS_DELAYS.iter();
             }
             () = engine.deps.clock.sleep_until(next_pass_at.unwrap_or_default()), if next_pass_at.is_some() => {
-                if let Err(error) = resume_all_lanes(&engine).await {
+                if let Err(error) = resume_all_lanes(&engine, &worker).await {
                     engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "resume", error });
                 }
             }
@@ -57,12 +58,12 @@ fn is_any_lifted(previous: &[Pause], current: &[Pause], now: UnixMs) -> bool {
     previous.iter().any(|pause| !pause.is_expired(now) && !current.contains(pause))
 }
 
-async fn resume_all_lanes(engine: &EngineState) -> Result<(), StoreError> {
+async fn resume_all_lanes(engine: &EngineState, worker: &WorkerContext) -> Result<(), StoreError> {
     // The whole pass uses one due time, so that the resumed deliveries are claimed in the order of acceptance.
     let context = engine.step_context(None);
     for depth in engine.deps.deliveries.without_history().queue_depths().await?.lanes {
         if depth.waiting > 0 {
-            resume_lane(engine, depth.lane, context).await?;
+            resume_lane(engine, depth.lane, context, worker).await?;
         }
     }
     Ok(())
@@ -70,7 +71,12 @@ async fn resume_all_lanes(engine: &EngineState) -> Result<(), StoreError> {
 
 /// Resumes one lane's deliveries. Reads only the deliveries that come due within the longest recheck interval, since no
 /// pause defers a delivery for longer.
-async fn resume_lane(engine: &EngineState, lane: Lane, context: StepContext) -> Result<(), StoreError> {
+async fn resume_lane(
+    engine: &EngineState,
+    lane: Lane,
+    context: StepContext,
+    worker: &WorkerContext,
+) -> Result<(), StoreError> {
     let until = context.now.plus(Pause::MAX_RECHECK_INTERVAL + CLOCK_SKEW_MARGIN);
     let mut query = DueQuery { lane, after: context.now, until, limit: max_batch_size() };
     while !engine.is_draining() {
@@ -90,6 +96,7 @@ async fn resume_lane(engine: &EngineState, lane: Lane, context: StepContext) -> 
         let has_progressed = results.contains(&WriteResult::Done) || first_delivery.due_at < last_delivery.due_at;
         query.after =
             if has_progressed { last_delivery.due_at.minus(Duration::from_millis(1)) } else { last_delivery.due_at };
+        worker.report_progress();
     }
     Ok(())
 }

@@ -14,6 +14,7 @@ use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::{
     ActiveClaim, ClaimToken, LaneDepth, MAX_BATCH_ITEMS, PurgeRequest, ReclaimRequest, WriteResult,
 };
+use belfry_core::worker::WorkerContext;
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, Lane, UnixMs, step};
 
@@ -27,7 +28,7 @@ const PURGE_BATCH_SIZE: u16 = 512;
 /// For each claim, its lease end and when this sweeper first saw that value.
 type WatchedClaims = HashMap<(DeliveryId, ClaimToken), (UnixMs, MonotonicTime)>;
 
-pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState) {
+pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState, context: WorkerContext) {
     let mut watched_claims = WatchedClaims::new();
     let mut next_purge_at = engine.deps.clock.monotonic() + engine.settings.purge_interval;
     loop {
@@ -46,20 +47,20 @@ pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState) {
             engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
         }
         if PURGE_ENABLED && engine.deps.clock.monotonic() >= next_purge_at {
-            purge(&engine).await;
+            purge(&engine, &context).await;
             next_purge_at = engine.deps.clock.monotonic() + engine.settings.purge_interval;
         }
-        engine.sleep(sweep_interval(&engine)).await;
+        context.sleep(sweep_interval(&engine)).await;
     }
 }
 
 /// Tracks the lanes whose provider was removed. Runs on nodes that do not sweep.
-pub(super) async fn watch_orphaned_lanes(engine: SharedState) {
+pub(super) async fn watch_orphaned_lanes(engine: SharedState, context: WorkerContext) {
     loop {
         if let Err(error) = measure_lanes(&engine).await {
             engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "depths", error });
         }
-        engine.sleep(sweep_interval(&engine)).await;
+        context.sleep(sweep_interval(&engine)).await;
     }
 }
 
@@ -71,7 +72,7 @@ async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut Watch
     let active_claims = engine.deps.deliveries.list_active_claims(MAX_WATCHED_CLAIMS).await?;
     let expired_claims = find_reclaimable_claims(watched_claims, active_claims, engine.deps.clock.monotonic());
     for batch in expired_claims.chunks(MAX_BATCH_ITEMS) {
-        let deliveries = engine.deps.deliveries.load(batch.iter().map(|claim| claim.id).collect()).await?;
+        let deliveries = load_claimed_deliveries(engine, batch).await?;
         let deliveries_by_id: HashMap<DeliveryId, Delivery> =
             deliveries.into_iter().map(|delivery| (delivery.id, delivery)).collect();
         let mut transitions = Vec::new();
@@ -99,6 +100,25 @@ async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut Watch
         engine.request_isolated_claim();
     }
     Ok(())
+}
+
+/// Loads the claims' deliveries, except those that a newer version wrote, which an upgraded node reclaims.
+async fn load_claimed_deliveries(engine: &EngineState, claims: &[ActiveClaim]) -> Result<Vec<Delivery>, StoreError> {
+    let store = &engine.deps.deliveries;
+    match store.load(claims.iter().map(|claim| claim.id).collect()).await {
+        Err(error @ StoreError::Newer(_)) => {
+            engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
+        }
+        result => return result,
+    }
+    let mut deliveries = Vec::new();
+    for claim in claims {
+        match store.load(vec![claim.id]).await {
+            Err(StoreError::Newer(_)) => {}
+            result => deliveries.extend(result?),
+        }
+    }
+    Ok(deliveries)
 }
 
 /// Updates the watch list with the held claims and returns those that may be reclaimed.
@@ -169,7 +189,7 @@ async fn measure_lanes(engine: &EngineState) -> Result<(), StoreError> {
     Ok(())
 }
 
-async fn purge(engine: &EngineState) {
+async fn purge(engine: &EngineState, context: &WorkerContext) {
     let request = PurgeRequest {
         now: engine.deps.clock.now(),
         record_retention: engine.policy().record_retention,
@@ -178,6 +198,7 @@ async fn purge(engine: &EngineState) {
     loop {
         match engine.deps.deliveries.purge(request).await {
             Ok(purge_counts) => {
+                context.report_progress();
                 let total_purged = purge_counts.contents + purge_counts.records + purge_counts.tombstones;
                 if total_purged > 0 {
                     let belfry_core::ports::deliveries::PurgeCounts { contents, records, tombstones } = purge_counts;

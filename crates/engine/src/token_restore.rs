@@ -8,6 +8,7 @@ use belfry_core::policy::DeviceScope;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{DeadToken, MAX_DEAD_TOKEN_PAGE_SIZE};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::delivery::State;
 use belfry_domain::{Delivery, DeliveryEvent};
 
@@ -140,9 +141,9 @@ impl EngineState {
 
 /// Retries restores that could not be completed immediately. Runs as its own task, because the provider may never be
 /// called again.
-pub(super) async fn run(engine: SharedState) {
+pub(super) async fn run(engine: SharedState, context: WorkerContext) {
     loop {
-        engine.tokens.wait_for_pending_restores().await;
+        context.idle(engine.tokens.wait_for_pending_restores()).await;
         engine.sleep(RETRY_DELAY).await;
         for (provider, dead_tokens) in engine.tokens.take_pending_restores() {
             engine.restore_tokens(&provider, dead_tokens).await;

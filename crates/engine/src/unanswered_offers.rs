@@ -9,6 +9,7 @@ use std::time::Duration;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{ClaimToken, MAX_BATCH_ITEMS};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, State};
 use tokio::sync::Notify;
 
@@ -71,11 +72,11 @@ impl UnansweredOffers {
     }
 }
 
-pub(super) async fn run(engine: SharedState) {
+pub(super) async fn run(engine: SharedState, context: WorkerContext) {
     let unanswered = &engine.unanswered_offers;
     loop {
         if unanswered.is_empty() {
-            unanswered.delivery_added.notified().await;
+            context.idle(unanswered.delivery_added.notified()).await;
             continue;
         }
         match release_unused_claims(&engine).await {
@@ -89,7 +90,7 @@ pub(super) async fn run(engine: SharedState) {
             }
             Err(error) => engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "claim", error }),
         }
-        engine.sleep(CHECK_INTERVAL).await;
+        context.sleep(CHECK_INTERVAL).await;
     }
 }
 

@@ -14,6 +14,7 @@ use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::history::{ExpireRequest, HistoryEntry, MovableRequest, UpsertResult};
 use belfry_core::ports::retention::RecordVersion;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use futures::future::{join_all, try_join_all};
 
@@ -62,7 +63,7 @@ impl Mover {
     }
 
     /// Moves records as they become ready, without pausing while there is a backlog. Never returns.
-    pub async fn run(self) {
+    pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let (store, clock) = (&self.store, &self.store.clock);
         let poll_interval = (self.move_after / 4).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
         let (mut next_measure_at, mut has_caught_up) = (clock.monotonic(), true);
@@ -85,7 +86,7 @@ impl Mover {
                 }
                 (next_measure_at, has_caught_up) = (clock.monotonic() + MEASURE_INTERVAL, false);
             }
-            clock.sleep_until(clock.monotonic() + next_delay).await;
+            context.sleep(next_delay).await;
         }
     }
 
@@ -159,7 +160,7 @@ impl CombinedStore {
     }
 
     /// Calls [`Self::expire_once`] at the given interval. Never returns.
-    pub async fn run_expiry(self: Arc<Self>, interval: Duration) {
+    pub async fn run_expiry(self: Arc<Self>, interval: Duration, context: WorkerContext) {
         loop {
             // Skipped during an outage, which the monitor has already reported.
             if !self.breaker.is_down()
@@ -167,7 +168,7 @@ impl CombinedStore {
             {
                 self.report(HistoryEvent::Failed { operation: "expire", error: error.to_string() });
             }
-            self.clock.sleep_until(self.clock.monotonic() + interval).await;
+            context.sleep(interval).await;
         }
     }
 }

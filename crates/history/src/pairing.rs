@@ -164,6 +164,6 @@ impl Pairing {
 
 /// Treats any error from identifying or binding the database as an outage.
 fn to_outage(error: StoreError) -> StoreError {
-    let (StoreError::Unavailable(reason) | StoreError::Corrupt(reason)) = error;
+    let (StoreError::Unavailable(reason) | StoreError::Corrupt(reason)) = error else { return error };
     HistoryFault::Outage.error(&reason)
 }

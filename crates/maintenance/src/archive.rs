@@ -10,9 +10,10 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PurgeCounts, PurgeRequest};
 use belfry_core::ports::events::{Connector, EventSink, OutboundEvent, STRUCTURED_CONTENT_TYPE, TransportError};
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::notification::NotificationRecord;
 use belfry_service::accept::PolicySource;
-use belfry_service::background::{catch_panic, sleep};
+use belfry_service::background::catch_panic;
 use belfry_service::request::instant::rfc3339;
 
 const BATCH_SIZE: u16 = 512;
@@ -40,7 +41,7 @@ pub struct Archiver {
 }
 
 impl Archiver {
-    pub async fn run(self) {
+    pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let mut sink = None;
         loop {
             // Connect even with nothing to write, so that a missing folder is reported before any record needs
@@ -50,6 +51,7 @@ impl Archiver {
                 if error.is_none() {
                     error = catch_panic(&*self.telemetry, self.archive(&mut sink, &records)).await.err();
                 }
+                context.report_progress();
                 // Keep looping after an archive failure, so that content is still purged on time.
                 let archived_count = if error.is_none() { purge_counts.records } else { 0 };
                 if archived_count + purge_counts.contents + purge_counts.tombstones < u32::from(BATCH_SIZE) {
@@ -59,7 +61,7 @@ impl Archiver {
             self.telemetry.record(&TelemetryEvent::Maintenance(MaintenanceEvent::ArchiveRunFinished {
                 error: error.map(|error| error.0),
             }));
-            sleep(&*self.clock, self.interval).await;
+            context.sleep(self.interval).await;
         }
     }
 

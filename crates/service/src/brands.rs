@@ -3,37 +3,56 @@
 use belfry_core::brand::color::Color;
 use belfry_core::brand::senders::AllowedSenders;
 use belfry_core::brand::{self, Brand, MAX_DATA_BYTES};
-use belfry_core::message::sms;
+use belfry_core::message::{Mailbox, sms};
 
-use crate::accept::canonical::to_canonical_json;
 use crate::request::address;
-use crate::request::fields::{ObjectReader, Problems, multi_line};
-use crate::request::json::Value;
-
-pub const BRAND_MEMBERS: &[&str] = &["name", "from", "reply_to", "sms_from", "logo_url", "color", "footer", "data"];
+use crate::request::fields::Problems;
+use crate::request::object::request;
 
 /// The error for a `brand` field that names no stored brand.
 pub const UNKNOWN_BRAND: &str = "does not exist; create it with PUT /v1/brands/{id}";
 
-/// Parses a brand, and reports every invalid field. Does not check whether its senders are allowed.
-pub fn parse_brand(id: &str, object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Brand {
-    if !object.has("name") {
-        problems.add(object.pointer_to("name"), "is required");
+request! {
+    /// The values of a brand. All of them are plain text.
+    pub struct NewBrand {
+        /// Shown in the built-in templates and on the recipient's pages.
+        pub name: Option<String> = line().parse(brand::parse_name).required().doc_bounds(1..=100).example("Acme"),
+        /// The sender of emails that do not set `content.from`, on a domain that the operator allows for the tenant. An
+        /// address without a display name gets the brand's name.
+        pub from: Option<Mailbox> = line().parse(address::parse_mailbox).example("Acme <hello@acme.example>"),
+        /// The Reply-To of emails that do not set `content.reply_to`.
+        pub reply_to: Option<Mailbox> = line().parse(address::parse_mailbox).example("support@acme.example"),
+        /// The sender of SMS: a number or name that the operator allows for the tenant.
+        pub sms_from: Option<String> = line().ensure(sms::is_valid_sender, sms::SENDER_RULE).doc_bounds(1..=34),
+        /// An `https` URL of an image. The built-in layout shows it 36 pixels high.
+        pub logo_url: Option<String> =
+            line().parse(brand::parse_logo_url).doc_bounds(..=2048).example("https://acme.example/logo.png"),
+        /// The colour of buttons and links.
+        pub color: Option<Color> =
+            line().parse(str::parse::<Color>).doc_pattern("^#([0-9A-Fa-f]{3}){1,2}$").example("#0f766e"),
+        /// Text below every email and page, such as a postal address. It may have several lines.
+        pub footer: Option<String> = multiline_text(brand::MAX_FOOTER_CHARS).parse(brand::parse_footer),
+        /// Your own values, which templates read as `belfry.brand.data`. At most 4 KiB.
+        pub data: Option<String> = canonical_object(MAX_DATA_BYTES),
     }
-    let parse_sms_sender = |text: &str| sms::is_valid_sender(text).then(|| text.to_owned()).ok_or(sms::SENDER_RULE);
-    let footer = object.text("footer", multi_line(brand::MAX_FOOTER_CHARS), problems).and_then(|text| {
-        brand::parse_footer(&text).map_err(|detail| problems.add(object.pointer_to("footer"), detail)).ok()
-    });
-    Brand {
-        id: id.to_owned(),
-        name: object.parse_text("name", problems, brand::parse_name).unwrap_or_default(),
-        from: object.parse_text("from", problems, address::parse_mailbox),
-        reply_to: object.parse_text("reply_to", problems, address::parse_mailbox),
-        sms_from: object.parse_text("sms_from", problems, parse_sms_sender),
-        logo_url: object.parse_text("logo_url", problems, brand::parse_logo_url),
-        color: object.parse_text("color", problems, str::parse::<Color>),
-        footer,
-        data: read_data(object, problems),
+}
+
+impl NewBrand {
+    /// Does not check whether the brand's senders are allowed.
+    #[must_use]
+    pub fn into_brand(self, id: &str) -> Brand {
+        let Self { name, from, reply_to, sms_from, logo_url, color, footer, data } = self;
+        Brand {
+            id: id.to_owned(),
+            name: name.unwrap_or_default(),
+            from,
+            reply_to,
+            sms_from,
+            logo_url,
+            color,
+            footer,
+            data,
+        }
     }
 }
 
@@ -45,18 +64,4 @@ pub fn check_senders(brand: &Brand, tenant: &str, allowed: &AllowedSenders, prob
     if let Some(error) = allowed.sms_error(tenant, brand) {
         problems.add("/sms_from", error);
     }
-}
-
-fn read_data(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<String> {
-    let node = object.get("data")?;
-    let json = to_canonical_json(node);
-    let error = if !matches!(node.value, Value::Object(_)) {
-        "must be an object".to_owned()
-    } else if json.len() > MAX_DATA_BYTES {
-        format!("must be at most {MAX_DATA_BYTES} bytes of JSON, got {}", json.len())
-    } else {
-        return Some(json);
-    };
-    problems.add(object.pointer_to("data"), error);
-    None
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -265,12 +265,12 @@ pub fn in_redis() -> Harness {
     in_redis_on_server(&belfry_test_support::redis::shared(), 4)
 }
 
-/// Uses Valkey, with every write waiting for an fsync (WAITAOF). Returns `None` if no Valkey server is available.
-pub fn in_valkey_with_fsync() -> Option<Harness> {
-    let url = belfry_test_support::redis::shared_valkey()?;
+/// Uses Valkey, with every write waiting for an fsync (WAITAOF).
+pub fn in_valkey_with_fsync() -> Harness {
+    let url = belfry_test_support::redis::shared_valkey();
     let defaults = RedisClientSettings::for_url(&url).unwrap();
     let client = RedisClient::new(RedisClientSettings { durability: Durability::Fsync, ..defaults }).unwrap();
-    Some(in_redis_with_client(client, 4, Some(&url)))
+    in_redis_with_client(client, 4, Some(&url))
 }
 
 /// Uses a Redis Cluster with three primaries.
@@ -289,9 +289,8 @@ fn in_redis_on_server(url: &str, shard_count: u16) -> Harness {
 
 /// Uses a unique key prefix on a server that all tests share. `url` is given only for a single server, not a cluster.
 fn in_redis_with_client(client: RedisClient, shard_count: u16, url: Option<&str>) -> Harness {
-    static NEXT_PREFIX: AtomicU32 = AtomicU32::new(0);
     let clock = ManualClock::new();
-    let prefix = format!("t{}", NEXT_PREFIX.fetch_add(1, Ordering::SeqCst));
+    let prefix = belfry_test_support::redis::unique_prefix();
     let key_names = KeyNames::new(prefix.clone(), shard_count);
     let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
     Harness {

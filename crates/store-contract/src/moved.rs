@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::{Owner, PurgeCounts, PurgeRequest, WriteResult};
 use belfry_core::ports::history::HistoryStore;
@@ -37,12 +37,6 @@ impl Clock for NoTimeoutClock {
     async fn sleep_until(&self, _until: MonotonicTime) {
         std::future::pending::<()>().await;
     }
-}
-
-struct NoopTelemetry;
-
-impl TelemetrySink for NoopTelemetry {
-    fn record(&self, _event: &TelemetryEvent) {}
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -3,6 +3,7 @@
 //! Records and duplicate logs are JSON with the same stable field names as in SQLite.
 
 use belfry_core::ports::support::DuplicateRequest;
+use belfry_core::stored;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Key, NotificationId, UnixMs};
 use serde::Serialize;
@@ -51,9 +52,8 @@ fn encode_json(value: &impl Serialize) -> Result<Vec<u8>> {
     serde_json::to_string(value).map(|json| encode_text(&json)).map_err(|_| Error::Corrupt("a record"))
 }
 
-/// Decodes stored JSON. The parser's error message is dropped, because it quotes stored values.
-fn decode_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
-    serde_json::from_str(&decode_text(bytes)?).map_err(|_| Error::Corrupt("a record"))
+fn decode_json<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+    stored::decode("a record in Postgres", decode_text(bytes)?.as_bytes()).map_err(Error::Decode)
 }
 
 pub(crate) fn encode_record(record: &NotificationRecord) -> Result<Vec<u8>> {

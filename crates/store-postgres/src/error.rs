@@ -17,6 +17,8 @@ pub(crate) enum Error {
     Timeout(&'static str),
     /// A value that could not be decoded or encoded, with a description of its kind.
     Corrupt(&'static str),
+    /// Stored JSON that is corrupt or from a newer version.
+    Decode(StoreError),
     /// The database has this schema version, which is too new for this build.
     NewerSchema(i32),
     /// The database is no longer the one that the store was bound to.
@@ -41,6 +43,7 @@ impl From<Error> for StoreError {
             Error::Driver(error) => Self::Unavailable(format!("Postgres: {}", describe_driver_error(&error))),
             Error::Timeout(what) => Self::Unavailable(format!("Postgres: timed out waiting for {what}")),
             Error::Corrupt(what) => Self::Corrupt(format!("{what} in Postgres")),
+            Error::Decode(error) => error,
             Error::IdentityChanged => {
                 Self::Unavailable("Postgres: the database was replaced, or another installation took it over".into())
             }

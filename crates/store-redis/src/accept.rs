@@ -1,12 +1,13 @@
 //! Stores new notifications. Each goes to its shard, and concurrent callers for one shard share a round trip: the next
 //! batch accumulates while the current one is in flight.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, MAX_BATCH_ITEMS, NewNotification};
 use belfry_core::ports::support::DuplicateRequest;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{NotificationId, Priority, UnixMs};
 use redis::Value;
@@ -65,10 +66,12 @@ pub(super) fn create_shard_queues(shard_count: u16) -> (ShardSenders, Vec<mpsc::
 pub(super) async fn run_shard_batches(
     store: Weak<RedisStore>,
     shard: u16,
-    mut receiver: mpsc::Receiver<ShardAcceptRequest>,
+    receiver: Arc<tokio::sync::Mutex<mpsc::Receiver<ShardAcceptRequest>>>,
+    context: WorkerContext,
 ) {
+    let mut receiver = receiver.lock().await;
     let mut pending = Vec::new();
-    while receiver.recv_many(&mut pending, MAX_BATCH_ITEMS).await > 0 {
+    while context.idle(receiver.recv_many(&mut pending, MAX_BATCH_ITEMS)).await > 0 {
         fill_batch(&mut receiver, &mut pending).await;
         let Some(store) = store.upgrade() else { return };
         while !pending.is_empty() {

@@ -11,6 +11,7 @@ use belfry_core::ports::api_keys::{
     ApiKey, ApiKeyPage, ApiKeyStore, MAX_KEY_PAGE_SIZE, owner_index_entry, parse_owner_index_entry,
 };
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::stored;
 use belfry_domain::UnixMs;
 use redis::Value;
 
@@ -79,7 +80,7 @@ impl RedisStore {
 }
 
 fn decode_api_key(body: &[u8]) -> Result<ApiKey> {
-    serde_json::from_slice(body).map_err(|_| corrupt("an API key"))
+    stored::decode("an API key", body)
 }
 
 fn encode_api_key(key: &ApiKey) -> Result<Vec<u8>> {

@@ -12,6 +12,7 @@ use belfry_core::ports::broadcasts::{
     MAX_CHUNKS_PER_DELETE, broadcast_owner,
 };
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::stored;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::Broadcast;
 use redis::Value;
@@ -36,7 +37,7 @@ fn encode_broadcast(broadcast: &Broadcast) -> Result<Vec<u8>> {
 
 fn decode_broadcast(value: &[u8]) -> Result<Broadcast> {
     let body = value.get(BROADCAST_REV_LEN..).ok_or_else(|| corrupt("a broadcast"))?;
-    serde_json::from_slice(body).map_err(|_| corrupt("a broadcast"))
+    stored::decode("a broadcast", body)
 }
 
 /// Returns a broadcast's member in the sorted set of active broadcasts.

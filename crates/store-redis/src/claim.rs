@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{Claim, ClaimBatch, ClaimRequest, ClaimToken, CollapseGroup, MAX_BATCH_ITEMS};
+use belfry_core::stored::NEWER_RETRY_DELAY;
 use belfry_domain::{DeliveryId, Lane, Priority, State, UnixMs};
 
 use crate::client::WaitFor;
@@ -36,6 +37,12 @@ struct ShardQuota {
 /// A claim and its collapse group. Boxed because it is moved between lists.
 type ShardClaim = (Box<Claim>, Option<CollapseGroup>);
 
+/// One shard's answer to a claim request.
+struct ShardClaims {
+    claims: Vec<ShardClaim>,
+    has_postponed_newer: bool,
+}
+
 /// The results of a claim request so far. An unreachable shard must not discard the claims made in other shards: a
 /// claim that never reaches its worker is stuck until its lease expires.
 #[derive(Default)]
@@ -43,13 +50,15 @@ struct ClaimProgress {
     claims: Vec<ShardClaim>,
     /// Whether at least one shard has responded.
     any_shard_responded: bool,
+    has_postponed_newer: bool,
     failed_shards: Vec<(u16, StoreError)>,
 }
 
 impl ClaimProgress {
-    fn record(&mut self, shard: u16, result: Result<Vec<ShardClaim>>, quota: &mut RemainingQuota) {
+    fn record(&mut self, shard: u16, result: Result<ShardClaims>, quota: &mut RemainingQuota) {
         match result {
-            Ok(claims) => {
+            Ok(ShardClaims { claims, has_postponed_newer }) => {
+                self.has_postponed_newer |= has_postponed_newer;
                 self.any_shard_responded = true;
                 quota.subtract(&claims);
                 self.claims.extend(claims);
@@ -191,7 +200,7 @@ impl RedisStore {
 
     /// Builds the batch and backs off from the shards that failed. Returns a shard's error if no shard responded.
     async fn finish_claim(&self, request: &ClaimRequest, progress: ClaimProgress) -> Result<ClaimBatch> {
-        let ClaimProgress { mut claims, any_shard_responded, failed_shards } = progress;
+        let ClaimProgress { mut claims, any_shard_responded, has_postponed_newer, failed_shards } = progress;
         for (shard, error) in failed_shards {
             if !any_shard_responded {
                 return Err(error);
@@ -201,7 +210,7 @@ impl RedisStore {
         let lane_index = |claim: &Claim| request.lanes.iter().position(|(lane, _)| *lane == claim.delivery.lane);
         claims.sort_by_key(|(claim, _)| lane_index(claim));
         let claims = self.attach_newest_collapse_versions(claims).await;
-        Ok(ClaimBatch { claims, next_due: self.next_due(request) })
+        Ok(ClaimBatch { claims, next_due: self.next_due(request), has_postponed_newer })
     }
 
     /// Returns `(shard, is_known_due)` for each shard that may have due work in these lanes. Shards with known due work
@@ -288,7 +297,7 @@ impl RedisStore {
         request: &ClaimRequest,
         quotas: impl Iterator<Item = (u16, &'a ShardQuota)>,
         is_retry: bool,
-    ) -> Vec<(u16, Result<Vec<ShardClaim>>)> {
+    ) -> Vec<(u16, Result<ShardClaims>)> {
         let calls = quotas
             .map(|(shard, quota)| async move { (shard, self.claim_from_shard(request, shard, quota, is_retry).await) });
         futures::future::join_all(calls).await
@@ -300,7 +309,7 @@ impl RedisStore {
         shard: u16,
         quota: &ShardQuota,
         is_retry: bool,
-    ) -> Result<Vec<ShardClaim>> {
+    ) -> Result<ShardClaims> {
         let shard_state = &self.shards[usize::from(shard)];
         let mut args = vec![
             decimal_arg(u64::from(is_retry)),
@@ -339,30 +348,67 @@ impl RedisStore {
             self.clock.monotonic(),
             parse_due_times(&lanes, request.is_isolated, due_times)?,
         );
-        let (fences, claim_rows) =
-            (codec::read_claim_fences(&replies::into_bytes(fences)?)?, replies::into_rows(claim_rows)?);
-        if fences.len() != claim_rows.len() {
-            return Err(corrupt("a script reply"));
-        }
-        let mut decoded_claims = Vec::with_capacity(fences.len());
-        for ((id, fence), row) in fences.into_iter().zip(claim_rows) {
-            // Skip an unreadable delivery. Failing here would leave the others claimed with it stuck until their leases
-            // expire.
-            decoded_claims
-                .extend(self.skip_unreadable(id, decode_claim(id, ClaimToken { fence, nonce: request.nonce }, row)));
-        }
+        let ShardClaims { mut claims, has_postponed_newer } =
+            self.decode_claims(shard, request.nonce, fences, claim_rows).await.inspect_err(|error| {
+                if let StoreError::Unavailable(_) = error {
+                    shard_state.record_unconfirmed_claim(unconfirmed_claim);
+                }
+            })?;
         if !is_retry {
             // The Redis client resends the script after a disconnect, and the second run can also return claims that
             // the worker has received since this request began. Drop the claims that the worker already holds.
-            decoded_claims.retain(|(claim, _)| !shard_state.recent_writes.holds_claim(claim.delivery.id, claim.token));
+            claims.retain(|(claim, _)| !shard_state.recent_writes.holds_claim(claim.delivery.id, claim.token));
         }
-        let claims = decoded_claims;
         let now = self.clock.now();
         let worker = request.worker.as_str().into();
         for (claim, _) in &claims {
             shard_state.recent_writes.record_claim(now, claim.delivery.id, claim.token, &worker, claim.delivery.rev);
         }
-        Ok(claims)
+        Ok(ShardClaims { claims, has_postponed_newer })
+    }
+
+    /// Decodes the claim script's reply. Deliveries that a newer version wrote are queued again at once, because an
+    /// expired lease would count as an unknown outcome.
+    async fn decode_claims(
+        &self,
+        shard: u16,
+        nonce: u64,
+        fences: redis::Value,
+        rows: redis::Value,
+    ) -> Result<ShardClaims> {
+        let fences = codec::read_claim_fences(&replies::into_bytes(fences)?)?;
+        let rows = replies::into_rows(rows)?;
+        if fences.len() != rows.len() {
+            return Err(corrupt("a script reply"));
+        }
+        let mut claims = Vec::with_capacity(fences.len());
+        let mut release = ShardCall {
+            shard,
+            script: &self.scripts.settle,
+            keys: Vec::new(),
+            args: Vec::new(),
+            wait_for: WaitFor::Executed,
+        };
+        for ((id, fence), [delivery, record]) in fences.into_iter().zip(rows) {
+            let token = ClaimToken { fence, nonce };
+            let delivery = replies::into_bytes(delivery)?;
+            match decode_claim(id, token, &delivery, record) {
+                Err(StoreError::Newer(_)) => {
+                    let due_at = self.clock.now().plus(NEWER_RETRY_DELAY);
+                    release.keys.push(self.key_names.delivery(id));
+                    release.args.extend(codec::encode_release(&delivery, token, due_at)?);
+                }
+                // Skip a corrupt delivery. Failing here would leave the others claimed with it stuck until their leases
+                // expire.
+                decoded => claims.extend(self.skip_unreadable(id, decoded)),
+            }
+        }
+        let has_postponed_newer = !release.keys.is_empty();
+        if has_postponed_newer {
+            Box::pin(self.run_on_shard(release)).await?;
+            self.wake_shard(shard);
+        }
+        Ok(ShardClaims { claims, has_postponed_newer })
     }
 
     /// Attaches the newest version in each claim's collapse group, so that the worker can skip superseded deliveries.
@@ -413,8 +459,8 @@ fn parse_due_times(
     lanes.iter().zip(replies::into_list(due_times)?).map(parse_lane).collect()
 }
 
-fn decode_claim(id: DeliveryId, token: ClaimToken, [delivery, record]: [redis::Value; 2]) -> Result<ShardClaim> {
-    let mut decoded = codec::read_delivery(&replies::into_bytes(delivery)?)?;
+fn decode_claim(id: DeliveryId, token: ClaimToken, delivery: &[u8], record: redis::Value) -> Result<ShardClaim> {
+    let mut decoded = codec::read_delivery(delivery)?;
     let record = codec::read_notification(&replies::into_bytes(record)?)?;
     if decoded.delivery.state.is_waiting() {
         // The script returns the delivery as it was before being claimed, so apply the claim's revision bump here.

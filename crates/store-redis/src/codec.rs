@@ -32,6 +32,7 @@ use layout::{
     ID_LEN,
 };
 
+pub(crate) use claim::encode_release;
 pub use claim::{read_claim, read_claim_fences};
 pub(crate) use header::HeaderReader;
 pub use hex::decode_hex;
@@ -84,6 +85,16 @@ pub fn state_from_code(code: u8) -> Result<StateName> {
 pub fn corrupt(what: &str) -> StoreError {
     StoreError::Corrupt(format!("{what} in Redis is malformed"))
 }
+
+pub(crate) fn corrupt_as_missing<T>(decoded: Result<Option<T>>) -> Result<Option<T>> {
+    match decoded {
+        Err(StoreError::Corrupt(_)) => Ok(None),
+        decoded => decoded,
+    }
+}
+
+/// The error for a field, name or code in a notification's record that this version does not know.
+const NEWER_RECORD: StoreError = StoreError::Newer("a delivery or its notification");
 
 /// Parses a cursor into a list that spans the shards: the shard number, a dot, and the member in hex.
 pub(crate) fn parse_shard_cursor(text: &str) -> Option<(u16, Vec<u8>)> {

@@ -4,9 +4,10 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{DEAD_TOKEN_RETENTION_MS, DeadToken, DeadTokensPage, MAX_DEAD_TOKEN_PAGE_SIZE};
 use belfry_core::store_rules::devices;
+use belfry_core::stored;
 
 use crate::client::{ScriptCall, WaitFor};
-use crate::codec::{Result, corrupt};
+use crate::codec::Result;
 use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg, signed_arg};
@@ -61,7 +62,7 @@ impl RedisStore {
             }
         }
         entries.sort();
-        let decode_token = |body: Vec<u8>| serde_json::from_slice(&body).map_err(|_| corrupt("a dead token"));
+        let decode_token = |body: Vec<u8>| stored::decode("a dead token", &body);
         devices::dead_tokens_page(entries, usize::from(limit), decode_token)
     }
 

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
+use belfry_core::worker::WorkerContext;
 use redis::Value;
 
 use crate::client::WaitFor;
@@ -19,8 +20,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 impl RedisStore {
     /// Spawns a task that checks the installation every second for as long as the store exists.
     pub fn spawn_installation_monitor(&self) {
-        let mut tasks = self.tasks.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        tasks.spawn(monitor_installation(self.weak_self.clone()));
+        self.supervisor.spawn("redis installation check", self.weak_self.clone(), monitor_installation);
     }
 
     /// Restores the layout version, shard count and secret if they are missing. Ids and fingerprints depend on them,
@@ -65,13 +65,12 @@ impl RedisStore {
     }
 }
 
-async fn monitor_installation(weak_store: Weak<RedisStore>) {
+async fn monitor_installation(weak_store: Weak<RedisStore>, context: WorkerContext) {
     loop {
         let Some(store) = weak_store.upgrade() else { return };
         // A failed check is retried in the next round.
         store.verify_installation().await.ok();
-        let (clock, next_check_at) = (store.clock.clone(), store.clock.monotonic() + CHECK_INTERVAL);
         drop(store);
-        clock.sleep_until(next_check_at).await;
+        context.sleep(CHECK_INTERVAL).await;
     }
 }

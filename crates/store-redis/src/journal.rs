@@ -11,7 +11,7 @@ use redis::Value;
 
 use crate::client::WaitFor;
 use crate::codec::layout::journal_entry;
-use crate::codec::{HeaderReader, Result, corrupt, encode_u48, state_code, state_from_code};
+use crate::codec::{self, HeaderReader, Result, corrupt, encode_u48, state_code, state_from_code};
 use crate::replies;
 use crate::store::{RedisStore, ShardCall, successful_replies};
 
@@ -72,9 +72,9 @@ impl RedisStore {
             replies::into_list(oldest_changes)?.into_iter().map(decode_change).collect::<Result<_>>()?;
         let keys = oldest_changes.iter().map(|change| self.key_names.delivery(change.delivery)).collect();
         let records = if oldest_changes.is_empty() { Vec::new() } else { self.read_shard_records(shard, keys).await? };
-        // Treat an unreadable record as missing, so that it does not block the other changes.
-        let changes_with_records =
-            oldest_changes.into_iter().zip(records.into_iter().map(Result::unwrap_or_default)).collect();
+        // A corrupt record must not block the other changes. With a newer one, the sink waits for an upgraded node.
+        let records = records.into_iter().map(codec::corrupt_as_missing).collect::<Result<Vec<_>>>()?;
+        let changes_with_records = oldest_changes.into_iter().zip(records).collect();
         Ok(JournalBatch { entries: changes_with_records, lag: replies::parse_i64(&lag)?.cast_unsigned() })
     }
 }

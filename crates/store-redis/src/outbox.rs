@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::outbox::{OutboxMessage, OutboxStore, SeqRange, fold_case};
+use belfry_core::stored;
 use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
@@ -64,8 +65,7 @@ impl OutboxStore for RedisStore {
         let mut values = replies::into_list(self.run_outbox_script("list", args).await?)?.into_iter();
         let mut messages = Vec::new();
         while let (Some(seq), Some(body)) = (values.next(), values.next()) {
-            let message: OutboxMessage =
-                serde_json::from_slice(&replies::into_bytes(body)?).map_err(|_| corrupt("a message"))?;
+            let message: OutboxMessage = stored::decode("a message", &replies::into_bytes(body)?)?;
             let seq = u64::try_from(replies::parse_i64(&seq)?).map_err(|_| corrupt("a number"))?;
             messages.push(OutboxMessage { seq, ..message });
         }

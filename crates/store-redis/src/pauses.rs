@@ -19,7 +19,7 @@ use crate::store::{RedisStore, decimal_arg};
 /// it.
 fn decode_pause(value: &[u8]) -> Result<PauseRecord> {
     let (times, body) = value.split_at_checked(pause::LEN).ok_or_else(|| corrupt("a pause"))?;
-    let mut record: PauseRecord = serde_json::from_slice(body).map_err(|_| corrupt("a pause"))?;
+    let mut record = PauseRecord::from_stored(body)?;
     record.pause.since = parse_start_time(&times[pause::SINCE.offset..])?;
     Ok(record)
 }

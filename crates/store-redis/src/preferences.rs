@@ -6,6 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, PreferenceStore, RecipientRef};
+use belfry_core::stored;
 use belfry_domain::Key;
 use redis::Value;
 
@@ -27,7 +28,7 @@ fn decode_preferences(value: Value) -> PreferenceLookup {
     if json.is_empty() {
         return Ok(None);
     }
-    serde_json::from_slice(&json).map(Some).map_err(|_| corrupt("a preference record"))
+    stored::decode("a preference record", &json).map(Some)
 }
 
 #[async_trait]
@@ -48,6 +49,11 @@ impl PreferenceStore for RedisStore {
             )
             .await?;
         Ok(replies::parse_i64(&reply)? == 1)
+    }
+
+    async fn remove_preferences(&self, recipient: &RecipientRef) -> Result<()> {
+        let key = self.key_names.preferences(&recipient.preferences_key());
+        self.run_preferences_script("remove", vec![key], Vec::new(), WaitFor::Durable).await.map(drop)
     }
 
     async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup> {

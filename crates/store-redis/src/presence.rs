@@ -7,13 +7,14 @@ use std::time::Duration;
 use belfry_core::observe::store_health::StoreHealthEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DueUrgency;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::clock_skew::{MAX_SKEW_MS, skew_from_majority};
 use belfry_domain::{UnixMs, sha256};
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::Result;
 use crate::replies;
-use crate::store::{RedisStore, ShardCall, signed_arg};
+use crate::store::{RedisStore, ShardCall, new_supervisor, signed_arg};
 
 /// Interval between a node's heartbeats.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -64,12 +65,15 @@ impl RedisStore {
         let action = if is_worker { PresenceAction::Heartbeat } else { PresenceAction::ClockOnly };
         // A failed heartbeat is retried within a second.
         self.report_presence(node, action).await.ok();
-        let mut tasks = self.tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        let heartbeat_task = tasks.spawn(heartbeat_loop(self.weak_self.clone(), node.to_owned(), action));
-        *self.heartbeat_task.lock().unwrap_or_else(PoisonError::into_inner) = Some(heartbeat_task);
+        let heartbeat_supervisor = new_supervisor(&self.clock, &*self.health_listener);
+        let node = node.to_owned();
+        heartbeat_supervisor.spawn("redis heartbeat", self.weak_self.clone(), move |store, context| {
+            heartbeat_loop(store, node.clone(), action, context)
+        });
+        *self.heartbeat_supervisor.lock().unwrap_or_else(PoisonError::into_inner) = Some(heartbeat_supervisor);
         // Unlike the heartbeat, this task keeps running while the node drains. After a server loses data, the other
         // nodes wait only a limited time for this node to detect the loss and restore its claims.
-        tasks.spawn(monitor_claimed_shards(self.weak_self.clone()));
+        self.supervisor.spawn("redis shard check", self.weak_self.clone(), monitor_claimed_shards);
     }
 
     /// Leaves the cluster, handing this node's preferred shards to the other nodes.
@@ -79,9 +83,7 @@ impl RedisStore {
     pub async fn leave(&self, node: &str) -> Result<()> {
         // Stop the heartbeat first. Otherwise the node would rejoin within a second, and the others would leave its
         // shards to it while it drains.
-        if let Some(heartbeat_task) = self.heartbeat_task.lock().unwrap_or_else(PoisonError::into_inner).take() {
-            heartbeat_task.abort();
-        }
+        *self.heartbeat_supervisor.lock().unwrap_or_else(PoisonError::into_inner) = None;
         self.report_presence(node, PresenceAction::Leave).await.map(drop)
     }
 
@@ -185,7 +187,7 @@ impl RedisStore {
     }
 }
 
-async fn heartbeat_loop(weak_store: Weak<RedisStore>, node: String, action: PresenceAction) {
+async fn heartbeat_loop(weak_store: Weak<RedisStore>, node: String, action: PresenceAction, context: WorkerContext) {
     loop {
         let Some(store) = weak_store.upgrade() else { return };
         // While the store is unavailable, every node keeps its current shards.
@@ -197,22 +199,20 @@ async fn heartbeat_loop(weak_store: Weak<RedisStore>, node: String, action: Pres
                 }
             }
         }
-        let (clock, next_heartbeat_at) = (store.clock.clone(), store.clock.monotonic() + HEARTBEAT_INTERVAL);
         drop(store);
-        clock.sleep_until(next_heartbeat_at).await;
+        context.sleep(HEARTBEAT_INTERVAL).await;
     }
 }
 
 /// Polls every shard in which this node holds claims, so that data loss there is detected quickly.
-async fn monitor_claimed_shards(weak_store: Weak<RedisStore>) {
+async fn monitor_claimed_shards(weak_store: Weak<RedisStore>, context: WorkerContext) {
     loop {
         let Some(store) = weak_store.upgrade() else { return };
         let claimed_shards = (0..).zip(&store.shards).filter(|(_, shard_state)| shard_state.recent_writes.has_claims());
         // An unreachable shard is retried in the next round.
         futures::future::join_all(claimed_shards.map(|(shard, _)| store.verify_shard(shard))).await;
-        let (clock, next_check_at) = (store.clock.clone(), store.clock.monotonic() + HEARTBEAT_INTERVAL);
         drop(store);
-        clock.sleep_until(next_check_at).await;
+        context.sleep(HEARTBEAT_INTERVAL).await;
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use belfry_core::message::attachments::AttachmentId;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{LaneDepth, Owner, QueueDepths};
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
@@ -37,8 +38,11 @@ impl RedisStore {
         let mut deliveries = Vec::new();
         for (id, value) in successful_replies(futures::future::join_all(calls).await)?.into_iter().flatten() {
             if let Some(value) = replies::into_optional_bytes(value)? {
-                deliveries
-                    .extend(self.skip_unreadable(id, codec::read_delivery(&value)).map(|decoded| decoded.delivery));
+                match codec::read_delivery(&value) {
+                    // Callers would take an omitted delivery for a purged one, and drop its receipt.
+                    Err(error @ StoreError::Newer(_)) => return Err(error),
+                    decoded => deliveries.extend(self.skip_unreadable(id, decoded).map(|decoded| decoded.delivery)),
+                }
             }
         }
         Ok(deliveries)

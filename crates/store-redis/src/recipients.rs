@@ -12,6 +12,7 @@ use belfry_core::ports::recipients::{
     RecipientPage, RecipientStore, RegisterDeviceResult,
 };
 use belfry_core::store_rules::devices::{self, TokenInvalidation};
+use belfry_core::stored;
 use belfry_domain::UnixMs;
 use futures::future::join_all;
 use redis::Value;
@@ -42,7 +43,7 @@ impl StampedDevice {
     fn decode(encoded: Vec<u8>) -> Result<Self> {
         let parts = std::str::from_utf8(&encoded).ok().and_then(|encoded| encoded.split_once(' '));
         let (stamp, body) = parts.ok_or_else(|| corrupt("a device"))?;
-        let device = serde_json::from_str(body).map_err(|_| corrupt("a device"))?;
+        let device = stored::decode("a device", body.as_bytes())?;
         Ok(Self { stamp: stamp.to_owned(), device, encoded })
     }
 
@@ -71,12 +72,15 @@ fn contention_error() -> StoreError {
     StoreError::Unavailable("too many concurrent updates to this device".into())
 }
 
-fn parse_recipient_hash(hash: Value) -> Result<(Option<Profile>, Vec<StampedDevice>)> {
+/// A recipient's profile and devices. The profile is not decoded, so that it can be deleted whichever version wrote it.
+type RecipientHash = (Option<Vec<u8>>, Vec<StampedDevice>);
+
+fn parse_recipient_hash(hash: Value) -> Result<RecipientHash> {
     let (mut profile, mut devices) = (None, Vec::new());
     for [field, value] in replies::into_rows::<2>(hash)? {
         let (field, value) = (replies::into_bytes(field)?, replies::into_bytes(value)?);
         if field == PROFILE_FIELD {
-            profile = Some(serde_json::from_slice(&value).map_err(|_| corrupt("a recipient"))?);
+            profile = Some(value);
         } else if field.starts_with(DEVICE_FIELD_PREFIX.as_bytes()) {
             devices.push(StampedDevice::decode(value)?);
         }
@@ -84,13 +88,14 @@ fn parse_recipient_hash(hash: Value) -> Result<(Option<Profile>, Vec<StampedDevi
     Ok((profile, devices))
 }
 
-fn to_recipient((profile, stamped): (Option<Profile>, Vec<StampedDevice>)) -> Option<Recipient> {
+fn to_recipient((profile, stamped): RecipientHash) -> Result<Option<Recipient>> {
     if profile.is_none() && stamped.is_empty() {
-        return None;
+        return Ok(None);
     }
+    let profile: Option<Profile> = profile.map(|json| stored::decode("a recipient", &json)).transpose()?;
     let mut devices: Vec<Device> = stamped.into_iter().map(|stamped| stamped.device).collect();
     devices.sort_by(|a, b| a.id.cmp(&b.id));
-    Some(Recipient { profile: profile.unwrap_or_default(), devices })
+    Ok(Some(Recipient { profile: profile.unwrap_or_default(), devices }))
 }
 
 #[async_trait]
@@ -104,7 +109,7 @@ impl RecipientStore for RedisStore {
     }
 
     async fn get_recipient(&self, owner: &Owner, recipient: &str) -> Result<Option<Recipient>> {
-        self.read_recipient_hash(&recipient_digest(owner, recipient)).await.map(to_recipient)
+        self.read_recipient_hash(&recipient_digest(owner, recipient)).await.and_then(to_recipient)
     }
 
     async fn get_recipients(&self, owner: &Owner, recipients: &[String]) -> Result<Vec<Option<Recipient>>> {
@@ -121,7 +126,7 @@ impl RecipientStore for RedisStore {
         for (indices, reply) in indices.into_iter().zip(join_all(calls).await) {
             let hashes = replies::into_list(reply?.ok_or_else(|| corrupt("a script reply"))?)?;
             for (index, hash) in indices.into_iter().zip(hashes) {
-                results[index] = to_recipient(parse_recipient_hash(hash)?);
+                results[index] = to_recipient(parse_recipient_hash(hash)?)?;
             }
         }
         Ok(results)
@@ -334,10 +339,7 @@ impl RedisStore {
         Some(self.key_names.recipient(&recipient_digest(owner, recipient)))
     }
 
-    async fn read_recipient_hash(
-        &self,
-        recipient: &[u8; NAME_DIGEST_LEN],
-    ) -> Result<(Option<Profile>, Vec<StampedDevice>)> {
+    async fn read_recipient_hash(&self, recipient: &[u8; NAME_DIGEST_LEN]) -> Result<RecipientHash> {
         let reply = self.run_recipient_op(&self.key_names.recipient(recipient), "whole", Vec::new()).await?;
         parse_recipient_hash(reply.ok_or_else(|| corrupt("a script reply"))?)
     }
@@ -361,7 +363,7 @@ impl RedisStore {
             let name = name.ok_or_else(|| corrupt("a recipient's name"))?.to_owned();
             let profile = match value.as_slice() {
                 b"" => Profile::default(),
-                value => serde_json::from_slice(value).map_err(|_| corrupt("a recipient"))?,
+                value => stored::decode("a recipient", value)?,
             };
             page.recipients.push((name, profile));
         }

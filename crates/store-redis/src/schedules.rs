@@ -17,10 +17,6 @@ use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg, signed_arg};
 
-fn parse_schedule(json: String) -> Result<ScheduleRecord> {
-    schedules::parse_record(json).map_err(|_| corrupt("a schedule"))
-}
-
 /// Parses a schedule's name and its stored JSON from a reply.
 fn parse_named_entry(value: Value) -> Result<(String, String)> {
     let [name, text] = replies::into_array(value)?;
@@ -62,7 +58,7 @@ impl ScheduleStore for RedisStore {
     async fn get_schedule(&self, owner: &Owner, name: &str) -> Result<Option<ScheduleRecord>> {
         let args = vec![schedule_key(owner, name).as_bytes().to_vec()];
         let json = replies::into_string(self.run_schedule_script("find", owner, args, WaitFor::Executed).await?)?;
-        if json.is_empty() { Ok(None) } else { parse_schedule(json).map(Some) }
+        if json.is_empty() { Ok(None) } else { schedules::parse_record(json).map(Some) }
     }
 
     async fn list_schedules(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<SchedulePage> {
@@ -72,7 +68,7 @@ impl ScheduleStore for RedisStore {
         // Fetch one extra entry to learn whether there is another page.
         let args = vec![range_start, decimal_arg(limit + 1)];
         let entries = replies::into_list(self.run_schedule_script("list", owner, args, WaitFor::Executed).await?)?;
-        Ok(schedules::build_page(entries.into_iter().map(parse_named_entry).collect::<Result<_>>()?, limit.into()))
+        schedules::build_page(entries.into_iter().map(parse_named_entry).collect::<Result<_>>()?, limit.into())
     }
 
     async fn take_due_schedules(&self, now: UnixMs, retry_at: UnixMs, limit: u16) -> Result<DueSchedules> {
@@ -84,7 +80,7 @@ impl ScheduleStore for RedisStore {
         let mut batch =
             DueSchedules { next_due: replies::parse_score(&next_due)?.map(UnixMs), ..DueSchedules::default() };
         for stored_value in replies::into_list(stored_values)? {
-            match replies::into_string(stored_value).and_then(parse_schedule) {
+            match replies::into_string(stored_value).and_then(schedules::parse_record) {
                 Ok(schedule) => batch.schedules.push(schedule),
                 Err(_) => batch.unreadable_count += 1,
             }

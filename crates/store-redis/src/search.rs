@@ -136,8 +136,9 @@ impl RedisStore {
         let mut results = vec![None; ids.len()];
         for records in futures::future::try_join_all(calls).await? {
             for (index, record) in records {
-                // An unreadable record is skipped here; the worker that processes it reports it.
-                results[index] = record.unwrap_or_default();
+                // The worker that processes a corrupt record reports it. A newer one is an error, or an erasure would
+                // miss it.
+                results[index] = codec::corrupt_as_missing(record)?;
             }
         }
         Ok(results)

@@ -11,10 +11,12 @@ use belfry_core::ports::deliveries::DueUrgency;
 use belfry_core::ports::preferences::PreferenceRecord;
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::store_rules::due::DueSignal;
+use belfry_core::system::SystemTasks;
+use belfry_core::worker::Supervisor;
 use belfry_domain::{DeliveryId, Lane, UnixMs};
 use redis::Value;
 use thiserror::Error;
-use tokio::task::{AbortHandle, JoinSet};
+use tokio::task::JoinSet;
 
 use crate::accept::{self, ShardSenders};
 use crate::client::{RedisClient, ScriptCall, WaitFor, Wake, wakes};
@@ -92,6 +94,7 @@ pub struct RedisStore {
     pub(super) stored_template_versions: Mutex<BTreeSet<String>>,
     /// Background tasks, aborted when the store is dropped.
     pub(super) tasks: Mutex<JoinSet<()>>,
+    pub(super) supervisor: Supervisor,
     pub(super) weak_self: Weak<Self>,
     pub(super) health_listener: Arc<dyn StoreHealthListener>,
     /// Random id that each node generates at startup.
@@ -99,8 +102,8 @@ pub struct RedisStore {
     /// Whether the node's and the store's clocks are too far apart and this has been reported.
     skew_reported: AtomicBool,
     pub(super) clock_comparison: Mutex<ClockComparison>,
-    /// The task that sends this node's heartbeats until the node leaves.
-    pub(super) heartbeat_task: Mutex<Option<AbortHandle>>,
+    /// Runs the worker that sends this node's heartbeats until the node leaves.
+    pub(super) heartbeat_supervisor: Mutex<Option<Supervisor>>,
     /// Unreadable deliveries that have already been reported.
     reported_unreadable: Mutex<BTreeSet<DeliveryId>>,
     /// The installation's secret, cached on first use.
@@ -137,6 +140,11 @@ pub(super) struct ShardCall<'a> {
     pub wait_for: WaitFor,
 }
 
+/// Returns a supervisor whose workers are aborted when it is dropped.
+pub(super) fn new_supervisor(clock: &Arc<dyn Clock>, health_listener: &dyn StoreHealthListener) -> Supervisor {
+    Supervisor::new(Arc::new(SystemTasks::default()), clock.clone(), health_listener.telemetry())
+}
+
 impl RedisStore {
     /// Creates the store. Must be called within a Tokio runtime, on which the batching tasks are spawned. `instance_id`
     /// is a random id by which the node recognizes its own wake-ups.
@@ -152,6 +160,7 @@ impl RedisStore {
         let Clocks { node: clock, store: store_clock } = clocks;
         let (mut tasks, queue_count) = (JoinSet::new(), if client.is_cluster() { key_names.shard_count() } else { 1 });
         let store = Arc::new_cyclic(|weak_self| Self {
+            supervisor: new_supervisor(&clock, &*health_listener),
             client,
             shards: (0..key_names.shard_count()).map(|_| Shard::default()).collect(),
             key_names,
@@ -178,17 +187,18 @@ impl RedisStore {
             instance_id,
             skew_reported: AtomicBool::new(false),
             clock_comparison: Mutex::default(),
-            heartbeat_task: Mutex::default(),
+            heartbeat_supervisor: Mutex::default(),
             reported_unreadable: Mutex::default(),
             secret: OnceLock::new(),
             initialized: AtomicBool::new(false),
             installation_replaced: AtomicBool::new(false),
         });
-        let mut tasks = store.tasks.lock().unwrap_or_else(PoisonError::into_inner);
         for (shard, receiver) in (0..).zip(accept_receivers) {
-            tasks.spawn(accept::run_shard_batches(Arc::downgrade(&store), shard, receiver));
+            let receiver = Arc::new(tokio::sync::Mutex::new(receiver));
+            store.supervisor.spawn("redis accepts", Arc::downgrade(&store), move |store, context| {
+                accept::run_shard_batches(store, shard, receiver.clone(), context)
+            });
         }
-        drop(tasks);
         let weak_store = Arc::downgrade(&store);
         store.client.subscribe_wakes(Arc::new(move |wake| {
             let Some(store) = weak_store.upgrade() else { return };

@@ -13,6 +13,7 @@ use belfry_core::ports::suppressions::{
 };
 use belfry_core::store_rules::devices::{TIME_DIGITS, sortable_time};
 use belfry_core::store_rules::suppressions;
+use belfry_core::stored;
 use belfry_domain::{Key, UnixMs};
 use redis::Value;
 
@@ -27,7 +28,7 @@ use crate::store::{RedisStore, decimal_arg};
 /// preserves it.
 fn decode_suppression(value: &[u8]) -> Result<SuppressionEntry> {
     let (times, body) = value.split_at_checked(suppression::LEN).ok_or_else(|| corrupt("a suppression"))?;
-    let entry: SuppressionEntry = serde_json::from_slice(body).map_err(|_| corrupt("a suppression"))?;
+    let entry: SuppressionEntry = stored::decode("a suppression", body)?;
     Ok(SuppressionEntry { since: parse_start_time(&times[..suppression::SINCE.end()])?, ..entry })
 }
 
@@ -65,6 +66,7 @@ impl SuppressionStore for RedisStore {
         on_conflict: OnConflict,
     ) -> Result<PutSuppressionResult> {
         let id = entry.id(owner);
+        self.ensure_suppression_is_not_newer(owner, id).await?;
         let body =
             serde_json::to_vec(entry).map_err(|_| StoreError::Corrupt("cannot serialize a suppression".into()))?;
         let until = sortable_time(entry.until.unwrap_or(UnixMs(i64::MAX))).into_bytes();
@@ -113,6 +115,17 @@ impl SuppressionStore for RedisStore {
 }
 
 impl RedisStore {
+    /// Fails if a newer version wrote the stored entry, because replacing it would drop what that version added.
+    async fn ensure_suppression_is_not_newer(&self, owner: &Owner, id: SuppressionId) -> Result<()> {
+        let args = vec![id.rule_key.as_bytes().to_vec()];
+        let value =
+            self.run_suppression_script("get", self.suppression_keys(owner, id), args, WaitFor::Executed).await?;
+        match decode_suppression(&replies::into_bytes(value)?) {
+            Err(error @ StoreError::Newer(_)) => Err(error),
+            _ => Ok(()),
+        }
+    }
+
     /// Loads the suppressions of addresses whose keys a single script call can access.
     pub(super) async fn fetch_suppressions_batch(self: Arc<Self>, addresses: Vec<Key>) -> Vec<SuppressionLookupResult> {
         let address_count = addresses.len();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{
     ActiveClaim, ClaimToken, MarkAttemptedRequest, ReclaimRequest, RenewResult, SettleRequest, WriteResult,
 };
@@ -139,9 +140,13 @@ impl RedisStore {
         }
         let results = batch.iter().zip(replies).map(|(updated, reply)| match reply {
             Some(Value::BulkString(value)) => {
+                let decoded = codec::read_delivery(&value);
+                if let Err(StoreError::Newer(_)) = decoded {
+                    // A newer node has changed it since it was read. `NotFound` would make the caller drop its change.
+                    return Ok(WriteResult::Unavailable);
+                }
                 // A retry after a lost reply finds its own write already stored.
-                let stored_delivery =
-                    self.skip_unreadable(updated.id, codec::read_delivery(&value)).map(|decoded| decoded.delivery);
+                let stored_delivery = self.skip_unreadable(updated.id, decoded).map(|decoded| decoded.delivery);
                 Ok(match stored_delivery {
                     Some(stored_delivery) if stored_delivery == *updated => WriteResult::Done,
                     Some(stored_delivery) => WriteResult::Conflict(Box::new(stored_delivery)),

@@ -15,14 +15,13 @@ use belfry_domain::broadcast::Broadcast;
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
 use crate::store::SqliteStore;
 use crate::writer::AckMode::OnDisk;
 use crate::{rows, sql};
 
 fn parse_broadcast(body: &str) -> Result<Broadcast> {
-    serde_json::from_str(body).map_err(json_parse_error("a broadcast"))
+    rows::from_json("a broadcast", body)
 }
 
 fn rev_to_sql(rev: u64) -> Result<i64> {

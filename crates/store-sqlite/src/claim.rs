@@ -22,6 +22,7 @@ const MAX_TENANTS_SCANNED: usize = 256;
 
 /// A claim as raw row data. The caller decodes it, to keep that work off the writer thread.
 struct RawClaim {
+    id: DeliveryId,
     delivery: RawDelivery,
     notification_json: String,
     inputs: Option<String>,
@@ -37,11 +38,22 @@ pub struct RawClaims {
 }
 
 impl RawClaims {
+    /// Returns the batch, and separately the claims on records that a newer version wrote.
+    ///
     /// # Errors
     /// [`DbError::Corrupt`] if a record cannot be decoded; its lease then expires.
-    pub fn decode(self) -> Result<ClaimBatch> {
-        let claims = self.claims.into_iter().map(RawClaim::decode).collect::<Result<_>>()?;
-        Ok(ClaimBatch { claims, next_due: self.next_due.map(rows::timestamp) })
+    pub fn decode(self) -> Result<(ClaimBatch, Vec<(DeliveryId, ClaimToken)>)> {
+        let mut claims = Vec::with_capacity(self.claims.len());
+        let mut newer_claims = Vec::new();
+        for raw_claim in self.claims {
+            let RawClaim { id, token, .. } = raw_claim;
+            match raw_claim.decode() {
+                Err(DbError::Newer(_)) => newer_claims.push((id, token)),
+                claim => claims.push(claim?),
+            }
+        }
+        let next_due = self.next_due.map(rows::timestamp);
+        Ok((ClaimBatch { claims, next_due, has_postponed_newer: !newer_claims.is_empty() }, newer_claims))
     }
 }
 
@@ -93,7 +105,6 @@ struct LanePartition {
 /// A delivery with the data needed to claim it.
 struct ClaimableDelivery {
     claim: RawClaim,
-    id: IdBytes,
     lane_id: i64,
     lease_ms: i64,
 }
@@ -307,7 +318,7 @@ impl SqliteCore {
         request: &ClaimRequest,
         batch: &mut ClaimAccumulator,
     ) -> Result<()> {
-        let ClaimableDelivery { mut claim, id, lane_id, lease_ms } =
+        let ClaimableDelivery { mut claim, lane_id, lease_ms } =
             self.load_claimable(seq, ClaimToken { fence: 0, nonce: request.nonce })?;
         self.conn.prepare_cached(sql::CLAIM_DELIVERY)?.execute([seq])?;
         self.adjust_state_count(lane_id, claim.delivery.state, -1);
@@ -317,7 +328,7 @@ impl SqliteCore {
         claim.delivery.fence += 1;
         claim.token.fence = claim.delivery.fence;
         self.conn.prepare_cached(sql::ADD_CLAIM)?.execute(params![
-            id.0.as_bytes(),
+            claim.id.0.as_bytes(),
             seq,
             signed(claim.token.fence),
             signed(request.nonce),
@@ -336,13 +347,14 @@ impl SqliteCore {
         let mut statement = self.conn.prepare_cached(sql::CLAIMABLE)?;
         let query_result = statement.query_row([seq], |row| {
             let claim = RawClaim {
+                id: DeliveryId(row.get::<_, IdBytes>(5)?.0),
                 delivery: RawDelivery::from_row(row)?,
                 notification_json: row.get(8)?,
                 inputs: row.get(9)?,
                 token,
                 newest_version: row.get(10)?,
             };
-            Ok(ClaimableDelivery { claim, id: row.get(5)?, lane_id: row.get(6)?, lease_ms: row.get(7)? })
+            Ok(ClaimableDelivery { claim, lane_id: row.get(6)?, lease_ms: row.get(7)? })
         });
         query_result.optional()?.ok_or_else(|| DbError::Corrupt("a delivery without its notification".into()))
     }

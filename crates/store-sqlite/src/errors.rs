@@ -16,6 +16,18 @@ pub enum DbError {
     WriteRefused(String),
     #[error("the store contains unreadable data: {0}")]
     Corrupt(String),
+    #[error("{0} was written by a newer version of Belfry")]
+    Newer(&'static str),
+}
+
+impl From<StoreError> for DbError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Unavailable(cause) => Self::Unavailable(cause),
+            StoreError::Corrupt(what) => Self::Corrupt(what),
+            StoreError::Newer(what) => Self::Newer(what),
+        }
+    }
 }
 
 impl From<DbError> for StoreError {
@@ -23,6 +35,7 @@ impl From<DbError> for StoreError {
         match error {
             DbError::Unavailable(cause) | DbError::WriteRefused(cause) => Self::Unavailable(cause),
             DbError::Corrupt(what) => Self::Corrupt(what),
+            DbError::Newer(what) => Self::Newer(what),
         }
     }
 }
@@ -52,12 +65,6 @@ impl From<Error> for DbError {
 fn variant_name(error: &Error) -> String {
     let debug_output = format!("{error:?}");
     debug_output.chars().take_while(|c| c.is_alphanumeric()).collect()
-}
-
-/// Returns an error mapper for a stored JSON body that cannot be parsed.
-pub fn json_parse_error(what: &str) -> impl Fn(serde_json::Error) -> DbError + '_ {
-    // Report only the position and category: serde's own message may quote a value.
-    move |error| DbError::Corrupt(format!("{what}: {:?} error at column {}", error.classify(), error.column()))
 }
 
 /// Maps a failure to serialize a body as JSON.

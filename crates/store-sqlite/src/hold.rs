@@ -6,6 +6,7 @@ use belfry_domain::UnixMs;
 use rusqlite::params;
 
 use crate::database::{Result, SqliteCore};
+use crate::errors::DbError;
 use crate::read::ReadQueries;
 use crate::rows::{self, RawDelivery};
 use crate::sql;
@@ -126,7 +127,11 @@ impl ReadQueries<'_> {
         let mut next_cursor = cursor;
         while let Some(row) = rows.next()? {
             next_cursor = WaitingCursor { due_at: row.get(0)?, seq: row.get(1)?, ..cursor };
-            page.deliveries.push(RawDelivery::from_row_at(row, 2)?.decode()?);
+            match RawDelivery::from_row_at(row, 2)?.decode() {
+                // It keeps waiting, and must not prevent the others from being listed.
+                Err(DbError::Newer(_)) => {}
+                delivery => page.deliveries.push(delivery?),
+            }
         }
         Ok(next_cursor)
     }

@@ -8,14 +8,13 @@ use belfry_domain::UnixMs;
 use rusqlite::{OptionalExtension, Row, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
 const SECRET_KEY: &str = "secret";
 
 fn parse_api_key(body: &str) -> Result<ApiKey> {
-    serde_json::from_str(body).map_err(json_parse_error("an API key"))
+    rows::from_json("an API key", body)
 }
 
 impl SqliteCore {

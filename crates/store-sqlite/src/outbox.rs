@@ -5,7 +5,6 @@ use belfry_core::ports::outbox::{OutboxMessage, SeqRange, fold_case};
 use rusqlite::{Row, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
 use crate::rows::{self, signed, unsigned};
 use crate::sql;
@@ -70,7 +69,7 @@ impl ReadQueries<'_> {
         message_rows
             .into_iter()
             .map(|(seq, body)| {
-                let message: OutboxMessage = serde_json::from_str(&body).map_err(json_parse_error("a message"))?;
+                let message: OutboxMessage = rows::from_json("a message", &body)?;
                 Ok(OutboxMessage { seq: unsigned(seq), ..message })
             })
             .collect()

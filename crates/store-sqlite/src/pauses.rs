@@ -5,12 +5,11 @@ use belfry_domain::{Delivery, Notification, UnixMs};
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
 fn parse_pause(body: &str) -> Result<PauseRecord> {
-    serde_json::from_str(body).map_err(json_parse_error("a pause"))
+    Ok(PauseRecord::from_stored(body.as_bytes())?)
 }
 
 impl SqliteCore {

@@ -4,7 +4,6 @@ use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
@@ -34,6 +33,13 @@ impl SqliteCore {
         };
         Ok(true)
     }
+
+    /// # Errors
+    /// As [`SqliteCore::write_preferences`].
+    pub fn remove_preferences(&mut self, recipient: &RecipientRef) -> Result<()> {
+        self.conn.prepare_cached(sql::DROP_PREFERENCES)?.execute([recipient.preferences_key().as_bytes()])?;
+        Ok(())
+    }
 }
 
 impl ReadQueries<'_> {
@@ -43,6 +49,6 @@ impl ReadQueries<'_> {
         let mut statement = self.conn.prepare_cached(sql::RECIPIENT_PREFERENCES)?;
         let body: Option<String> =
             statement.query_row([recipient.preferences_key().as_bytes()], |row| row.get(0)).optional()?;
-        body.map(|body| serde_json::from_str(&body).map_err(json_parse_error("preferences"))).transpose()
+        body.map(|body| rows::from_json("a preference record", &body)).transpose()
     }
 }

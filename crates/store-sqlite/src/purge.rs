@@ -6,14 +6,15 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::{PurgeCounts, PurgeRequest};
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
+use belfry_core::stored;
 use belfry_domain::delivery::StateName;
-use belfry_domain::notification::{NotificationRecord, Tombstone};
+use belfry_domain::notification::{Fingerprint, NotificationRecord, Tombstone};
 use belfry_domain::{NotificationId, State, UnixMs};
 use rusqlite::params;
 
 use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
-use crate::rows::{self, FingerprintColumn, IdBytes, StateColumn, notification_key};
+use crate::rows::{FingerprintColumn, IdBytes, StateColumn, notification_key};
 use crate::sql;
 use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
@@ -59,6 +60,12 @@ impl RetentionStore for SqliteStore {
             .write(OnDisk, move |db, now| batch.iter().try_for_each(|tombstone| db.tombstone_if_unused(tombstone, now)))
             .await
     }
+}
+
+/// The part of a notification that its tombstone needs. A record expires whichever version wrote the rest.
+#[derive(serde::Deserialize)]
+struct ExpiredBody {
+    fingerprint: Fingerprint,
 }
 
 impl SqliteCore {
@@ -159,8 +166,8 @@ impl SqliteCore {
 
     fn tombstone_record(&mut self, record: &ExpiredRecord, now: UnixMs) -> Result<()> {
         if record.dedup_until > now.0 {
-            let fingerprint =
-                FingerprintColumn(rows::parse_notification(&record.body)?.fingerprint.short_hash().to_owned());
+            let ExpiredBody { fingerprint } = stored::decode_known_fields("a notification", record.body.as_bytes())?;
+            let fingerprint = FingerprintColumn(fingerprint.short_hash().to_owned());
             self.conn.prepare_cached(sql::ADD_TOMBSTONE)?.execute(params![
                 notification_key(&record.id),
                 fingerprint,

@@ -124,7 +124,9 @@ impl<'a> ReadQueries<'a> {
     /// # Errors
     /// As [`ReadQueries::read`].
     pub fn receipts_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
-        query_deliveries(self.conn, sql::RECEIPTS_OVERDUE, params![now.0, limit])
+        let mut statement = self.conn.prepare_cached(sql::RECEIPTS_OVERDUE)?;
+        let deliveries = statement.query_and_then(params![now.0, limit], rows::decode_delivery)?;
+        deliveries.filter(|delivery| !matches!(delivery, Err(DbError::Newer(_)))).collect()
     }
 
     /// # Errors

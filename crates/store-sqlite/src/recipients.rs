@@ -13,7 +13,6 @@ use belfry_domain::UnixMs;
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
@@ -21,7 +20,7 @@ use crate::{rows, sql};
 const CLEANUP_PER_REPORT: u16 = 16;
 
 fn parse_device(body: &str) -> Result<Device> {
-    serde_json::from_str(body).map_err(json_parse_error("a device"))
+    rows::from_json("a device", body)
 }
 
 impl SqliteCore {
@@ -154,7 +153,7 @@ impl ReadQueries<'_> {
         if profile_body.is_none() && device_bodies.is_empty() {
             return Ok(None);
         }
-        let parse_profile = |body: String| serde_json::from_str(&body).map_err(json_parse_error("a recipient"));
+        let parse_profile = |body: String| rows::from_json("a recipient", &body);
         Ok(Some(Recipient {
             profile: profile_body.map(parse_profile).transpose()?.unwrap_or_default(),
             devices: device_bodies.iter().map(|body| parse_device(body)).collect::<Result<_>>()?,
@@ -183,7 +182,7 @@ impl ReadQueries<'_> {
         let mut profiles_by_name: BTreeMap<String, Profile> =
             names_with_devices.into_iter().map(|name| (name, Profile::default())).collect();
         for (name, body) in profile_rows {
-            profiles_by_name.insert(name, serde_json::from_str(&body).map_err(json_parse_error("a recipient"))?);
+            profiles_by_name.insert(name, rows::from_json("a recipient", &body)?);
         }
         let has_more = profiles_by_name.len() > usize::from(limit);
         let recipients: Vec<_> = profiles_by_name.into_iter().take(limit.into()).collect();
@@ -222,8 +221,6 @@ impl ReadQueries<'_> {
             .prepare_cached(sql::DEAD_TOKENS)?
             .query_map(params![owner_id, after, limit + 1], |row| Ok((row.get(0)?, row.get(1)?)))?
             .collect::<rusqlite::Result<_>>()?;
-        devices::dead_tokens_page(token_rows, usize::from(limit), |body| {
-            serde_json::from_str(&body).map_err(json_parse_error("a dead token"))
-        })
+        devices::dead_tokens_page(token_rows, usize::from(limit), |body| rows::from_json("a dead token", &body))
     }
 }

@@ -1,5 +1,6 @@
 //! Conversions between domain values and SQLite columns.
 
+use belfry_core::stored;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::least_finished_state;
 use belfry_domain::{Delivery, DeliveryId, Key, Notification, NotificationId, State, UnixMs, sha256};
@@ -7,7 +8,7 @@ use rusqlite::Row;
 use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
 
 use crate::database::Result;
-use crate::errors::{json_parse_error, json_serialize_error};
+use crate::errors::json_serialize_error;
 
 /// Reinterprets all 64 bits unchanged, because SQLite's integers are signed.
 pub const fn signed(value: u64) -> i64 {
@@ -125,7 +126,7 @@ impl RawDelivery {
     /// # Errors
     /// [`crate::errors::DbError::Corrupt`] if the body is not a valid delivery.
     pub fn decode(&self) -> Result<Delivery> {
-        let mut delivery: Delivery = serde_json::from_str(&self.body).map_err(json_parse_error("a delivery"))?;
+        let mut delivery: Delivery = from_json("a delivery", &self.body)?;
         delivery.rev = self.rev;
         delivery.marked_attempted = self.attempted;
         if self.state == StateName::Sending {
@@ -141,7 +142,11 @@ pub fn decode_delivery(row: &Row<'_>) -> Result<Delivery> {
 }
 
 pub fn parse_notification(body: &str) -> Result<Notification> {
-    serde_json::from_str(body).map_err(json_parse_error("a notification"))
+    from_json("a notification", body)
+}
+
+pub fn from_json<T: serde::Serialize + serde::de::DeserializeOwned>(what: &'static str, body: &str) -> Result<T> {
+    Ok(stored::decode(what, body.as_bytes())?)
 }
 
 pub fn to_json(value: &impl serde::Serialize) -> Result<String> {

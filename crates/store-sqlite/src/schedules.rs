@@ -12,7 +12,6 @@ use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
 use crate::errors::StoreResult;
-use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
 use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
@@ -42,7 +41,7 @@ impl ScheduleStore for SqliteStore {
     async fn get_schedule(&self, owner: &Owner, name: &str) -> StoreResult<Option<ScheduleRecord>> {
         let (owner, name) = (owner.clone(), name.to_owned());
         let stored_json = self.executor.read(move |reads, _| reads.schedule_json(&owner, &name)).await?;
-        Ok(stored_json.map(|body| schedules::parse_record(body).map_err(json_parse_error("a schedule"))).transpose()?)
+        stored_json.map(schedules::parse_record).transpose()
     }
 
     async fn list_schedules(&self, owner: &Owner, after: Option<&str>, limit: u16) -> StoreResult<SchedulePage> {
@@ -125,7 +124,7 @@ impl ReadQueries<'_> {
         let mut statement = self.conn.prepare_cached(sql::SCHEDULES)?;
         // Fetch one extra row to learn whether there is another page.
         let rows = statement.query_map(params![owner_id, after, limit + 1], |row| Ok((row.get(0)?, row.get(1)?)))?;
-        Ok(schedules::build_page(rows.collect::<rusqlite::Result<_>>()?, limit.into()))
+        Ok(schedules::build_page(rows.collect::<rusqlite::Result<_>>()?, limit.into())?)
     }
 
     /// Returns the earliest time later than `after` at which a schedule must be checked.

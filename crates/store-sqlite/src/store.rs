@@ -108,7 +108,12 @@ impl DeliveryStore for SqliteStore {
     }
 
     async fn claim(&self, request: ClaimRequest) -> StoreResult<ClaimBatch> {
-        Ok(self.executor.write(OnDisk, move |db, now| db.claim(now, &request)).await?.decode()?)
+        let (batch, newer_claims) =
+            self.executor.write(OnDisk, move |db, now| db.claim(now, &request)).await?.decode()?;
+        if batch.has_postponed_newer {
+            self.executor.write(OnDisk, move |db, now| db.postpone_newer(now, &newer_claims)).await?;
+        }
+        Ok(batch)
     }
 
     async fn renew(&self, claims: Vec<(DeliveryId, ClaimToken)>) -> StoreResult<Vec<RenewResult>> {
@@ -463,6 +468,11 @@ impl PreferenceStore for SqliteStore {
         let operation =
             move |db: &mut SqliteCore, _| db.write_preferences(&recipient, expected.as_ref(), new_record.as_ref());
         self.executor.write(OnDisk, operation).await
+    }
+
+    async fn remove_preferences(&self, recipient: &RecipientRef) -> StoreResult<()> {
+        let recipient = recipient.clone();
+        self.executor.write(OnDisk, move |db, _| db.remove_preferences(&recipient)).await
     }
 
     async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup> {

@@ -11,7 +11,6 @@ use belfry_domain::UnixMs;
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
-use crate::errors::json_parse_error;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
@@ -19,7 +18,7 @@ use crate::{rows, sql};
 const START_CURSOR: &str = "~";
 
 fn parse_suppression(body: &str) -> Result<SuppressionEntry> {
-    serde_json::from_str(body).map_err(json_parse_error("a suppression"))
+    rows::from_json("a suppression", body)
 }
 
 impl SqliteCore {

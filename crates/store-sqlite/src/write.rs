@@ -6,6 +6,7 @@ use std::sync::Arc;
 use belfry_core::ports::deliveries::{
     ActiveClaim, ClaimToken, DueUrgency, MarkAttemptedRequest, ReclaimRequest, SettleRequest, WriteResult,
 };
+use belfry_core::stored::NEWER_RETRY_DELAY;
 use belfry_domain::delivery::StateName;
 use belfry_domain::{Delivery, DeliveryId, State, UnixMs};
 use rusqlite::{OptionalExtension, params};
@@ -191,6 +192,21 @@ impl SqliteCore {
         self.write_delivery(&row, update, row.last_settle)?;
         self.end_claim(updated.id)?;
         Ok(WriteResult::Done)
+    }
+
+    /// Ends claims on records that a newer version wrote, and queues the deliveries again. Their bodies are unchanged.
+    ///
+    /// # Errors
+    /// As [`SqliteCore::mark_attempted`].
+    pub fn postpone_newer(&mut self, now: UnixMs, claims: &[(DeliveryId, ClaimToken)]) -> Result<()> {
+        for (id, token) in claims {
+            let Some(row) = self.load_delivery_row(*id)?.filter(|row| row.is_held_by(*token)) else { continue };
+            self.conn.prepare_cached(sql::UNCLAIM_DELIVERY)?.execute([row.seq, now.plus(NEWER_RETRY_DELAY).0])?;
+            self.adjust_state_count(row.lane_id, row.state, -1);
+            self.adjust_state_count(row.lane_id, StateName::Queued, 1);
+            self.end_claim(*id)?;
+        }
+        Ok(())
     }
 
     fn load_delivery_row(&self, id: DeliveryId) -> Result<Option<DeliveryRow>> {

@@ -84,7 +84,7 @@ impl Recorder {
     /// Returns the incidents that this node knows of without querying the store.
     #[must_use]
     pub fn local_incidents(&self) -> Vec<Incident> {
-        let mut incidents = Vec::new();
+        let mut incidents: Vec<_> = self.metrics.workers.incidents(self.clock.monotonic()).collect();
         // Skip circuits opened by throttling, which is not a fault, and those of third-party upstream services.
         for circuit in self
             .open_circuits()

@@ -10,6 +10,7 @@ use belfry_core::observe::outcomes::OutcomeCounter;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink, Tracer};
 use belfry_core::ports::clock::Clock;
+use belfry_core::worker::WorkerRegistry;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::{ParseError, Targets};
 use tracing_subscriber::layer::SubscriberExt;
@@ -40,6 +41,7 @@ mod tally;
 #[cfg(test)]
 mod tests;
 pub mod traces;
+mod workers;
 mod workflows;
 
 pub use labels::LabelNames;
@@ -105,13 +107,17 @@ impl Recorder {
     /// Renders all metrics in the [`EXPOSITION_TYPE`] format.
     #[must_use]
     pub fn render_metrics(&self) -> String {
-        self.metrics.render()
+        self.metrics.workers.with_current_gauges(self.clock.monotonic(), || self.metrics.render())
     }
 }
 
 impl TelemetrySink for Recorder {
     fn outcome_counter(&self) -> Option<&OutcomeCounter> {
         Some(&self.outcome_counter)
+    }
+
+    fn workers(&self) -> Option<&WorkerRegistry> {
+        Some(&self.metrics.workers.registry)
     }
 
     fn tracer(&self) -> Option<&dyn Tracer> {

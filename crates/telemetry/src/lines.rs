@@ -148,6 +148,10 @@ fn log_settle_refused(notification: NotificationId, delivery: DeliveryId, outcom
 }
 
 fn log_store_unavailable(verb: &str, why: &StoreError) {
+    if let StoreError::Newer(_) = why {
+        warn!(target: STORE_TARGET, fact = "store_newer_record", verb, %why, "a record is left unchanged until an upgraded node takes it");
+        return;
+    }
     error!(target: STORE_TARGET, fact = "store_unavailable", verb, %why, "the store is unavailable");
 }
 

@@ -23,6 +23,7 @@ use crate::maintenance::MaintenanceMetrics;
 use crate::queue_depth::DepthGauges;
 use crate::rate_limit::RateLimitGauges;
 use crate::schedules::ScheduleMetrics;
+use crate::workers::WorkerMonitor;
 
 pub(super) struct Metrics {
     registry: Registry,
@@ -35,6 +36,7 @@ pub(super) struct Metrics {
     workflows: crate::workflows::WorkflowMetrics,
     pub flows: FlowTracker,
     pub monitoring: MonitoringMetrics,
+    pub workers: WorkerMonitor,
     label_names: RwLock<LabelNames>,
 }
 
@@ -54,6 +56,7 @@ impl Metrics {
         let workflows = crate::workflows::WorkflowMetrics::new(&mut registry);
         let flows = FlowTracker::new(&mut registry);
         let monitoring = MonitoringMetrics::new(&mut registry);
+        let workers = WorkerMonitor::new(&mut registry);
         let build_info = prometheus_client::metrics::info::Info::new([("version", env!("CARGO_PKG_VERSION"))]);
         registry.register("build", "Build information", build_info);
         Self {
@@ -67,6 +70,7 @@ impl Metrics {
             workflows,
             flows,
             monitoring,
+            workers,
             label_names: RwLock::new(label_names),
         }
     }
@@ -215,6 +219,10 @@ impl Metrics {
     }
 
     fn count_store_failure(&self, operation: &'static str, error: &StoreError) {
+        if let StoreError::Newer(_) = error {
+            self.families.unreadable_deliveries.inc();
+            return;
+        }
         // A history store failure does not count as an outage: sending continues, and the history store has its own
         // gauge and alert.
         if HistoryFault::from_error(error).is_none() {

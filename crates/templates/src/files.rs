@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::installation::TemplateSnapshot;
+use belfry_core::stored;
 use belfry_domain::{KeyKind, derive_key};
 use serde::{Deserialize, Serialize};
 
+use crate::TemplateImportError;
 use crate::error::TemplateError;
 use crate::page::source::SourceLocation;
 use crate::page::{PreprocessedHtml, mjml};
@@ -120,12 +123,15 @@ impl TemplateFiles {
 
     /// # Errors
     /// If the snapshot was not produced by [`Self::export`], or one of its attachments is missing.
-    pub fn import(snapshot: &TemplateSnapshot) -> Result<Self, TemplateError> {
-        let mut files: Self = serde_json::from_str(&snapshot.files)
-            .map_err(|error| template_error("", "", format!("not a valid stored template: {error}")))?;
+    pub fn import(snapshot: &TemplateSnapshot) -> Result<Self, TemplateImportError> {
+        let invalid = |problem| TemplateImportError::Invalid(vec![problem]);
+        let mut files: Self = stored::decode("a template", snapshot.files.as_bytes()).map_err(|error| match error {
+            StoreError::Newer(_) => TemplateImportError::Retryable(error),
+            _ => invalid(template_error("", "", format!("not a valid stored template: {error}"))),
+        })?;
         for (path, id) in std::mem::take(&mut files.apart) {
             let Some(attachment) = snapshot.attachments.iter().find(|candidate| candidate.id == id) else {
-                return Err(template_error(&files.name, &path, "is no longer stored"));
+                return Err(invalid(template_error(&files.name, &path, "is no longer stored")));
             };
             files.files.insert(path, STANDARD.encode(&attachment.content));
         }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use belfry_core::brand::Brand;
 use belfry_core::message::{Address, AlternativeBody, Mailbox};
+use belfry_core::ports::StoreError;
+use belfry_core::stored;
 use belfry_domain::delivery::PRIMARY_SLOT;
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::{ChannelKind, endpoint};
@@ -22,6 +24,7 @@ pub const INBOX_SLOT: &str = "recipient";
 /// Everything that a notification's messages are rendered from. Stored as one JSON string alongside the notification's
 /// record, and purged earlier than the record.
 #[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
 pub struct RenderInputs {
     pub to: Destinations,
     pub source: ContentSource,
@@ -41,11 +44,45 @@ pub struct RenderInputs {
     pub brand: Option<Box<Brand>>,
 }
 
+/// The members of [`RenderInputs`] that are needed before rendering. They can be read whichever version wrote the rest.
+#[derive(Deserialize)]
+struct InputsSummary {
+    time_zone: Option<String>,
+    code: Option<String>,
+}
+
 impl RenderInputs {
+    /// Decodes stored inputs. They can be large and are decoded for every send, so every type in them has
+    /// `deny_unknown_fields`, which costs nothing, in place of the second pass of [`stored::decode`].
+    ///
+    /// # Errors
+    /// As [`stored::decode`].
+    pub fn from_stored(json: &str) -> Result<Self, StoreError> {
+        serde_json::from_str(json)
+            .map_err(|error| stored::classify_error("a notification's content", json.as_bytes(), &error))
+    }
+
+    /// Returns the [`Self::to`] of serialized inputs, without decoding the rest.
+    #[must_use]
+    pub fn json_destinations(json: &str) -> Option<Destinations> {
+        #[derive(Deserialize)]
+        struct Inputs {
+            to: Destinations,
+        }
+        serde_json::from_str::<Inputs>(json).ok().map(|inputs| inputs.to)
+    }
+
+    /// Returns the [`Self::time_zone`] of serialized inputs.
+    #[must_use]
+    pub fn json_time_zone(json: &str) -> Option<String> {
+        serde_json::from_str::<InputsSummary>(json).ok()?.time_zone
+    }
+
     /// Whether the serialized inputs contain a [`Self::code`].
     #[must_use]
     pub fn json_has_code(json: &str) -> bool {
-        json.contains("\"code\":") && serde_json::from_str::<Self>(json).is_ok_and(|inputs| inputs.code.is_some())
+        json.contains("\"code\":")
+            && serde_json::from_str::<InputsSummary>(json).is_ok_and(|inputs| inputs.code.is_some())
     }
 
     /// Inserts `digits` as `code` into the template data, or removes `code` if `digits` is `None`.
@@ -65,6 +102,7 @@ impl RenderInputs {
 
 /// Links to the recipient's unsubscribe and preferences pages, with one token per copy of an email.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
 pub struct RecipientLinks {
     /// The installation's base URL, without a trailing slash.
     pub base: String,
@@ -131,7 +169,7 @@ pub use belfry_domain::device::DEVICE_SLOT_PREFIX;
 /// What a message is rendered from. Externally tagged: serde buffers internally tagged enums, and a `RawValue` cannot
 /// be read from that buffer.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-#[serde(rename_all = "snake_case")]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum ContentSource {
     Template {
         template: TemplateRef,

@@ -48,6 +48,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::{fs, io};
 
 use belfry_core::message::RenderedContent;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::installation::TemplateSnapshot;
 use belfry_core::text::column_name;
 use belfry_domain::ChannelKind;
@@ -293,7 +294,7 @@ impl TemplateCatalog {
     /// # Errors
     /// [`TemplateImportError`].
     pub fn import(&self, snapshot: &TemplateSnapshot) -> Result<String, TemplateImportError> {
-        let files = TemplateFiles::import(snapshot).map_err(|problem| TemplateImportError::Invalid(vec![problem]))?;
+        let files = TemplateFiles::import(snapshot)?;
         let template = compile_stored(files)?;
         let version = template.version.clone();
         if self.find_version(&version).is_none() {
@@ -318,8 +319,8 @@ impl TemplateCatalog {
 /// Why a stored template version could not be imported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TemplateImportError {
-    /// Compilation did not finish this time; a retry may succeed.
-    TimedOut(String),
+    /// Compilation timed out, or a newer version wrote the snapshot.
+    Retryable(StoreError),
     /// The data is not a valid snapshot, or does not (or no longer) compile.
     Invalid(Vec<TemplateError>),
 }
@@ -327,7 +328,8 @@ pub enum TemplateImportError {
 /// Compiles files from the store on a template thread.
 fn compile_stored(files: TemplateFiles) -> Result<Template, TemplateImportError> {
     let job_result = thread_pool::run(&thread_pool::AbandonedJobCount::default(), move || Template::compile(files));
-    let template = job_result.map_err(|job_error| TemplateImportError::TimedOut(describe_job_error(job_error)))?;
+    let template = job_result
+        .map_err(|job_error| TemplateImportError::Retryable(StoreError::Unavailable(describe_job_error(job_error))))?;
     template.map_err(TemplateImportError::Invalid)
 }
 

@@ -26,6 +26,7 @@ pub enum InputAttachment {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
 pub struct DetachedAttachment {
     pub filename: String,
     pub content_type: String,

@@ -14,9 +14,9 @@ fn read_halves() -> [String; 2] {
     [first.to_owned(), second.to_owned()]
 }
 
-/// Whether generated text should be written to the file.
+/// Whether generated text should be written to the file, which shows only full-size runs.
 pub fn is_updating() -> bool {
-    std::env::var_os("UPDATE_DOCS").is_some()
+    std::env::var_os("UPDATE_DOCS").is_some() && crate::size::is_full_size()
 }
 
 /// Returns the first half, after regenerating it with `generate` if `UPDATE_DOCS` is set.

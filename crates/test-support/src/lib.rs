@@ -20,6 +20,7 @@ pub mod programs;
 pub mod redis;
 pub mod rng;
 pub mod signal;
+pub mod size;
 pub mod smtp_stub;
 pub mod wait;
 pub mod web_push_sim;

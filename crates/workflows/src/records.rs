@@ -14,6 +14,7 @@ use belfry_core::ports::workflows::{
     CommitResult, CounterChange, Due, ListMembership, MAX_RECORDS_PER_CALL, RecordWrite, Transaction, WorkQueue,
     WorkflowStore,
 };
+use belfry_core::stored;
 use belfry_domain::Key;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -26,7 +27,7 @@ pub(crate) const MAX_WRITE_ATTEMPTS: usize = 32;
 
 pub(crate) trait Record: Clone + Send {
     fn encode(&self) -> Vec<u8>;
-    fn decode(bytes: &[u8]) -> Option<Self>;
+    fn decode(bytes: &[u8]) -> Result<Self>;
 }
 
 /// A record that is stored as JSON.
@@ -37,8 +38,8 @@ impl<T: JsonRecord> Record for T {
         serde_json::to_vec(self).expect("plain data serializes to JSON")
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        serde_json::from_slice(bytes).ok()
+    fn decode(bytes: &[u8]) -> Result<Self> {
+        stored::decode("a workflow record", bytes)
     }
 }
 
@@ -176,8 +177,10 @@ impl Records {
 
     /// Decrypts and decodes a stored record.
     pub fn open<T: Record>(&self, key: Key, body: &[u8]) -> Result<Tracked<T>> {
-        let value = T::decode(&self.vault.open_record(key, body)?)
-            .ok_or_else(|| StoreError::Corrupt(format!("workflow record {key} cannot be decoded")))?;
+        let value = T::decode(&self.vault.open_record(key, body)?).map_err(|error| match error {
+            StoreError::Newer(_) => error,
+            _ => StoreError::Corrupt(format!("workflow record {key} cannot be decoded")),
+        })?;
         Ok(Tracked { key, saved: Some(value.clone()), value, stamp: version_stamp(body).to_vec() })
     }
 

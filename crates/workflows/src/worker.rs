@@ -5,18 +5,18 @@
 //! the pace that `pacing` sets, so that they delay neither small triggers nor other notifications.
 
 use std::collections::BTreeMap;
-use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::observe::TelemetryEvent;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::workflows::{StoredRecord, TakeDueRequest, WorkQueue};
+use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::workflow::TriggerId;
 use belfry_domain::{Lane, Priority, UnixMs};
 use belfry_service::background::with_store_timeout;
 use futures::future::join_all;
-use futures::{FutureExt as _, StreamExt as _, stream};
-use tokio::sync::{Notify, watch};
+use futures::{StreamExt as _, stream};
+use tokio::sync::Notify;
 
 use crate::batches::Batch;
 use crate::pacing::Pacer;
@@ -40,24 +40,26 @@ const MAX_NEW_RUNS_PER_POLL: u16 = 2048;
 /// Number of batches closed concurrently.
 const MAX_CONCURRENT_BATCHES: usize = 16;
 
-/// Runs both loops until `stopping` is true. Each loop first finishes its current work, which no other node could take
-/// over until its lease expired.
-pub async fn run(service: Arc<WorkflowService>, stopping: watch::Receiver<bool>) {
-    let is_stopping = || *stopping.borrow();
-    let urgent_loop = async {
-        while !is_stopping() {
-            let delay = run_guarded_poll(&service, poll_urgent(&service)).await;
-            wait_for_next_poll(&service, &service.records.urgent_work, stopping.clone(), delay).await;
-        }
-    };
-    let bulk_loop = async {
-        let mut pacer = Pacer::default();
-        while !is_stopping() {
-            let delay = run_guarded_poll(&service, poll_bulk(&service, &mut pacer)).await;
-            wait_for_next_poll(&service, &service.records.bulk_work, stopping.clone(), delay).await;
-        }
-    };
-    futures::future::join(urgent_loop, bulk_loop).await;
+/// Starts both loops. At shutdown, each first finishes its current work, which no other node could take over until its
+/// lease expired.
+pub fn start(service: Arc<WorkflowService>, supervisor: &Supervisor) {
+    supervisor.spawn_graceful("workflows", service.clone(), run_urgent);
+    supervisor.spawn_graceful("workflows", service, run_bulk);
+}
+
+async fn run_urgent(service: Arc<WorkflowService>, context: WorkerContext) {
+    while !context.is_stopping() {
+        let delay = run_guarded_poll(&service, poll_urgent(&service)).await;
+        wait_for_next_poll(&context, &service.records.urgent_work, delay).await;
+    }
+}
+
+async fn run_bulk(service: Arc<WorkflowService>, context: WorkerContext) {
+    let mut pacer = Pacer::default();
+    while !context.is_stopping() {
+        let delay = run_guarded_poll(&service, poll_bulk(&service, &mut pacer)).await;
+        wait_for_next_poll(&context, &service.records.bulk_work, delay).await;
+    }
 }
 
 /// Does all the work that is due, and returns when none is left.
@@ -74,34 +76,25 @@ pub async fn run_until_idle(service: &WorkflowService) -> Result<()> {
     }
 }
 
-/// Runs one poll with a timeout, and reports errors and panics so that they do not end the loop. Returns the time until
-/// the next poll.
+/// Runs one poll with a timeout, and reports its error. Returns the time until the next poll.
 async fn run_guarded_poll(service: &WorkflowService, poll: impl Future<Output = Result<Duration>> + Send) -> Duration {
-    let poll = with_store_timeout(&*service.records.clock, POLL_TIMEOUT, poll);
-    match AssertUnwindSafe(poll).catch_unwind().await {
-        Ok(Ok(delay)) => return delay,
-        Ok(Err(error)) => service.records.report(error),
-        Err(_) => service.records.telemetry.record(&TelemetryEvent::TaskPanicked { task: "workflows" }),
-    }
-    POLL_INTERVAL
+    with_store_timeout(&*service.records.clock, POLL_TIMEOUT, poll).await.unwrap_or_else(|error| {
+        service.records.report(error);
+        POLL_INTERVAL
+    })
 }
 
 /// Waits for `delay`, for new work, or for a shutdown, which an idle worker must not hold up.
-async fn wait_for_next_poll(
-    service: &WorkflowService,
-    work_signal: &Notify,
-    mut stopping: watch::Receiver<bool>,
-    delay: Duration,
-) {
+async fn wait_for_next_poll(context: &WorkerContext, work_signal: &Notify, delay: Duration) {
+    context.report_progress();
     if delay.is_zero() {
         return tokio::task::yield_now().await;
     }
-    let clock = &service.records.clock;
     tokio::select! {
         biased;
         () = work_signal.notified() => {}
-        Ok(_) = stopping.wait_for(|is_stopping| *is_stopping) => {}
-        () = clock.sleep_until(clock.monotonic() + delay) => {}
+        () = context.wait_for_stop() => {}
+        () = context.sleep(delay) => {}
     }
 }
 
@@ -138,11 +131,18 @@ async fn lease_due_work(
     work.restored_at = service.deps.holds.active_hold().await?;
     let mut expired_events = Vec::new();
     for StoredRecord { key, body } in due.records {
-        let decode_result = (records.open::<Run>(key, &body).map(|run| work.runs.push(run)))
-            .or_else(|_| records.open::<TriggerState>(key, &body).map(|trigger| work.triggers.push(trigger)))
-            .or_else(|_| records.open::<Batch>(key, &body).map(|batch| work.batches.push(batch)))
-            .or_else(|_| records.open::<RunEvent>(key, &body).map(|event| expired_events.push(event)));
-        report_failure(service, decode_result);
+        // A record does not say what kind it is. Read as another kind, it is corrupt.
+        let mut result = records.open::<Run>(key, &body).map(|run| work.runs.push(run));
+        if let Err(StoreError::Corrupt(_)) = result {
+            result = records.open::<TriggerState>(key, &body).map(|trigger| work.triggers.push(trigger));
+        }
+        if let Err(StoreError::Corrupt(_)) = result {
+            result = records.open::<Batch>(key, &body).map(|batch| work.batches.push(batch));
+        }
+        if let Err(StoreError::Corrupt(_)) = result {
+            result = records.open::<RunEvent>(key, &body).map(|event| expired_events.push(event));
+        }
+        report_failure(service, result);
     }
     report_failure(service, service.expire_run_events(&expired_events).await);
     // Sort, so that runs join a batch in the order in which they started.

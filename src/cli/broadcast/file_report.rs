@@ -1,34 +1,15 @@
 //! How the server parsed an audience file: its columns and its warnings.
 
-use serde::{Deserialize, Serialize};
+use belfry_api::broadcasts::view::{ColumnView, WarningView};
 
-#[derive(Deserialize, Serialize)]
-pub struct AudienceColumn {
-    name: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    field: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    variable: Option<String>,
+pub fn format_warning(warning: &WarningView) -> String {
+    let more_rows_suffix = if warning.rows > 1 { format!(" and {} more", warning.rows - 1) } else { String::new() };
+    let column_prefix = warning.column.as_ref().map(|column| format!("{column} ")).unwrap_or_default();
+    format!("warning: line {}{more_rows_suffix}: {column_prefix}{}\n", warning.line, warning.detail)
 }
 
-#[derive(Deserialize)]
-pub struct AudienceWarning {
-    line: u64,
-    rows: u64,
-    column: Option<String>,
-    detail: String,
-}
-
-impl AudienceWarning {
-    pub fn to_text(&self) -> String {
-        let more_rows_suffix = if self.rows > 1 { format!(" and {} more", self.rows - 1) } else { String::new() };
-        let column_prefix = self.column.as_ref().map(|column| format!("{column} ")).unwrap_or_default();
-        format!("warning: line {}{more_rows_suffix}: {column_prefix}{}\n", self.line, self.detail)
-    }
-}
-
-pub fn format_columns(columns: &[AudienceColumn]) -> String {
-    let describe_column = |column: &AudienceColumn, used_as: &str| {
+pub fn format_columns(columns: &[ColumnView]) -> String {
+    let describe_column = |column: &ColumnView, used_as: &str| {
         if column.name == used_as { used_as.to_owned() } else { format!("{} as {used_as}", column.name) }
     };
     let field_columns = columns.iter().filter_map(|column| Some(describe_column(column, column.field.as_deref()?)));

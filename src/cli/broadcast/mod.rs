@@ -9,9 +9,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use belfry_api::broadcasts::view::{BroadcastView, PreviewView};
+use belfry_client::{Method, Page, Pager, Request};
 use belfry_domain::BroadcastId;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
@@ -21,11 +23,13 @@ use super::table_file::{TableArgs, TableFile};
 use super::terminal::{Format, print, print_json_text};
 use request::CreateBroadcastArgs;
 use send::SendBroadcastArgs;
-use view::{BroadcastListResponse, BroadcastResponse, PreviewResponse, UploadResponse, format_broadcast, format_list};
+use view::{add_preview_page, format_broadcast, format_list, format_preview, format_upload, preview_json};
 
 const BROADCASTS_PATH: &str = "/v1/broadcasts";
 /// Interval between status requests for a running broadcast.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Long enough for a file with millions of rows over a slow connection.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 const PROGRESS_UNIT: &str = "rows";
 
 #[derive(Subcommand)]
@@ -102,13 +106,13 @@ pub async fn run(context: &CommandContext, command: &BroadcastCommand) -> anyhow
         BroadcastCommand::Create(args) => print_broadcast(context, &connect(args.server())?.create(args).await?),
         BroadcastCommand::Upload(args) => {
             let response = connect(&args.server)?.set_audience(args.id, &args.audience).await?;
-            context.print_response(&response, |response| Ok(response.parse::<UploadResponse>("an audience")?.to_text()))
+            response.print(context, "an audience", format_upload)
         }
         BroadcastCommand::Preview(args) => {
             let preview = connect(&args.server)?.preview(args.id).await?;
             match context.output.format {
-                Format::Json => print_json_text(&preview.to_json().to_string())?,
-                Format::Table => print(&(preview.columns_text() + &preview.to_text()))?,
+                Format::Json => print_json_text(&preview_json(&preview).to_string())?,
+                Format::Table => print(&(file_report::format_columns(&preview.columns) + &format_preview(&preview)))?,
             }
             Ok(Exit::Ok)
         }
@@ -131,31 +135,17 @@ pub async fn run(context: &CommandContext, command: &BroadcastCommand) -> anyhow
         }
         BroadcastCommand::List { server } => {
             let response = connect(server)?.client.get(BROADCASTS_PATH).await?.error_for_status()?;
-            context.print_response(&response, |response| {
-                Ok(format_list(&context.output, &response.parse::<BroadcastListResponse>("broadcasts")?.broadcasts))
-            })
+            response.print(context, "broadcasts", |page: &Page<_>| format_list(&context.output, &page.data))
         }
-    }
-}
-
-impl CommandContext {
-    /// Prints the response unchanged in JSON mode, otherwise as formatted by `format_text`.
-    fn print_response(
-        &self,
-        response: &ApiResponse,
-        format_text: impl FnOnce(&ApiResponse) -> Result<String, CommandError>,
-    ) -> anyhow::Result<Exit> {
-        match self.output.format {
-            Format::Json => print_json_text(&response.text)?,
-            Format::Table => print(&format_text(response)?)?,
-        }
-        Ok(Exit::Ok)
     }
 }
 
 fn print_broadcast(context: &CommandContext, response: &ApiResponse) -> anyhow::Result<Exit> {
-    context
-        .print_response(response, |response| Ok(format_broadcast(&response.parse::<BroadcastResponse>("a broadcast")?)))
+    response.print(context, "a broadcast", format_broadcast)
+}
+
+fn audience_request(id: BroadcastId, query: &str) -> Request {
+    Request::from_path(Method::PUT, &format!("{BROADCASTS_PATH}/{id}/audience{query}")).timeout(UPLOAD_TIMEOUT)
 }
 
 /// Client for the broadcast endpoints.
@@ -170,18 +160,18 @@ impl BroadcastClient {
 
     async fn create(&self, args: &CreateBroadcastArgs) -> anyhow::Result<ApiResponse> {
         let (key, body) = (args.idempotency_key(), args.to_body()?.to_string());
-        let response = self.client.with_retries(|| self.client.post(BROADCASTS_PATH, Some(&key), body.clone())).await?;
+        let response = self.client.retrying().post(BROADCASTS_PATH, Some(&key), body).await?;
         Ok(response.error_for_status_with_flags(&request::flag_for_pointer)?)
     }
 
     async fn fetch(&self, id: BroadcastId) -> Result<ApiResponse, CommandError> {
         let path = format!("{BROADCASTS_PATH}/{id}");
-        self.client.with_retries(|| self.client.get(&path)).await?.error_for_status()
+        self.client.retrying().get(&path).await?.error_for_status()
     }
 
     async fn post_action(&self, id: BroadcastId, action: &str) -> Result<ApiResponse, CommandError> {
         let path = format!("{BROADCASTS_PATH}/{id}/{action}");
-        self.client.with_retries(|| self.client.post(&path, None, String::new())).await?.error_for_status()
+        self.client.retrying().post(&path, None, String::new()).await?.error_for_status()
     }
 
     async fn set_audience(&self, id: BroadcastId, audience: &AudienceArgs) -> Result<ApiResponse, CommandError> {
@@ -198,8 +188,7 @@ impl BroadcastClient {
             Some(topic) => (json!({ "topic": topic }), "--topic"),
             None => (json!({ "attributes": attributes }), "--attribute"),
         };
-        let body = json!({ "recipients": selection }).to_string();
-        let response = self.client.put_with_long_timeout(&format!("{BROADCASTS_PATH}/{id}/audience"), body).await?;
+        let response = self.client.call(&audience_request(id, "").json(&json!({ "recipients": selection }))).await?;
         response.error_for_status_with_flags(&|pointer| pointer.starts_with("/recipients").then(|| flag.to_owned()))
     }
 
@@ -215,10 +204,9 @@ impl BroadcastClient {
         let on_progress = move |bytes| {
             shared_progress.lock().unwrap_or_else(PoisonError::into_inner).update(bytes_to_kib(bytes), None)
         };
-        let response = self
-            .client
-            .upload(&format!("{BROADCASTS_PATH}/{id}/audience{query}"), (content_type, encoding), file, on_progress)
-            .await;
+        let request =
+            audience_request(id, &query).header("Content-Type", content_type).header("Content-Encoding", encoding);
+        let response = self.client.upload(request, file, on_progress).await;
         progress.lock().unwrap_or_else(PoisonError::into_inner).finish();
         response?.error_for_status_with_flags(&|pointer| {
             Some(if pointer == "/header" { "the header " } else { "the file " }.to_owned())
@@ -226,27 +214,20 @@ impl BroadcastClient {
     }
 
     /// Fetches all pages of the preview and sums them.
-    async fn preview(&self, id: BroadcastId) -> Result<PreviewResponse, CommandError> {
-        let broadcast: BroadcastResponse = self.fetch(id).await?.parse("a broadcast")?;
+    async fn preview(&self, id: BroadcastId) -> Result<PreviewView, CommandError> {
+        let broadcast: BroadcastView = self.fetch(id).await?.parse("a broadcast")?;
         let mut progress = Progress::new(PROGRESS_UNIT, broadcast.rows.and_then(|rows| usize::try_from(rows).ok()));
-        let (mut combined_preview, mut cursor) = (PreviewResponse::default(), None::<String>);
-        loop {
-            let body = cursor.as_ref().map_or(Value::Null, |cursor| json!({ "cursor": cursor }));
-            let body = if body.is_null() { "{}".into() } else { body.to_string() };
-            let path = format!("{BROADCASTS_PATH}/{id}/preview");
-            let page = self.client.with_retries(|| self.client.post(&path, None, body.clone())).await;
-            let page = page
-                .and_then(ApiResponse::error_for_status)
-                .and_then(|response| response.parse::<PreviewResponse>("a preview"));
-            let page = page.inspect_err(|_| progress.finish())?;
-            cursor.clone_from(&page.next_cursor);
-            combined_preview.add_page(page);
-            progress.update(usize::try_from(combined_preview.rows).unwrap_or(usize::MAX), None);
-            if cursor.is_none() {
-                progress.finish();
-                return Ok(combined_preview);
-            }
+        let request = Request::from_path(Method::POST, &format!("{BROADCASTS_PATH}/{id}/preview")).json(&json!({}));
+        let mut pager = Pager::default();
+        let mut preview = PreviewView::default();
+        while let Some(response) =
+            self.client.next_page(&mut pager, &request, |_| None).await.inspect_err(|_| progress.finish())?
+        {
+            add_preview_page(&mut preview, response.parse("a preview").inspect_err(|_| progress.finish())?);
+            progress.update(usize::try_from(preview.rows).unwrap_or(usize::MAX), None);
         }
+        progress.finish();
+        Ok(preview)
     }
 
     /// Polls until the broadcast is no longer running and returns its last status.
@@ -255,7 +236,7 @@ impl BroadcastClient {
         loop {
             let response = self.fetch(id).await;
             let response = response.inspect_err(|_| progress.iter_mut().for_each(Progress::finish))?;
-            let broadcast: BroadcastResponse = response.parse("a broadcast")?;
+            let broadcast: BroadcastView = response.parse("a broadcast")?;
             let total_rows = broadcast.rows.and_then(|rows| usize::try_from(rows).ok());
             let progress_bar = progress.get_or_insert_with(|| Progress::new(PROGRESS_UNIT, total_rows));
             progress_bar.update(usize::try_from(broadcast.progress.walked).unwrap_or(usize::MAX), None);

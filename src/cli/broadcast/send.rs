@@ -3,6 +3,7 @@
 
 use std::io::{IsTerminal as _, stderr, stdin};
 
+use belfry_api::broadcasts::view::{AudienceUploadView, BroadcastView};
 use clap::Args;
 
 use super::super::CommandContext;
@@ -11,7 +12,7 @@ use super::super::exit::{CommandError, Exit};
 use super::super::terminal::ask_yes_no;
 use super::print_broadcast;
 use super::request::CreateBroadcastArgs;
-use super::view::{BroadcastResponse, UploadResponse};
+use super::view::{format_preview, format_row_problem, format_upload};
 use super::{AudienceArgs, BroadcastClient};
 
 #[derive(Args)]
@@ -39,18 +40,19 @@ pub(super) async fn run(
     client: &BroadcastClient,
     args: &SendBroadcastArgs,
 ) -> anyhow::Result<Exit> {
-    let broadcast: BroadcastResponse = client.create(&args.new).await?.parse("a broadcast")?;
-    let id = broadcast.id;
+    let broadcast: BroadcastView = client.create(&args.new).await?.parse("a broadcast")?;
+    let id = broadcast.id.parse().map_err(|_| anyhow::anyhow!("the server returned an invalid broadcast id"))?;
     let common_flags = format!("{}{}", context.config_flag(), args.server().to_flags());
     // A running or finished broadcast already has its audience, so it is not uploaded again.
     if ["draft", "ready"].contains(&broadcast.state.as_str()) {
-        let upload_response: UploadResponse = client.set_audience(id, &args.audience).await?.parse("an audience")?;
-        eprint!("{}", upload_response.to_text());
+        let upload_response: AudienceUploadView =
+            client.set_audience(id, &args.audience).await?.parse("an audience")?;
+        eprint!("{}", format_upload(&upload_response));
         if let Some(damage) = upload_response.damage.as_ref().filter(|_| args.yes) {
             let message = format!(
                 "the broadcast was not started: the file is damaged\n{}Fix the file, or to send the other rows, run: \
                  belfry broadcast start {id}{common_flags}",
-                damage.to_text()
+                format_row_problem(damage)
             );
             return Err(CommandError::new(Exit::Usage, message).into());
         }
@@ -58,7 +60,7 @@ pub(super) async fn run(
             return Err(CommandError::new(Exit::Usage, "the broadcast was not started: the audience is empty").into());
         }
         let preview = client.preview(id).await?;
-        eprint!("{}", preview.to_text());
+        eprint!("{}", format_preview(&preview));
         if preview.sendable == 0 {
             return Err(CommandError::new(Exit::Failed, "the broadcast was not started: no rows would be sent").into());
         }

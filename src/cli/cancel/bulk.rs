@@ -2,48 +2,29 @@
 
 use std::io::{IsTerminal as _, stderr, stdin};
 
+use belfry_api::notifications::cancellations::{CancellationPage, CorrectedRun};
+use belfry_api::notifications::view::NotificationView;
+use belfry_api::pauses::PauseView;
+use belfry_client::{Method, Page, Pager, Request};
 use belfry_domain::plural;
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::{CancelArgs, CancelTotals};
+use super::{CancelArgs, add_page, format_totals, totals_json};
 use crate::cli::CommandContext;
-use crate::cli::client::{ApiResponse, Client};
+use crate::cli::client::Client;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::export::ExportWriter;
 use crate::cli::filters::flag_for_pointer;
+use crate::cli::find::search_request;
 use crate::cli::progress::Progress;
 use crate::cli::terminal::{Format, ask_yes_no, print, print_json};
-use crate::cli::view::{NotificationView, Page};
 
 const CANCELLATIONS_PATH: &str = "/v1/cancellations";
 const PROGRESS_UNIT: &str = "notifications";
 /// Filters that can be the target of a pause, narrowest first.
 const PAUSABLE_FILTERS: [&str; 4] = ["group", "workflow", "template", "class"];
-
-#[derive(Deserialize)]
-struct CancellationPage {
-    #[serde(flatten)]
-    tally: CancelTotals,
-    next_cursor: Option<String>,
-    corrected_run: CorrectedRunAdvice,
-}
-
-/// The server's advice on sending a corrected version of the cancelled notifications.
-#[derive(Deserialize)]
-struct CorrectedRunAdvice {
-    code: String,
-    text: String,
-}
-
-/// The response to creating a pause. `lets_through` lists the classes that are exempt from the pause.
-#[derive(Deserialize)]
-struct PauseResponse {
-    id: String,
-    #[serde(default)]
-    lets_through: Vec<String>,
-}
 
 /// Runs a bulk cancellation page by page.
 struct BulkCanceller<'a> {
@@ -53,15 +34,6 @@ struct BulkCanceller<'a> {
     dry_run: bool,
     /// SIGINT listener. Installed only after the confirmation prompt, so that Ctrl-C works normally at the prompt.
     interrupt_signal: Option<Signal>,
-}
-
-/// Progress of a bulk cancellation.
-#[derive(Default)]
-struct CancelProgress {
-    totals: CancelTotals,
-    /// Cursor of the next page.
-    cursor: Option<String>,
-    corrected_run_advice: Option<CorrectedRunAdvice>,
 }
 
 pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<String, Value>) -> anyhow::Result<Exit> {
@@ -76,41 +48,40 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
     let mut expected_count = None;
     if !args.dry_run && !args.yes && stdin().is_terminal() && stderr().is_terminal() {
         let dry_run_result = canceller.cancel_all_pages(args.cursor.clone(), None).await?;
-        let is_confirmed = ask_yes_no(&format!("{}Cancel?", dry_run_result.totals.to_text(true)))
+        let is_confirmed = ask_yes_no(&format!("{}Cancel?", format_totals(&dry_run_result, true)))
             .map_err(|error| CommandError::new(Exit::Failed, format!("standard input: {error}")))?;
         if !is_confirmed {
             let pause_note = if pause.is_some() { "; the pause is still in effect" } else { "" };
             return Err(CommandError::new(Exit::Failed, format!("nothing was cancelled{pause_note}")).into());
         }
-        expected_count = Some(dry_run_result.totals.notifications);
+        expected_count = Some(dry_run_result.notifications);
     }
     canceller.dry_run = args.dry_run;
     canceller.interrupt_signal = Some(signal(SignalKind::interrupt())?);
-    let result = canceller.cancel_all_pages(args.cursor.clone(), expected_count).await?;
+    let totals = canceller.cancel_all_pages(args.cursor.clone(), expected_count).await?;
     let exported_row_count = match export_writer {
         Some(export_writer) => Some(canceller.export_deliveries(export_writer).await.map_err(|error| {
             let message = format!(
                 "{error}\nNothing was exported, but the rest of the command completed: {}",
-                result.totals.to_text(args.dry_run)
+                format_totals(&totals, args.dry_run)
             );
             CommandError { message, ..error }
         })?),
         None => None,
     };
-    print_report(context, args, &result, (pause.as_ref(), exported_row_count))
+    print_report(context, args, &totals, (pause.as_ref(), exported_row_count))
 }
 
 fn print_report(
     context: &CommandContext,
     args: &CancelArgs,
-    result: &CancelProgress,
-    (pause, exported_row_count): (Option<&PauseResponse>, Option<u64>),
+    totals: &CancellationPage,
+    (pause, exported_row_count): (Option<&PauseView>, Option<u64>),
 ) -> anyhow::Result<Exit> {
-    let corrected_run_advice =
-        result.corrected_run_advice.as_ref().filter(|_| !args.dry_run && result.totals.cancelled > 0);
+    let corrected_run_advice = Some(&totals.corrected_run).filter(|_| !args.dry_run && totals.cancelled > 0);
     if context.output.format == Format::Json {
-        let mut body = result.totals.to_json(args.dry_run);
-        if let Some(CorrectedRunAdvice { code, text }) = corrected_run_advice {
+        let mut body = totals_json(totals, args.dry_run);
+        if let Some(CorrectedRun { code, text }) = corrected_run_advice {
             body["corrected_run"] = json!({ "code": code, "text": text });
         }
         if let Some(pause) = pause {
@@ -122,8 +93,8 @@ fn print_report(
         print_json(&body)?;
         return Ok(Exit::Ok);
     }
-    let mut text = result.totals.to_text(args.dry_run);
-    if let Some(CorrectedRunAdvice { text: advice, .. }) = corrected_run_advice {
+    let mut text = format_totals(totals, args.dry_run);
+    if let Some(CorrectedRun { text: advice, .. }) = corrected_run_advice {
         text.push_str(&format!("{advice}\n"));
     }
     if let (Some(rows), Some(path)) = (exported_row_count, &args.export) {
@@ -150,43 +121,39 @@ impl BulkCanceller<'_> {
         &mut self,
         start_cursor: Option<String>,
         expected_count: Option<usize>,
-    ) -> Result<CancelProgress, CommandError> {
-        let mut cancel_progress = CancelProgress { cursor: start_cursor, ..CancelProgress::default() };
+    ) -> Result<CancellationPage, CommandError> {
+        let mut body = json!({ "filter": self.filter, "dry_run": self.dry_run });
+        if let Some(reason) = self.reason {
+            body["why"] = reason.into();
+        }
+        let request = Request::from_path(Method::POST, CANCELLATIONS_PATH).json(&body);
+        let mut pager = Pager::new(start_cursor);
+        let mut totals = CancellationPage::default();
         let mut progress_bar = Progress::new(PROGRESS_UNIT, expected_count);
         loop {
-            let page = self.cancel_page(cancel_progress.cursor.as_deref()).await;
-            let page = page.and_then(|response| response.parse::<CancellationPage>("a cancellation"));
-            let page = match page {
-                Ok(page) => page,
-                Err(error) => {
-                    progress_bar.finish();
-                    return Err(self.with_resume_hint(&cancel_progress, error));
-                }
-            };
-            cancel_progress.totals.add_page(&page.tally);
-            cancel_progress.corrected_run_advice = Some(page.corrected_run);
-            cancel_progress.cursor = page.next_cursor;
-            let Some(cursor) = &cancel_progress.cursor else { break };
-            let resume_hint =
-                if self.dry_run { None } else { Some(format!("; resume from here with --cursor {cursor}")) };
-            progress_bar.update(cancel_progress.totals.notifications, resume_hint.as_deref());
+            let position = pager.clone();
+            let page = self.next_page(&mut pager, &request, "a cancellation").await.map_err(|error| {
+                progress_bar.finish();
+                self.with_resume_hint(&totals, position.cursor(), error)
+            })?;
+            let Some(page) = page else { break };
+            add_page(&mut totals, page);
+            let Some(cursor) = pager.cursor() else { break };
+            let resume_hint = (!self.dry_run).then(|| format!("; resume from here with --cursor {cursor}"));
+            progress_bar.update(totals.notifications, resume_hint.as_deref());
         }
         progress_bar.finish();
-        Ok(cancel_progress)
+        Ok(totals)
     }
 
-    async fn cancel_page(&mut self, cursor: Option<&str>) -> Result<ApiResponse, CommandError> {
-        let mut body = json!({ "filter": self.filter, "dry_run": self.dry_run });
-        for (field, value) in [("why", self.reason), ("cursor", cursor)] {
-            if let Some(value) = value {
-                body[field] = value.into();
-            }
-        }
-        self.post(CANCELLATIONS_PATH, &body).await
-    }
-
-    async fn post(&mut self, path: &str, body: &Value) -> Result<ApiResponse, CommandError> {
-        let (client, body) = (self.client, body.to_string());
+    /// Fetches and parses the next page, unless the user interrupts.
+    async fn next_page<T: DeserializeOwned>(
+        &mut self,
+        pager: &mut Pager,
+        request: &Request,
+        description: &str,
+    ) -> Result<Option<T>, CommandError> {
+        let client = self.client;
         let wait_for_interrupt = async {
             match &mut self.interrupt_signal {
                 Some(signal) => signal.recv().await,
@@ -196,18 +163,20 @@ impl BulkCanceller<'_> {
         tokio::select! {
             // The in-flight request may still take effect; rerunning the command finds that work already done.
             _ = wait_for_interrupt => Err(CommandError::new(Exit::Failed, "interrupted")),
-            response = client.with_retries(|| client.post(path, None, body.clone())) => response?.error_for_status_with_flags(&flag_for_pointer),
+            response = client.next_page(pager, request, flag_for_pointer) => {
+                response?.map(|response| response.parse(description)).transpose()
+            }
         }
     }
 
-    fn with_resume_hint(&self, cancel_progress: &CancelProgress, error: CommandError) -> CommandError {
+    fn with_resume_hint(&self, totals: &CancellationPage, cursor: Option<&str>, error: CommandError) -> CommandError {
         // A dry run changes nothing, so resuming from its cursor would skip all earlier pages.
-        let has_progress = !self.dry_run && cancel_progress.totals.notifications > 0;
-        let Some(cursor) = cancel_progress.cursor.as_ref().filter(|_| has_progress) else { return error };
+        let has_progress = !self.dry_run && totals.notifications > 0;
+        let Some(cursor) = cursor.filter(|_| has_progress) else { return error };
         let message = format!(
             "{error}\nProgress so far: {}Run the same command again to finish; add --cursor {cursor} to resume \
              from this point.",
-            cancel_progress.totals.to_text(self.dry_run)
+            format_totals(totals, self.dry_run)
         );
         CommandError { message, ..error }
     }
@@ -221,7 +190,7 @@ impl BulkCanceller<'_> {
         for id in notification.deliveries.iter().filter_map(|delivery| delivery.folded_into.as_ref()) {
             let path = format!("/v1/notifications/{id}");
             let digest: NotificationView =
-                self.client.with_retries(|| self.client.get(&path)).await?.error_for_status()?.parse("a digest")?;
+                self.client.retrying().get(&path).await?.error_for_status()?.parse("a digest")?;
             if digest.deliveries.iter().any(|delivery| delivery.may_have_arrived || delivery.ended_at.is_none()) {
                 digest_ids.push(id);
             }
@@ -232,16 +201,19 @@ impl BulkCanceller<'_> {
     /// Exports the deliveries that may have arrived, as of now. Returns the number of rows.
     async fn export_deliveries(&mut self, mut export_writer: ExportWriter) -> Result<u64, CommandError> {
         let mut progress = Progress::new(PROGRESS_UNIT, None);
-        let (mut body, mut processed_count) = (Value::from(self.filter.clone()), 0);
-        body["limit"] = 100.into();
-        loop {
-            let page: Page = self.post("/v1/notifications/search", &body).await?.parse("a page of notifications")?;
-            for notification in page.items() {
+        let request = search_request(self.filter.clone(), 100);
+        let mut pager = Pager::default();
+        let mut processed_count = 0;
+        while let Some(page) =
+            self.next_page::<Page<NotificationView>>(&mut pager, &request, "a page of notifications").await?
+        {
+            for notification in &page.data {
                 export_writer.add_notification(notification, &self.possibly_sent_digests(notification).await?)?;
             }
-            processed_count += page.items().len();
-            let Some(cursor) = page.next_cursor else { break };
-            body["cursor"] = cursor.into();
+            processed_count += page.data.len();
+            if pager.cursor().is_none() {
+                break;
+            }
             progress.update(processed_count, None);
         }
         progress.finish();
@@ -254,7 +226,7 @@ async fn create_pause(
     client: &Client,
     args: &CancelArgs,
     filter: &Map<String, Value>,
-) -> Result<PauseResponse, CommandError> {
+) -> Result<PauseView, CommandError> {
     let target = PAUSABLE_FILTERS.iter().find_map(|target_kind| Some((*target_kind, filter.get(*target_kind)?)));
     let Some((target_kind, target_name)) = target else {
         return Err(CommandError::new(Exit::Usage, "--pause: requires --group, --workflow, --template or --class"));
@@ -262,7 +234,7 @@ async fn create_pause(
     let body = json!({ "what": target_kind, "name": target_name, "why": args.why });
     let response =
         client.post("/v1/pauses", None, body.to_string()).await?.error_for_status_with_flags(&flag_for_pointer)?;
-    let pause: PauseResponse = response.parse("a pause")?;
+    let pause: PauseView = response.parse("a pause")?;
     let exemptions_text = match pause.lets_through.as_slice() {
         [] => String::new(),
         classes => format!(", except for {}", classes.join(", ")),

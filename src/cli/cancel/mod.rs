@@ -4,9 +4,10 @@ mod bulk;
 
 use std::path::PathBuf;
 
+use belfry_api::notifications::cancellations::CancellationPage;
+use belfry_api::notifications::view::Cancellation;
 use belfry_domain::plural;
 use clap::Args;
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::CommandContext;
@@ -14,7 +15,6 @@ use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::filters::{NotificationFilters, flag_for_pointer};
 use super::terminal::{Format, print, print_json_text};
-use super::view::NotificationView;
 
 #[derive(Args)]
 pub struct CancelArgs {
@@ -42,31 +42,6 @@ pub struct CancelArgs {
     yes: bool,
     #[command(flatten)]
     server: ServerArgs,
-}
-
-/// Cancellation totals. All counts except `notifications` are deliveries: `cancelled_before` counts those that were
-/// already cancelled, `ended` those already in a terminal state, and `out` those that may have reached a recipient.
-#[derive(Default, Deserialize)]
-struct CancelTotals {
-    notifications: usize,
-    cancelled: u64,
-    cancelled_before: u64,
-    in_flight: u64,
-    ended: u64,
-    out: u64,
-    #[serde(default)]
-    paused_broadcasts: Vec<String>,
-    #[serde(default)]
-    cancelled_triggers: Vec<String>,
-}
-
-/// The response to cancelling one notification, with delivery ids by outcome.
-#[derive(Deserialize)]
-struct CancelResponse {
-    notification: NotificationView,
-    cancelled: Vec<String>,
-    in_flight: Vec<String>,
-    ended: Vec<String>,
 }
 
 pub async fn run(context: &CommandContext, args: &CancelArgs) -> anyhow::Result<Exit> {
@@ -99,86 +74,83 @@ async fn cancel_one(context: &CommandContext, args: &CancelArgs, client: &Client
         print_json_text(&response.text)?;
         return Ok(Exit::Ok);
     }
-    let cancellation: CancelResponse = response.parse("a cancellation")?;
-    let count_ids = |ids: &[String]| ids.len() as u64;
+    let cancellation: Cancellation = response.parse("a cancellation")?;
+    let count_ids = |ids: &[String]| ids.len() as u32;
     let possibly_arrived_deliveries = cancellation
         .notification
         .deliveries
         .iter()
         .filter(|delivery| delivery.may_have_arrived && delivery.state != "sending");
-    let totals = CancelTotals {
-        paused_broadcasts: Vec::new(),
-        cancelled_triggers: Vec::new(),
+    let totals = CancellationPage {
         notifications: 1,
         cancelled: count_ids(&cancellation.cancelled),
-        cancelled_before: 0,
         in_flight: count_ids(&cancellation.in_flight),
         ended: count_ids(&cancellation.ended),
-        out: possibly_arrived_deliveries.count() as u64,
+        out: possibly_arrived_deliveries.count() as u32,
+        ..CancellationPage::default()
     };
-    print(&totals.to_text(false))?;
+    print(&format_totals(&totals, false))?;
     Ok(Exit::Ok)
 }
 
-impl CancelTotals {
-    fn add_page(&mut self, page: &Self) {
-        self.notifications += page.notifications;
-        self.cancelled += page.cancelled;
-        self.cancelled_before += page.cancelled_before;
-        self.in_flight += page.in_flight;
-        self.ended += page.ended;
-        self.out += page.out;
-        self.paused_broadcasts.extend_from_slice(&page.paused_broadcasts);
-        self.cancelled_triggers.extend_from_slice(&page.cancelled_triggers);
-    }
+fn add_page(totals: &mut CancellationPage, page: CancellationPage) {
+    totals.notifications += page.notifications;
+    totals.cancelled += page.cancelled;
+    totals.cancelled_before += page.cancelled_before;
+    totals.in_flight += page.in_flight;
+    totals.ended += page.ended;
+    totals.out += page.out;
+    totals.paused_broadcasts.extend(page.paused_broadcasts);
+    totals.cancelled_triggers.extend(page.cancelled_triggers);
+    totals.corrected_run = page.corrected_run;
+}
 
-    fn to_json(&self, dry_run: bool) -> Value {
-        let mut body = json!({
-            "dry_run": dry_run, "notifications": self.notifications, "cancelled": self.cancelled,
-            "cancelled_before": self.cancelled_before, "in_flight": self.in_flight, "ended": self.ended,
-            "out": self.out,
-        });
-        if !self.paused_broadcasts.is_empty() {
-            body["paused_broadcasts"] = json!(self.paused_broadcasts);
-        }
-        if !self.cancelled_triggers.is_empty() {
-            body["cancelled_triggers"] = json!(self.cancelled_triggers);
-        }
-        body
+fn totals_json(totals: &CancellationPage, dry_run: bool) -> Value {
+    let mut body = json!({
+        "dry_run": dry_run, "notifications": totals.notifications, "cancelled": totals.cancelled,
+        "cancelled_before": totals.cancelled_before, "in_flight": totals.in_flight, "ended": totals.ended,
+        "out": totals.out,
+    });
+    if !totals.paused_broadcasts.is_empty() {
+        body["paused_broadcasts"] = json!(totals.paused_broadcasts);
     }
+    if !totals.cancelled_triggers.is_empty() {
+        body["cancelled_triggers"] = json!(totals.cancelled_triggers);
+    }
+    body
+}
 
-    fn to_text(&self, dry_run: bool) -> String {
-        let notifications_text = plural(self.notifications, "notification", "notifications");
-        let format_deliveries = |count: u64| plural(count, "delivery", "deliveries");
-        let already_cancelled_count = self.cancelled_before;
-        let cancelled_text = match (dry_run, already_cancelled_count) {
-            (true, 0) => format!("{} would be cancelled", format_deliveries(self.cancelled)),
-            (true, _) => {
-                format!(
-                    "{} would be cancelled, {already_cancelled_count} already cancelled",
-                    format_deliveries(self.cancelled - already_cancelled_count)
-                )
-            }
-            (false, 0) => format!("{} cancelled", format_deliveries(self.cancelled)),
-            (false, _) => {
-                format!("{} cancelled ({already_cancelled_count} already cancelled)", format_deliveries(self.cancelled))
-            }
-        };
-        let verb = if dry_run { "would be" } else { "is" };
-        let format_pause_note =
-            |id| format!("The broadcast {id} {verb} paused; abort it with: belfry broadcast abort {id}\n");
-        let pause_notes: String = self.paused_broadcasts.iter().map(format_pause_note).collect();
-        let triggers_note = match self.cancelled_triggers.len() {
-            0 => String::new(),
-            count => {
-                let verb = if dry_run { "would be" } else { "are" };
-                format!("The unfinished runs of {} {verb} cancelled.\n", plural(count, "trigger", "triggers"))
-            }
-        };
-        format!(
-            "{notifications_text}: {cancelled_text}, {} in flight (will not be retried), {} already finished; {} \
-             in total may have reached a recipient\n{pause_notes}{triggers_note}",
-            self.in_flight, self.ended, self.out,
-        )
-    }
+fn format_totals(totals: &CancellationPage, dry_run: bool) -> String {
+    let notifications_text = plural(totals.notifications, "notification", "notifications");
+    let format_deliveries = |count: u32| plural(count, "delivery", "deliveries");
+    let already_cancelled_count = totals.cancelled_before;
+    let cancelled_text = match (dry_run, already_cancelled_count) {
+        (true, 0) => format!("{} would be cancelled", format_deliveries(totals.cancelled)),
+        (true, _) => {
+            format!(
+                "{} would be cancelled, {already_cancelled_count} already cancelled",
+                format_deliveries(totals.cancelled - already_cancelled_count)
+            )
+        }
+        (false, 0) => format!("{} cancelled", format_deliveries(totals.cancelled)),
+        (false, _) => {
+            format!("{} cancelled ({already_cancelled_count} already cancelled)", format_deliveries(totals.cancelled))
+        }
+    };
+    let verb = if dry_run { "would be" } else { "is" };
+    let format_pause_note =
+        |id| format!("The broadcast {id} {verb} paused; abort it with: belfry broadcast abort {id}\n");
+    let pause_notes: String = totals.paused_broadcasts.iter().map(format_pause_note).collect();
+    let triggers_note = match totals.cancelled_triggers.len() {
+        0 => String::new(),
+        count => {
+            let verb = if dry_run { "would be" } else { "are" };
+            format!("The unfinished runs of {} {verb} cancelled.\n", plural(count, "trigger", "triggers"))
+        }
+    };
+    format!(
+        "{notifications_text}: {cancelled_text}, {} in flight (will not be retried), {} already finished; {} \
+         in total may have reached a recipient\n{pause_notes}{triggers_note}",
+        totals.in_flight, totals.ended, totals.out,
+    )
 }

@@ -11,8 +11,8 @@ pub fn shell_quote(word: &str) -> String {
 }
 
 /// Returns advice for a problem response, on its own line; empty if the problem's detail is enough.
-pub(super) fn advice_for_problem(status: reqwest::StatusCode, problem: &serde_json::Value) -> String {
-    match (status.as_u16(), problem["home"].as_str()) {
+pub(super) fn advice_for_problem(problem: &belfry_client::Problem) -> String {
+    match (problem.status, &problem.home) {
         (401, _) => {
             "\nProvide a key with --api-key-file or BELFRY_API_KEY; create one with `belfry keys create`.".into()
         }

@@ -47,8 +47,7 @@ pub async fn run(context: &CommandContext, args: &DemoArgs) -> anyhow::Result<Ex
     let server = start(config, options).await?;
     let api_key = server.first_api_key.clone().context("the server did not create an initial API key")?;
     let url = format!("http://{}", server.address);
-    let demo_client =
-        DemoClient { client: Client::new(&url, Some(api_key.clone()))?, address: server.address, api_key };
+    let demo_client = DemoClient { client: Client::new(&url, Some(api_key.clone())), address: server.address, api_key };
     let demo_result = run_scenarios(context.output, &demo_client, &catalog).await;
     let wait_result = if let (Ok(_), false) = (&demo_result, args.once) {
         serve_until_interrupted(context, &url, &demo_client.api_key).await

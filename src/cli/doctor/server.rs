@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use belfry_api::health::{Check, Readiness};
+
 use super::super::client::{ApiResponse, Client, ServerArgs, TimeoutProfile};
 use super::super::exit::CommandError;
 use super::super::local::LocalDir;
-use super::super::status::Readiness;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, sqlite_path};
 use crate::config::Config;
 
@@ -54,18 +55,14 @@ pub(super) async fn check_redis_node(config: &Config) -> CheckResult {
 /// Returns the problem that the running server reports with its history database, if any.
 pub(super) async fn history_problem(config: &Config) -> Option<String> {
     let (_, response) = request_readiness(config).await.ok()?;
-    let checks = response.body["checks"].as_array()?;
-    let check = checks.iter().find(|check| check["name"] == "history" && check["ok"] == false)?;
-    check["detail"].as_str().map(str::to_owned)
+    failing_checks(&response).find(|check| check.name == "history").map(|check| check.detail.into_owned())
 }
 
 /// Builds the result for a ready server. Readiness ignores unavailable event sources and sinks, so they are reported
 /// here.
 fn ready_result(response: &ApiResponse, message: String) -> CheckResult {
-    let checks = response.body["checks"].as_array().into_iter().flatten();
-    let failing_checks =
-        checks.filter(|check| check["ok"] == false && (check["name"] == "source" || check["name"] == "sink"));
-    match Vec::from_iter(failing_checks.filter_map(|check| check["detail"].as_str())).as_slice() {
+    let flow_checks = failing_checks(response).filter(|check| check.name == "source" || check.name == "sink");
+    match Vec::from_iter(flow_checks.map(|check| check.detail)).as_slice() {
         [] => CheckResult::new("server", CheckVerdict::Good, message),
         details => CheckResult::new(
             "server",
@@ -77,11 +74,13 @@ fn ready_result(response: &ApiResponse, message: String) -> CheckResult {
 
 fn not_ready_result(client: &Client, response: &ApiResponse) -> CheckResult {
     let (base_url, status) = (client.base_url(), response.status.as_u16());
-    let reason = match parse_readiness(response) {
-        Some(readiness) if !readiness.failure_details().is_empty() => readiness.failure_details(),
-        Some(_) | None => "no reason given".into(),
-    };
+    let details = Vec::from_iter(failing_checks(response).map(|check| check.detail)).join("; ");
+    let reason = if details.is_empty() { "no reason given" } else { &details };
     CheckResult::new("server", CheckVerdict::Finding, format!("{base_url} returned {status}: not ready: {reason}"))
+}
+
+fn failing_checks(response: &ApiResponse) -> impl Iterator<Item = Check> {
+    parse_readiness(response).and_then(|readiness| readiness.checks).into_iter().flatten().filter(|check| !check.ok)
 }
 
 fn parse_readiness(response: &ApiResponse) -> Option<Readiness> {
@@ -90,14 +89,16 @@ fn parse_readiness(response: &ApiResponse) -> Option<Readiness> {
 
 /// Formats the roles as ` as api, worker`; empty if the server does not report any.
 fn format_roles(response: &ApiResponse) -> String {
-    match parse_readiness(response) {
-        Some(readiness) if !readiness.roles.is_empty() => format!(" as {}", readiness.roles.join(", ")),
+    match parse_readiness(response).and_then(|readiness| readiness.roles) {
+        Some(roles) if !roles.is_empty() => format!(" as {}", roles.join(", ")),
         Some(_) | None => String::new(),
     }
 }
 
 fn has_restore_hold(response: &ApiResponse) -> bool {
-    parse_readiness(response).is_some_and(|readiness| readiness.ready && readiness.has_restore_hold())
+    parse_readiness(response).is_some_and(|readiness| {
+        readiness.ready && readiness.checks.iter().flatten().any(|check| check.name == "restore")
+    })
 }
 
 /// Checks the listen address when no server has this store open: another program, or a server on a different store, may

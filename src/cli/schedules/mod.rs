@@ -5,6 +5,8 @@ mod timeline;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use belfry_api::schedules::view::{ScheduleView, ScheduledSummary};
+use belfry_client::{Method, Page, Pager, Request};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::system::SystemClock;
 use belfry_core::text::file;
@@ -12,14 +14,13 @@ use belfry_core::text::schedule_name::{INVALID_NAME_MESSAGE, is_valid_name};
 use belfry_domain::plural;
 use clap::{Args, Subcommand, ValueEnum};
 use jiff::Timestamp;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::terminal::{Colour, Format, OutputStyle, format_table, print, print_json_text};
-use super::time_format::{format_duration, format_timestamp};
+use super::time_format::{api_time, format_duration};
 
 const SCHEDULES_PATH: &str = "/v1/schedules";
 
@@ -92,71 +93,6 @@ pub struct SetArgs {
 enum MissedPolicyArg {
     Skip,
     CatchUp,
-}
-
-#[derive(Deserialize)]
-struct ScheduleResponse {
-    name: String,
-    state: String,
-    cron: String,
-    time_zone: String,
-    missed: MissedPolicyResponse,
-    until: Option<Timestamp>,
-    notification: NotificationSummary,
-    next_runs: Vec<UpcomingRun>,
-    last_run: Option<LastRunResponse>,
-    missed_runs: u64,
-    paused_since: Option<Timestamp>,
-    paused_by: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct MissedPolicyResponse {
-    policy: String,
-    most: Option<u16>,
-}
-
-#[derive(Deserialize)]
-struct NotificationSummary {
-    class: String,
-    template: Option<String>,
-    topic: Option<String>,
-    workflow: Option<String>,
-    recipient: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct UpcomingRun {
-    at: Timestamp,
-    local: String,
-}
-
-#[derive(Deserialize)]
-struct LastRunResponse {
-    due_at: Timestamp,
-    outcome: String,
-    notification: Option<NotificationRef>,
-    trigger: Option<String>,
-    #[serde(default)]
-    errors: Vec<RunFieldError>,
-}
-
-#[derive(Deserialize)]
-struct NotificationRef {
-    id: String,
-}
-
-#[derive(Deserialize)]
-struct RunFieldError {
-    pointer: String,
-    detail: String,
-}
-
-#[derive(Deserialize)]
-struct SchedulePageResponse {
-    #[serde(rename = "data")]
-    schedules: Vec<ScheduleResponse>,
-    next_cursor: Option<String>,
 }
 
 pub async fn run(context: &CommandContext, command: &SchedulesCommand) -> anyhow::Result<Exit> {
@@ -261,20 +197,13 @@ fn flag_for_pointer(pointer: &str) -> Option<String> {
 }
 
 async fn list(context: &CommandContext, client: &Client) -> anyhow::Result<Exit> {
-    let (mut schedules, mut raw_schedules, mut cursor) = (Vec::new(), Vec::new(), None::<String>);
-    loop {
-        let path =
-            cursor.map_or_else(|| SCHEDULES_PATH.to_owned(), |cursor| format!("{SCHEDULES_PATH}?cursor={cursor}"));
-        let response = client.with_retries(|| client.get(&path)).await?.error_for_status()?;
-        let page: SchedulePageResponse = response.parse("schedules")?;
-        schedules.extend(page.schedules);
-        if let Some(Value::Array(items)) = response.body.get("data") {
-            raw_schedules.extend(items.iter().cloned());
-        }
-        cursor = page.next_cursor;
-        if cursor.is_none() {
-            break;
-        }
+    let request = Request::from_path(Method::GET, SCHEDULES_PATH);
+    let mut pager = Pager::default();
+    let mut schedules = Vec::new();
+    let mut raw_schedules = Vec::new();
+    while let Some(response) = client.next_page(&mut pager, &request, |_| None).await? {
+        schedules.extend(response.parse::<Page<ScheduleView>>("schedules")?.data);
+        raw_schedules.extend_from_slice(response.items());
     }
     match context.output.format {
         Format::Json => print_json_text(&json!({ "data": raw_schedules }).to_string())?,
@@ -284,11 +213,7 @@ async fn list(context: &CommandContext, client: &Client) -> anyhow::Result<Exit>
 }
 
 fn print_schedule(context: &CommandContext, response: &ApiResponse) -> anyhow::Result<Exit> {
-    match context.output.format {
-        Format::Json => print_json_text(&response.text)?,
-        Format::Table => print(&format_schedule(&context.output, &response.parse("a schedule")?, now()))?,
-    }
-    Ok(Exit::Ok)
+    response.print(context, "a schedule", |schedule| format_schedule(&context.output, schedule, now()))
 }
 
 fn now() -> Timestamp {
@@ -302,17 +227,17 @@ fn format_time_until(now: Timestamp, at: Timestamp) -> String {
     }
 }
 
-fn format_list(output: &OutputStyle, schedules: &[ScheduleResponse], now: Timestamp) -> String {
+fn format_list(output: &OutputStyle, schedules: &[ScheduleView], now: Timestamp) -> String {
     if schedules.is_empty() {
         return "there are no schedules\n".into();
     }
-    let to_row = |schedule: &ScheduleResponse| {
-        let next_run_text =
-            schedule.next_runs.first().map(|run| format!("{} ({})", run.local, format_time_until(now, run.at)));
-        let last_run_text = schedule
-            .last_run
-            .as_ref()
-            .map(|last_run| format!("{} {}", last_run.outcome, format_timestamp(last_run.due_at)));
+    let to_row = |schedule: &ScheduleView| {
+        let next_run_text = schedule
+            .next_runs
+            .first()
+            .map(|run| format!("{} ({})", run.local, format_time_until(now, api_time(&run.at))));
+        let last_run_text =
+            schedule.last_run.as_ref().map(|last_run| format!("{} {}", last_run.outcome, last_run.due_at));
         let notification_labels = match &schedule.notification.workflow {
             Some(workflow) => [Some("workflow".to_owned()), Some(workflow.clone())],
             None => [Some(schedule.notification.class.clone()), schedule.notification.template.clone()],
@@ -339,7 +264,7 @@ fn colour_state(output: &OutputStyle, state: &str) -> String {
     }
 }
 
-fn format_schedule(output: &OutputStyle, schedule: &ScheduleResponse, now: Timestamp) -> String {
+fn format_schedule(output: &OutputStyle, schedule: &ScheduleView, now: Timestamp) -> String {
     let name = output.paint(Colour::Bold, &schedule.name);
     let mut text =
         format!("{name}  {}  {}  {}\n", colour_state(output, &schedule.state), schedule.cron, schedule.time_zone);
@@ -350,17 +275,17 @@ fn format_schedule(output: &OutputStyle, schedule: &ScheduleResponse, now: Times
         .as_ref()
         .map(|template| format!(", rendered from {template}"))
         .unwrap_or_default();
-    let NotificationSummary { class, topic, workflow, .. } = &schedule.notification;
+    let ScheduledSummary { class, topic, workflow, .. } = &schedule.notification;
     text.push_str(&match (workflow, topic) {
         (Some(workflow), _) => format!("Triggers the workflow {workflow}."),
         (None, Some(topic)) => format!("Sends {class}{template_text} to the topic {topic}."),
         (None, None) => format!("Sends {class}{template_text}{recipient_text}."),
     });
-    if let Some(until) = schedule.until {
-        text.push_str(&format!(" Runs until {}.", format_timestamp(until)));
+    if let Some(until) = &schedule.until {
+        text.push_str(&format!(" Runs until {until}."));
     }
-    match (schedule.missed.policy.as_str(), schedule.missed.most) {
-        ("catch_up", Some(max_runs)) => {
+    match (schedule.missed.policy.as_deref(), schedule.missed.most) {
+        (Some("catch_up"), Some(max_runs)) => {
             text.push_str(&format!(" Catches up on at most {}.", plural(max_runs, "missed run", "missed runs")));
         }
         _ => text.push_str(" Missed runs are skipped."),
@@ -369,11 +294,12 @@ fn format_schedule(output: &OutputStyle, schedule: &ScheduleResponse, now: Times
         text.push_str(&format!(" {} skipped so far.", schedule.missed_runs));
     }
     text.push('\n');
-    if let (Some(since), Some(by)) = (schedule.paused_since, &schedule.paused_by) {
-        text.push_str(&format!("Paused since {} by {by}.\n", format_timestamp(since)));
+    if let (Some(since), Some(by)) = (&schedule.paused_since, &schedule.paused_by) {
+        text.push_str(&format!("Paused since {since} by {by}.\n"));
     }
     text.push_str(&format_last_run(schedule));
-    let runs: Vec<(Timestamp, String)> = schedule.next_runs.iter().map(|run| (run.at, run.local.clone())).collect();
+    let runs: Vec<(Timestamp, String)> =
+        schedule.next_runs.iter().map(|run| (api_time(&run.at), run.local.clone())).collect();
     if !runs.is_empty() {
         text.push('\n');
         text.push_str(&timeline::format_timeline(output, &runs, now));
@@ -381,9 +307,9 @@ fn format_schedule(output: &OutputStyle, schedule: &ScheduleResponse, now: Times
     text
 }
 
-fn format_last_run(schedule: &ScheduleResponse) -> String {
+fn format_last_run(schedule: &ScheduleView) -> String {
     let Some(last_run) = &schedule.last_run else { return "It has not run yet.\n".into() };
-    let due_at_text = format_timestamp(last_run.due_at);
+    let due_at_text = &last_run.due_at;
     match last_run.notification.as_ref().map(|notification| &notification.id).or(last_run.trigger.as_ref()) {
         Some(id) => format!("Last run {due_at_text}: {id} ({}).\n", last_run.outcome),
         None => {
@@ -397,7 +323,7 @@ fn format_last_run(schedule: &ScheduleResponse) -> String {
 mod tests {
     use super::*;
 
-    fn sample_schedule() -> ScheduleResponse {
+    fn sample_schedule() -> ScheduleView {
         let schedule_json = json!({
             "name": "weekly-report", "state": "active", "cron": "30 2 * * *", "time_zone": "America/New_York",
             "missed": {"policy": "catch_up", "most": 3},
@@ -409,6 +335,7 @@ mod tests {
             "last_run": {"due_at": "2026-03-06T07:30:00.000Z", "at": "2026-03-06T07:30:00.010Z", "outcome": "refused",
                 "errors": [{"pointer": "/notification/template", "detail": "is no template"}]},
             "missed_runs": 2,
+            "created_at": "2026-03-01T00:00:00.000Z", "changed_at": "2026-03-01T00:00:00.000Z", "changed_by": "key_1",
         });
         serde_json::from_value(schedule_json).unwrap()
     }

@@ -5,6 +5,7 @@ pub(super) mod request;
 
 use std::time::Duration;
 
+use belfry_api::notifications::view::NotificationView;
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -14,7 +15,6 @@ use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::terminal::{Colour, Format, OutputStyle, print, print_json};
-use super::view::NotificationView;
 
 #[derive(Args)]
 pub struct SendArgs {
@@ -220,7 +220,7 @@ fn print_result(
         return Ok(exit);
     }
     let is_replayed = accept_response.replayed;
-    let text = match NotificationView::from_response(latest_response) {
+    let text = match latest_response.parse::<NotificationView>("a notification") {
         Ok(view) => {
             let note = "Duplicate request: this is the original response, and nothing new was sent.\n";
             super::status::format_notification(&context.output, &view) + if is_replayed { note } else { "" }

@@ -2,10 +2,10 @@
 
 use std::collections::HashSet;
 
+use belfry_api::notifications::view::{DeliveryView, NotificationView};
 use serde::Serialize;
 
 use super::rows::{CountedMessage, MessageLookup};
-use crate::cli::view::{DeliveryView, NotificationView};
 
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "snake_case")]

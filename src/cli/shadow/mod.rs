@@ -6,6 +6,8 @@ mod rows;
 use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 
+use belfry_api::notifications::view::NotificationView;
+use belfry_client::{Page, Pager};
 use belfry_domain::plural;
 use clap::{Args, Subcommand};
 use futures::{StreamExt as _, stream};
@@ -18,9 +20,9 @@ use super::CommandContext;
 use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
 use super::filters::flag_for_pointer;
+use super::find::search_request;
 use super::progress::Progress;
 use super::terminal::{Format, OutputStyle, format_table, print, print_json};
-use super::view::{NotificationView, Page};
 
 /// Maximum number of concurrent searches.
 const MAX_CONCURRENT_SEARCHES: usize = 8;
@@ -128,21 +130,16 @@ async fn for_each_matching_notification(
     filter: Map<String, Value>,
     mut on_notification: impl FnMut(NotificationView),
 ) -> Result<(), CommandError> {
-    let mut body = Value::from(filter);
-    body["limit"] = 100.into();
-    loop {
-        let response = client.with_retries(|| client.post("/v1/notifications/search", None, body.to_string())).await?;
-        let flag_for_field = |pointer: &str| {
-            flag_for_pointer(pointer).filter(|flag| ["--from", "--until", "--class"].contains(&flag.as_str()))
-        };
-        let mut page: Page = response.error_for_status_with_flags(&flag_for_field)?.parse("a page of notifications")?;
-        let next_cursor = page.next_cursor.take();
-        page.into_items().into_iter().for_each(&mut on_notification);
-        match next_cursor {
-            Some(cursor) => body["cursor"] = cursor.into(),
-            None => return Ok(()),
-        }
+    let request = search_request(filter, 100);
+    let flag_for_field = |pointer: &str| {
+        flag_for_pointer(pointer).filter(|flag| ["--from", "--until", "--class"].contains(&flag.as_str()))
+    };
+    let mut pager = Pager::default();
+    while let Some(response) = client.next_page(&mut pager, &request, flag_for_field).await? {
+        let page: Page<NotificationView> = response.parse("a page of notifications")?;
+        page.data.into_iter().for_each(&mut on_notification);
     }
+    Ok(())
 }
 
 fn format_report(output: &OutputStyle, report: &ShadowReport) -> String {

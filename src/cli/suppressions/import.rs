@@ -132,7 +132,7 @@ impl<'o> Import<'o> {
         // After a failure no new request starts, but those in flight are still awaited so that the counts are accurate.
         let is_aborted = Cell::new(false);
         let submit_row = |ChosenRow { line, body, .. }| async move {
-            (line, client.with_retries(|| client.post(super::SUPPRESSIONS_PATH, None, body.clone())).await)
+            (line, client.retrying().post(super::SUPPRESSIONS_PATH, None, body).await)
         };
         let rows = self.batch.take().into_iter().take_while(|_| !is_aborted.get());
         let mut responses = stream::iter(rows.map(submit_row)).buffer_unordered(MAX_CONCURRENT_REQUESTS);

@@ -9,10 +9,11 @@ mod rows;
 mod screening;
 mod survey;
 
+use belfry_api::suppressions::SuppressionView;
+use belfry_client::{Method, Page, Pager, Request};
 use belfry_core::ports::suppressions::SuppressionId;
 use belfry_tables::values::phone;
 use clap::{Args, Subcommand};
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::client::{ApiResponse, Client, ServerArgs};
@@ -94,27 +95,6 @@ pub struct AddArgs {
     server: ServerArgs,
 }
 
-#[derive(Deserialize)]
-struct SuppressionRecord {
-    id: String,
-    channel: String,
-    address: String,
-    kind: String,
-    category: Option<String>,
-    sender: Option<String>,
-    since: String,
-    until: Option<String>,
-    origin: String,
-    note: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct SuppressionList {
-    #[serde(rename = "data")]
-    found: Vec<SuppressionRecord>,
-    next_cursor: Option<String>,
-}
-
 pub async fn run(context: &CommandContext, command: &SuppressionsCommand) -> anyhow::Result<Exit> {
     let client_for = |server: &ServerArgs| Ok::<_, anyhow::Error>(Client::discover(server, &context.load_config()?)?);
     match command {
@@ -133,11 +113,10 @@ pub async fn run(context: &CommandContext, command: &SuppressionsCommand) -> any
                 client_for(&args.server)?.post(SUPPRESSIONS_PATH, None, args.to_request_body().to_string()).await?;
             let response = response.error_for_status_with_flags(&flag_for_pointer)?;
             let already_existed = response.status != reqwest::StatusCode::CREATED;
-            print_suppression(
-                context,
-                &response,
-                if already_existed { "This suppression already exists.\n" } else { "" },
-            )?;
+            let note = if already_existed { "This suppression already exists.\n" } else { "" };
+            response.print(context, "a suppression", |suppression| {
+                format_page(&context.output, std::slice::from_ref(suppression), None) + note
+            })?;
         }
         SuppressionsCommand::Remove { what, channel, server } => {
             let client = client_for(server)?;
@@ -198,33 +177,20 @@ async fn fetch_page(client: &Client, limit: usize, cursor: Option<&str>) -> Resu
         None => String::new(),
     };
     let path = format!("{SUPPRESSIONS_PATH}?limit={limit}{cursor_param}");
-    client.with_retries(|| client.get(&path)).await?.error_for_status_with_flags(&flag_for_pointer)
+    client.retrying().get(&path).await?.error_for_status_with_flags(&flag_for_pointer)
 }
 
-fn print_page(context: &CommandContext, response: &ApiResponse) -> anyhow::Result<()> {
-    match context.output.format {
-        Format::Json => print_json_text(&response.text)?,
-        Format::Table => print(&format_page(&context.output, &response.parse("suppressions")?))?,
-    }
-    Ok(())
+fn print_page(context: &CommandContext, response: &ApiResponse) -> anyhow::Result<Exit> {
+    response.print(context, "suppressions", |page: &Page<SuppressionView>| {
+        format_page(&context.output, &page.data, page.next_cursor.as_deref())
+    })
 }
 
-fn print_suppression(context: &CommandContext, response: &ApiResponse, note: &str) -> anyhow::Result<()> {
-    match context.output.format {
-        Format::Json => print_json_text(&response.text)?,
-        Format::Table => {
-            let page = SuppressionList { found: vec![response.parse("a suppression")?], next_cursor: None };
-            print(&format!("{}{note}", format_page(&context.output, &page)))?;
-        }
-    }
-    Ok(())
-}
-
-fn format_page(style: &OutputStyle, page: &SuppressionList) -> String {
-    if page.found.is_empty() {
+fn format_page(style: &OutputStyle, suppressions: &[SuppressionView], cursor: Option<&str>) -> String {
+    if suppressions.is_empty() {
         return "no suppressions found\n".into();
     }
-    let to_row = |suppression: &SuppressionRecord| {
+    let to_row = |suppression: &SuppressionView| {
         let until = suppression.until.as_ref().map(|until| format!(", until {until}")).unwrap_or_default();
         let category = suppression.category.as_deref().unwrap_or("all");
         let note = suppression.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
@@ -238,9 +204,9 @@ fn format_page(style: &OutputStyle, page: &SuppressionList) -> String {
             source,
         ]
     };
-    let rows: Vec<Vec<String>> = page.found.iter().map(to_row).collect();
+    let rows: Vec<Vec<String>> = suppressions.iter().map(to_row).collect();
     let mut text = format_table(style, &["SUPPRESSION", "CHANNEL", "ADDRESS", "KIND", "CLASS", "SOURCE"], &rows);
-    if let Some(cursor) = &page.next_cursor {
+    if let Some(cursor) = cursor {
         text.push_str(&format!("More results: run the command again with --cursor {cursor}\n"));
     }
     text
@@ -258,7 +224,12 @@ async fn remove(context: &CommandContext, client: &Client, id_or_address: &str, 
             .post(&format!("{SUPPRESSIONS_PATH}/check"), None, body)
             .await?
             .error_for_status_with_flags(&flag_for_pointer)?;
-        response.parse::<SuppressionList>("suppressions")?.found.into_iter().map(|suppression| suppression.id).collect()
+        response
+            .parse::<Page<SuppressionView>>("suppressions")?
+            .data
+            .into_iter()
+            .map(|suppression| suppression.id)
+            .collect()
     };
     for id in &ids {
         // Validate the id, because it becomes part of a URL.
@@ -276,11 +247,10 @@ async fn remove(context: &CommandContext, client: &Client, id_or_address: &str, 
 
 async fn export(client: &Client) -> anyhow::Result<()> {
     print("id,channel,address,kind,category,sender,since,until,origin,note\n")?;
-    let mut cursor = None::<String>;
-    loop {
-        let page: SuppressionList =
-            fetch_page(client, EXPORT_PAGE_SIZE, cursor.as_deref()).await?.parse("suppressions")?;
-        for suppression in page.found {
+    let request = Request::from_path(Method::GET, SUPPRESSIONS_PATH).query("limit", EXPORT_PAGE_SIZE);
+    let mut pager = Pager::default();
+    while let Some(response) = client.next_page(&mut pager, &request, flag_for_pointer).await? {
+        for suppression in response.parse::<Page<SuppressionView>>("suppressions")?.data {
             let or_empty = |value: Option<String>| value.unwrap_or_default();
             let row = [
                 suppression.id,
@@ -296,9 +266,6 @@ async fn export(client: &Client) -> anyhow::Result<()> {
             ];
             print(&csv::format_row(&row))?;
         }
-        match page.next_cursor {
-            Some(next_cursor) => cursor = Some(next_cursor),
-            None => return Ok(()),
-        }
     }
+    Ok(())
 }

@@ -4,18 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
+use belfry_api::templates::view::TemplateView;
 use belfry_templates::diff::diff_file;
 use belfry_templates::files::SHARED;
 use belfry_templates::{FilesByPath, NAME_RULE, is_valid_template_name, read_folder};
 use clap::Args;
 use reqwest::StatusCode;
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::pulled::PulledFolder;
 use crate::cli::CommandContext;
 use crate::cli::client::{ApiResponse, Client, ServerArgs};
 use crate::cli::exit::{CommandError, Exit};
+use crate::cli::paging::Listing;
 use crate::cli::terminal::{Format, print, print_json};
 
 #[derive(Args)]
@@ -49,13 +50,6 @@ pub struct PullArgs {
     server: ServerArgs,
 }
 
-#[derive(Deserialize)]
-struct RemoteTemplate {
-    version: String,
-    source: String,
-    files: FilesByPath,
-}
-
 fn connect(context: &CommandContext, server: &ServerArgs) -> anyhow::Result<Client> {
     Ok(Client::discover(server, &context.load_config()?)?)
 }
@@ -75,10 +69,10 @@ fn read_local_templates(folder: &Path) -> anyhow::Result<BTreeMap<String, FilesB
     })
 }
 
-async fn fetch_template(client: &Client, name: &str, version: &str) -> Result<Option<RemoteTemplate>, CommandError> {
+async fn fetch_template(client: &Client, name: &str, version: &str) -> Result<Option<TemplateView>, CommandError> {
     check_name(name)?;
     let path = format!("/v1/templates/{name}?version={version}");
-    let response = client.with_retries(|| client.get(&path)).await?;
+    let response = client.retrying().get(&path).await?;
     if response.status == StatusCode::NOT_FOUND {
         return Ok(None);
     }
@@ -87,15 +81,9 @@ async fn fetch_template(client: &Client, name: &str, version: &str) -> Result<Op
 
 /// Returns the names of the stored templates that have the given `version`, which is `live` or `latest`.
 async fn fetch_stored_names(client: &Client, version: &str) -> Result<BTreeSet<String>, CommandError> {
-    let (mut names, mut path) = (BTreeSet::new(), "/v1/templates?limit=200".to_owned());
-    loop {
-        let page = client.with_retries(|| client.get(&path)).await?.error_for_status()?.body;
-        let stored_templates =
-            page["data"].as_array().into_iter().flatten().filter(|template| template[version].is_string());
-        names.extend(stored_templates.filter_map(|template| template["name"].as_str()).map(str::to_owned));
-        let Some(cursor) = page["next_cursor"].as_str() else { return Ok(names) };
-        path = format!("/v1/templates?limit=200&cursor={cursor}");
-    }
+    let listing = Listing::fetch(client, "/v1/templates?limit=200", usize::MAX).await?;
+    let stored_templates = listing.items.iter().filter(|template| template[version].is_string());
+    Ok(stored_templates.filter_map(|template| template["name"].as_str()).map(str::to_owned).collect())
 }
 
 /// Returns the body of a successful response, or an error that locates each problem as `name/file:line:column`.
@@ -124,13 +112,12 @@ pub async fn push(context: &CommandContext, folder: &Path, args: &PushArgs) -> a
     let mut results = Vec::new();
     for (name, files) in &templates {
         let (path, body) = (format!("/v1/templates/{name}"), json!({ "files": files }).to_string());
-        results.push(body_or_template_errors(name, client.with_retries(|| client.put(&path, body.clone())).await?)?);
+        results.push(body_or_template_errors(name, client.retrying().put(&path, body).await?)?);
     }
     for (name, result) in templates.keys().zip(&mut results) {
         let body = json!({"version": result["version"], "dry_run": !args.publish}).to_string();
         let path = format!("/v1/templates/{name}/publish");
-        let publication =
-            body_or_template_errors(name, client.with_retries(|| client.post(&path, None, body.clone())).await?)?;
+        let publication = body_or_template_errors(name, client.retrying().post(&path, None, body).await?)?;
         let is_unchanged = publication["previous"] == result["version"];
         result["state"] = json!(if is_unchanged {
             "unchanged"

@@ -142,7 +142,7 @@ impl Import<'_> {
         let (client, path, mut rows) = (self.client, self.path.clone(), std::mem::take(&mut self.chunk));
         while !rows.is_empty() {
             let body = json!({"add": rows.iter().map(|(_, id)| id).collect::<Vec<_>>()}).to_string();
-            let response = client.with_retries(|| client.post(&path, None, body.clone())).await?;
+            let response = client.retrying().post(&path, None, body).await?;
             if response.status == StatusCode::UNPROCESSABLE_ENTITY
                 && self.remove_rejected_rows(&mut rows, &response.body)
             {

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use belfry_domain::workflow::{Definition, check_workflow_name};
+use belfry_api::workflows::definition_view::WorkflowView;
+use belfry_client::Page;
+use belfry_domain::workflow::check_workflow_name;
 use belfry_workflows::definitions::{MAX_DEFINITION_BYTES, read_document};
 use belfry_workflows::triggers::TOPIC_NOTIFICATION_WORKFLOW;
 use clap::Args;
-use serde::Deserialize;
 use serde_json::json;
 
 use crate::cli::CommandContext;
@@ -38,19 +39,6 @@ pub struct PushArgs {
     pub server: ServerArgs,
 }
 
-#[derive(Deserialize)]
-struct WorkflowResponse {
-    name: String,
-    version: String,
-    origin: String,
-    definition: Definition,
-}
-
-#[derive(Deserialize)]
-struct WorkflowList {
-    data: Vec<WorkflowResponse>,
-}
-
 pub(super) fn workflow_path(name: &str) -> Result<String, CommandError> {
     check_workflow_name(name).map_err(|problem| CommandError::new(Exit::Usage, format!("the name {problem}")))?;
     Ok(format!("{WORKFLOWS_PATH}/{name}"))
@@ -63,8 +51,8 @@ pub(super) fn triggered_workflow_path(name: &str) -> Result<String, CommandError
 
 pub async fn list(context: &CommandContext, client: &Client) -> anyhow::Result<Exit> {
     let response = client.get(WORKFLOWS_PATH).await?.error_for_status()?;
-    let workflows = response.parse::<WorkflowList>("a list of workflows")?.data;
-    let to_row = |WorkflowResponse { name, version, origin, definition }: WorkflowResponse| {
+    let workflows = response.parse::<Page<WorkflowView>>("a list of workflows")?.data;
+    let to_row = |WorkflowView { name, version, origin, definition, .. }: WorkflowView| {
         let steps: Vec<String> = definition.steps.into_iter().map(|step| step.name).collect();
         vec![name, origin, version, definition.class, steps.join(", ")]
     };
@@ -84,7 +72,7 @@ pub async fn show(context: &CommandContext, client: &Client, name: &str) -> anyh
     match context.output.format {
         Format::Json => print_json_text(&response.text)?,
         Format::Table => {
-            let WorkflowResponse { name, version, origin, definition } = response.parse("a workflow")?;
+            let WorkflowView { name, version, origin, definition, .. } = response.parse("a workflow")?;
             print(&format!("# {name} ({origin}), version {version}\n{}", toml::to_string(&definition)?))?;
         }
     }
@@ -101,7 +89,7 @@ pub async fn push(context: &CommandContext, client: &Client, args: &PushArgs) ->
     match context.output.format {
         Format::Json => print_json_text(&response.text)?,
         Format::Table => {
-            let WorkflowResponse { name, version, .. } = response.parse("a workflow")?;
+            let WorkflowView { name, version, .. } = response.parse("a workflow")?;
             let result = if args.dry_run { "is valid; nothing was stored" } else { "is stored" };
             print(&format!("{name}, version {version}, {result}\n"))?;
         }

@@ -118,7 +118,7 @@ impl<'a> Explainer<'a> {
 
     /// Returns `None` for a record that has expired or was erased.
     async fn fetch_if_exists(&self, path: &str) -> anyhow::Result<Option<Value>> {
-        let response = self.client.with_retries(|| self.client.get(path)).await?;
+        let response = self.client.retrying().get(path).await?;
         if matches!(response.status, StatusCode::NOT_FOUND | StatusCode::GONE) {
             return Ok(None);
         }

@@ -1,5 +1,6 @@
 //! `workflows status`, `runs`, `redrive` and `discard`.
 
+use belfry_client::{Method, Pager, Request};
 use belfry_domain::plural;
 use belfry_domain::workflow::{RunId, TriggerId};
 use clap::{ArgGroup, Args};
@@ -11,7 +12,7 @@ use super::explain::{describe_counts, format_trigger};
 use crate::cli::CommandContext;
 use crate::cli::client::{Client, ServerArgs};
 use crate::cli::exit::{CommandError, Exit};
-use crate::cli::paging::{Listing, Pager};
+use crate::cli::paging::Listing;
 use crate::cli::progress::Progress;
 use crate::cli::terminal::{Format, format_wrapping_table, json_cells, print, print_json, print_json_text};
 use crate::cli::topics::parse_id;
@@ -92,7 +93,7 @@ pub async fn status(context: &CommandContext, client: &Client, args: &StatusArgs
         None => format!("{}/steps", triggered_workflow_path(&args.target)?),
     };
     let response = client.get(&path).await?.error_for_status()?;
-    let steps = response.body["data"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let steps = response.items();
     let to_row = |step: &Value| {
         let mut row = json_cells(step, &["name", "kind", "waiting", "failed"]);
         row.push(describe_counts(&step["outcomes"]).unwrap_or_else(|| "-".into()));
@@ -140,9 +141,10 @@ impl FailedRunArgs {
     async fn resolve_run_ids(&self, client: &Client) -> Result<Vec<RunId>, CommandError> {
         let mut runs = self.runs.clone();
         if self.workflow.is_some() {
-            let mut pager = Pager::new(client, FAILED_RUNS_PATH);
-            while let Some(page) = pager.next_page().await? {
-                let selected = page.iter().filter(|run| self.selects(run));
+            let mut pager = Pager::default();
+            let request = Request::from_path(Method::GET, FAILED_RUNS_PATH);
+            while let Some(page) = client.next_page(&mut pager, &request, |_| None).await? {
+                let selected = page.items().iter().filter(|run| self.selects(run));
                 runs.extend(selected.filter_map(|run| run["id"].as_str()?.parse::<RunId>().ok()));
             }
         }
@@ -161,7 +163,7 @@ pub async fn apply_to_failed_runs(
     let (mut progress, mut skipped) = (Progress::new("runs", Some(runs.len())), Vec::new());
     for (index, run) in runs.iter().enumerate() {
         let path = format!("/v1/runs/{run}/{path_segment}");
-        let response = client.with_retries(|| client.post(&path, None, String::new())).await?;
+        let response = client.retrying().post(&path, None, String::new()).await?;
         if [StatusCode::CONFLICT, StatusCode::NOT_FOUND].contains(&response.status) {
             skipped.push(json!({"id": run.to_string(), "detail": response.body["detail"]}));
         } else {

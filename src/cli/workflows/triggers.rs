@@ -1,8 +1,9 @@
 //! `workflows trigger`, `cancel` and `triggers`, and the flags that `topics send` shares with them.
 
+use belfry_client::WorkflowCancellation;
 use belfry_domain::plural;
 use clap::{ArgGroup, Args};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::json;
 use serde_json::value::RawValue;
 
@@ -13,7 +14,7 @@ use crate::cli::exit::{CommandError, Exit};
 use crate::cli::paging::Listing;
 use crate::cli::send::generate_idempotency_key;
 use crate::cli::send::request::read_json_arg;
-use crate::cli::terminal::{Format, json_cells, print, print_json, print_json_text};
+use crate::cli::terminal::{Format, json_cells, print, print_json};
 use crate::cli::topics::parse_id;
 
 /// The flags of every kind of trigger.
@@ -93,16 +94,6 @@ struct TriggerBody<'a, T> {
     exclude: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
     brand: Option<&'a str>,
-}
-
-#[derive(Deserialize)]
-struct CancelCounts {
-    triggers: usize,
-    unfinished_fan_outs: usize,
-    runs_cancelled: usize,
-    batch_items_removed: usize,
-    runs_pending: usize,
-    runs_already_ended: usize,
 }
 
 /// Maps a JSON pointer into a request to the flag that set that field.
@@ -185,14 +176,10 @@ pub async fn cancel(context: &CommandContext, client: &Client, args: &CancelArgs
     }
     let path = format!("{}/cancel", workflow_path(&args.name)?);
     let response = client.post(&path, None, body.to_string()).await?.error_for_status_with_flags(&flag_for_pointer)?;
-    match context.output.format {
-        Format::Json => print_json_text(&response.text)?,
-        Format::Table => print(&describe_cancellation(&response.parse("a cancellation")?))?,
-    }
-    Ok(Exit::Ok)
+    response.print(context, "a cancellation", describe_cancellation)
 }
 
-fn describe_cancellation(counts: &CancelCounts) -> String {
+fn describe_cancellation(counts: &WorkflowCancellation) -> String {
     if counts.triggers == 0 {
         return "Nothing was cancelled: the workflow is unknown, or none of its triggers has this cancel key.\n".into();
     }

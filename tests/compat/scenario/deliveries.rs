@@ -22,7 +22,7 @@ fn sms_request(class: &str, number: &str) -> Value {
     json!({"class": class, "to": {"phone": number}, "channels": ["sms"], "content": {"sms": "Hello."}})
 }
 
-fn full_email_request(name: &str) -> Value {
+pub fn full_email_request(name: &str) -> Value {
     json!({
         "class": "receipt", "unique": name, "scope": "order:1", "reference": name, "group": "orders",
         "metadata": {"order": 1}, "expires_at": "2026-01-17T00:00:00Z",

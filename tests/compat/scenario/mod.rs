@@ -2,13 +2,14 @@
 
 mod deliveries;
 mod resources;
+pub mod workflows;
 
 use serde_json::{Value, json};
 
 use crate::api::{Api, expect_str};
 use crate::installation::Installation;
 
-pub use deliveries::email_request;
+pub use deliveries::{email_request, full_email_request};
 
 /// Start time of the first server run. Its records have expired or become tombstones by the second run.
 const FIRST_RUN_TIME: &str = "2026-01-13T12:00:00Z";
@@ -44,6 +45,7 @@ pub fn run(installation: &mut Installation) -> (Api, Value) {
     scenario.fill_inbox();
     scenario.create_codes();
     scenario.create_template_and_brand();
+    scenario.create_topics_and_runs();
     scenario.create_broadcasts();
     scenario.create_redrive();
     scenario.wait_for_old_digest();

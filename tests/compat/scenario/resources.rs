@@ -79,10 +79,7 @@ impl Scenario {
 
     /// Publishes a template and stores a brand, and leaves a notification waiting with both.
     pub(super) fn create_template_and_brand(&mut self) {
-        let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
-        let files = json!({"meta.toml": meta, "subject.txt": "From {{ belfry.brand.name }}", "text.txt": "Hello."});
-        let saved_template = self.api.call("PUT /v1/templates/note", json!({ "files": files }));
-        self.api.call("POST /v1/templates/note/publish", json!({"version": saved_template["version"]}));
+        self.api.publish_template("note", "From {{ belfry.brand.name }}");
         let brand = json!({"name": "Acme", "reply_to": "help@example.com", "logo_url": "https://example.com/a.png",
             "color": "#0f766e", "footer": "Acme Ltd", "data": {"phone": "555"}});
         self.api.call("PUT /v1/brands/acme", brand);

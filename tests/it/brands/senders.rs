@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use belfry_test_support::mail::check::{can_verify_dkim, python};
+use belfry_test_support::mail::check::python;
 use belfry_test_support::mail::generate_key_pair;
 use belfry_test_support::smtp_stub::{SmtpAction, SmtpScript, SmtpStage, SmtpStub};
 use mail_parser::MessageParser;
@@ -51,16 +51,14 @@ fn a_login_code_comes_from_the_brand_and_only_its_tenants_get_the_domains_signat
     assert_eq!(parsed_email.reply_to().unwrap().first().unwrap().address(), Some("help@acme.example"));
     assert!(parsed_email.subject().unwrap().contains(brand_name));
     assert!(email.header("DKIM-Signature").unwrap().contains("d=acme.example;"));
-    if can_verify_dkim() {
-        let path = server.dir.path().join("code.eml");
-        std::fs::write(&path, &email.bytes).unwrap();
-        let script = "import sys, dkim\n\
-            dns = lambda name, timeout=5: sys.argv[2].encode() if name == b'b1._domainkey.acme.example.' else None\n\
-            assert dkim.verify(open(sys.argv[1], 'rb').read(), dnsfunc=dns)\n";
-        let dns_record = format!("v=DKIM1; k=rsa; p={public_key}");
-        let output = Command::new(python()).args(["-c", script]).arg(&path).arg(dns_record).output().unwrap();
-        assert!(output.status.success(), "{output:?}");
-    }
+    let path = server.dir.path().join("code.eml");
+    std::fs::write(&path, &email.bytes).unwrap();
+    let script = "import sys, dkim\n\
+        dns = lambda name, timeout=5: sys.argv[2].encode() if name == b'b1._domainkey.acme.example.' else None\n\
+        assert dkim.verify(open(sys.argv[1], 'rb').read(), dnsfunc=dns)\n";
+    let dns_record = format!("v=DKIM1; k=rsa; p={public_key}");
+    let output = Command::new(python()).args(["-c", script]).arg(&path).arg(dns_record).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 
     // Grant the domain to another tenant instead.
     server.reload(&(provider_config(&stub) + &senders.replace("'default'", "'other'")));

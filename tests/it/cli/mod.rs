@@ -26,6 +26,7 @@ mod suppressions;
 mod systemd;
 mod terminal;
 mod topics;
+mod transport;
 mod usage;
 mod vapid;
 mod workflows;

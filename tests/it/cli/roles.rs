@@ -20,7 +20,8 @@ struct TestCluster {
 }
 
 impl TestCluster {
-    fn new(prefix: &str) -> Self {
+    fn new() -> Self {
+        let prefix = belfry_test_support::redis::unique_prefix();
         let folder = tempfile::tempdir().unwrap();
         let config = format!(
             "[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\nprefix = \"{prefix}\"\n\
@@ -81,7 +82,7 @@ fn raw_get(node: &ServerProcess, path: &str) -> String {
 
 #[test]
 fn one_node_accepts_and_another_delivers() {
-    let cluster = TestCluster::new("roles-two");
+    let cluster = TestCluster::new();
     let api_node = cluster.start_node("api");
     let id = cluster.send("ada@example.com", &api_node);
     assert_eq!(cluster.state(&id, &api_node), "queued", "no worker is running to deliver it");
@@ -129,7 +130,7 @@ fn one_node_accepts_and_another_delivers() {
 
 #[test]
 fn without_a_config_a_command_uses_the_local_server_or_reports_what_is_missing() {
-    let cluster = TestCluster::new("roles-plain");
+    let cluster = TestCluster::new();
     let no_server_output = run(cluster.dir(), &["restored"], &[]);
     assert!(
         no_server_output.code == 1
@@ -162,7 +163,7 @@ fn without_a_config_a_command_uses_the_local_server_or_reports_what_is_missing()
 
 #[test]
 fn the_address_file_of_a_stopped_node_is_not_used() {
-    let cluster = TestCluster::new("roles-two-here");
+    let cluster = TestCluster::new();
     // Reserve a port and release it just before the node binds it.
     let unused_address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let listen_env = ("BELFRY__HTTP__LISTEN", &*unused_address);
@@ -189,7 +190,7 @@ fn the_address_file_of_a_stopped_node_is_not_used() {
 
 #[test]
 fn an_ephemeral_node_logs_the_memory_store_despite_the_config() {
-    let cluster = TestCluster::new("roles-memory");
+    let cluster = TestCluster::new();
     let node = ServerProcess::start(
         cluster.dir(),
         &["--port", "0", "--config", "belfry.toml", "--ephemeral"],
@@ -202,7 +203,7 @@ fn an_ephemeral_node_logs_the_memory_store_despite_the_config() {
 
 #[test]
 fn a_scheduler_only_node_requeues_the_delivery_of_a_killed_worker() {
-    let cluster = TestCluster::new("roles-left");
+    let cluster = TestCluster::new();
     let api_node = cluster.start_node("api");
     let worker = cluster.start_node("worker");
     let id = cluster.send("ada+sim-slow@example.com", &api_node);

@@ -123,3 +123,30 @@ fn a_batch_retries_only_the_items_that_the_store_could_not_accept() {
     });
     assert_eq!(results.unwrap().into_iter().map(|result| result.unwrap().id).collect::<Vec<_>>(), ["a", "b"]);
 }
+
+#[test]
+fn an_upload_reports_progress_and_is_not_retried() {
+    let text = "ann@example.com\n".repeat(10_000);
+    let (progress_sender, progress) = std::sync::mpsc::sync_channel(16);
+    let reader = std::io::Cursor::new(text.clone());
+    let request = Request::new(Method::PUT, &["broadcasts", "b", "audience"]).header("Content-Type", "text/csv");
+    let result = run_against_mock(
+        async |client| client.upload(&request, reader, move |bytes| progress_sender.send(bytes).unwrap()).await,
+        |stub| {
+            let received = stub.next_request();
+            assert!(received.body == text && received.headers["content-type"] == "text/csv");
+            received.respond(503, &json!({"code": "store_unavailable"}));
+        },
+    );
+    assert_eq!(result.unwrap().problem().unwrap().code, "store_unavailable");
+    assert_eq!(Vec::from_iter(progress.try_iter().take(3)), [65_536, 131_072, 160_000]);
+}
+
+#[test]
+fn a_relative_path_or_an_invalid_header_is_not_sent() {
+    let with_header = Request::from_path(Method::GET, "/livez").header("X-Token", "secret\n");
+    for request in [Request::from_path(Method::GET, "livez"), with_header] {
+        let error = run_against_mock(async |client| client.call(&request).await, |_| {}).unwrap_err();
+        assert!(matches!(&error, Error::Usage(message) if !message.contains("secret")), "{error}");
+    }
+}

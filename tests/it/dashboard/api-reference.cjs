@@ -136,7 +136,7 @@ async function main() {
   const url = await startProxy(await startServer());
   await checkExamples(url);
   const browser = await chromium.launch({
-    executablePath: "/usr/bin/chromium",
+    executablePath: "/usr/bin/chromium-headless-shell",
     args: ["--no-sandbox", "--no-proxy-server"],
   });
   const page = await browser.newPage({

@@ -1,7 +1,10 @@
-// 200 strings in every field that a caller, a user or a provider writes and a screen shows: each has to be seen as text.
+// XSS strings in every field that a caller, a user or a provider writes and a screen shows: each has to be seen as text.
 const assert = require("node:assert/strict");
 
-const CORPUS = require("./xss-strings.cjs");
+// The default size takes two strings for each way out, which together use each tag once in each case.
+const FULL = process.env.BELFRY_TEST_FULL === "1";
+const CORPUS = require("./xss-strings.cjs").filter((_, at) => FULL || at % 10 === Math.floor(at / 20));
+const starts = (size) => [...CORPUS.keys()].filter((at) => at % size === 0);
 /** With the field's name before it, so that each field is known to have been shown. */
 const of = (field, at) => `${field}:${CORPUS[at]}`;
 const all = (...fields) => fields.flatMap((field) => CORPUS.map((_, at) => of(field, at)));
@@ -107,7 +110,7 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
     });
   };
   const session = { cookie: `${name}=${value}`, "belfry-csrf": user.csrf };
-  assert.equal(new Set(CORPUS).size, 200);
+  assert.equal(new Set(CORPUS).size, FULL ? 200 : 20);
 
   // Requests, and what the provider answers.
   const ids = await each((at) => send(request(at), `key-${at}`));
@@ -140,12 +143,12 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
   const bearer = {
     authorization: `Bearer ${(await api("POST", "/v1/keys", { environment: "test", can: ["send"] })).key}`,
   };
-  await each((number) => ask("POST", "/v1/notifications", bearer, message(number)), [...Array(20).keys()]);
-  const shown = await page.evaluate(async () => {
+  await each((number) => ask("POST", "/v1/notifications", bearer, message(number)), [...starts(10).keys()]);
+  const shown = await page.evaluate(async (count) => {
     location.hash = "default/test/outbox";
     const [buttons, shown] = [() => document.querySelectorAll("tbody button"), []];
     const card = () => document.querySelector("main [role=dialog] .stack .stack:has(dl)");
-    await comes(["twenty"], () => buttons().length === 20);
+    await comes(["all messages"], () => buttons().length === count);
     for (const button of buttons()) {
       const before = card();
       button.click();
@@ -155,7 +158,7 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
       await comes(["no panel"], () => !card());
     }
     return shown.join();
-  });
+  }, CORPUS.length / 10);
   for (const text of [...all("subject", "text"), ...CORPUS.map((_, at) => file(at))])
     assert(shown.includes(text), text);
   await act("Empty the outbox");
@@ -169,7 +172,7 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
   await page.frameLocator("iframe").getByText("Hello").waitFor();
 
   // Devices, forty to a recipient.
-  for (const from of [0, 40, 80, 120, 160]) {
+  for (const from of starts(40)) {
     const numbers = [...CORPUS.keys()].slice(from, from + 40);
     const device = (at) => ({ kind: "fcm", token: `${at}:${"t".repeat(150)}`, app: of("app", at) });
     await each((at) => api("PUT", `/v1/recipients/r${from}/devices/d${at}`, device(at)), numbers);
@@ -204,7 +207,7 @@ async function markup({ url, page, api, send, redis, until, sees, open, find, cl
   await lists("stop", "paused", "why");
   await lists("audit", "reason");
   // The overview has the newest hundred.
-  for (const from of [0, 50, 100, 150]) {
+  for (const from of starts(50)) {
     const numbers = [...CORPUS.keys()].slice(from, from + 50);
     await open("nodes");
     await each(

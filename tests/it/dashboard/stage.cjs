@@ -269,7 +269,7 @@ module.exports = async (play, settings = "") => {
   };
   it.send = async (body, key) => (await it.api("POST", "/v1/notifications", body, key)).id;
   const browser = await chromium.launch({
-    executablePath: "/usr/bin/chromium",
+    executablePath: "/usr/bin/chromium-headless-shell",
     // Without site isolation, each sandboxed preview frame does not start a process of its own.
     args: ["--no-sandbox", "--no-proxy-server", "--disable-site-isolation-trials"],
   });

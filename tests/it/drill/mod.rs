@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use belfry_test_support::signal;
@@ -28,12 +27,6 @@ fn run_drill(args: &[&str]) -> Value {
     serde_json::from_str(&stdout).unwrap()
 }
 
-/// Returns the report of the full drill, which runs once per test process.
-fn full_report() -> &'static Value {
-    static REPORT: OnceLock<Value> = OnceLock::new();
-    REPORT.get_or_init(|| run_drill(&["--seed", "7"]))
-}
-
 fn rows(report: &Value) -> &[Value] {
     report["rows"].as_array().unwrap()
 }
@@ -43,27 +36,33 @@ fn object_keys(value: &Value) -> Vec<&str> {
 }
 
 #[test]
-fn with_all_guards_on_every_failure_results_in_exactly_one_copy() {
-    for row in rows(full_report()) {
+fn the_whole_drill_sends_one_copy_with_its_guards_and_shows_the_damage_without() {
+    let report = run_drill(&["--seed", "7"]);
+    assert_one_copy_with_all_guards(&report);
+    assert_damage_without_each_guard(&report);
+    assert_report_fields(&report);
+}
+
+fn assert_one_copy_with_all_guards(report: &Value) {
+    for row in rows(report) {
         assert_eq!((&row["with"]["received"], &row["with"]["broken"]), (&1.into(), &Value::Array(Vec::new())), "{row}");
     }
-    let hops: BTreeSet<&str> = rows(full_report()).iter().map(|row| row["hop"].as_str().unwrap()).collect();
+    let hops: BTreeSet<&str> = rows(report).iter().map(|row| row["hop"].as_str().unwrap()).collect();
     assert_eq!(hops, BTreeSet::from(["api", "app", "balancer", "callback", "device", "provider", "queue", "worker"]));
 }
 
-#[test]
-fn disabling_a_guard_shows_the_damage_it_prevents() {
-    let guards = full_report()["guards"].as_array().unwrap();
+fn assert_damage_without_each_guard(report: &Value) {
+    let guards = report["guards"].as_array().unwrap();
     assert!(guards.len() >= 8, "{guards:?}");
     for guard in guards {
         assert_eq!(guard["shows_damage"], true, "disabling the guard shows no damage: {guard}");
     }
     let result_without_guard = |guard: &str, fault: &str, class: &str| {
         let is_match = |row: &&Value| row["guard"] == guard && row["fault"] == fault && row["class"] == class;
-        let row = rows(full_report()).iter().find(is_match).unwrap_or_else(|| panic!("{guard}, {fault}, {class}"));
+        let row = rows(report).iter().find(is_match).unwrap_or_else(|| panic!("{guard}, {fault}, {class}"));
         (row["without"]["received"].as_u64().unwrap(), row["without"]["broken"].to_string())
     };
-    let device_rows = rows(full_report()).iter().filter(|row| row["hop"] == "device");
+    let device_rows = rows(report).iter().filter(|row| row["hop"] == "device");
     let device_results: Vec<_> = device_rows
         .map(|row| (row["guard"].as_str().unwrap(), row["with"]["calls"].clone(), row["without"]["received"].clone()))
         .collect();
@@ -99,9 +98,8 @@ fn disabling_a_guard_shows_the_damage_it_prevents() {
     }
 }
 
-#[test]
-fn the_json_report_has_the_fields_that_scripts_rely_on() {
-    let report = full_report();
+/// Scripts rely on these fields.
+fn assert_report_fields(report: &Value) {
     assert_eq!(object_keys(report), ["guards", "ok", "rows", "seed", "store", "took_ms"]);
     assert_eq!((&report["ok"], &report["seed"], &report["store"]), (&true.into(), &7.into(), &"redis".into()));
     assert!(report["took_ms"].as_u64().unwrap() < 60_000, "{}", report["took_ms"]);

@@ -18,13 +18,20 @@ use belfry_service::deliveries::DeliveryService;
 use belfry_service::request::json;
 use belfry_store_contract::fixture::acme;
 use belfry_store_contract::samples::schedule;
+use belfry_test_support::size::sized;
 use futures::future::join_all;
 
 use super::cluster::{TestCluster, caller, wait_until_all_sent};
 
-const ITEM_COUNT: usize = 10_000;
+fn item_count() -> usize {
+    sized(2_000, 10_000)
+}
+
 /// Number of items added while the others become due.
-const LATE_ITEM_COUNT: usize = 1_000;
+fn late_item_count() -> usize {
+    item_count() / 10
+}
+
 /// Every nth item is cancelled.
 const CANCEL_EVERY_NTH: usize = 7;
 /// How long before the due time the adding and cancelling start.
@@ -139,7 +146,7 @@ fn assert_sent_once(cluster: &TestCluster, due_at: UnixMs, all_ids: &[Notificati
 
 async fn run_notification_burst(cluster: TestCluster) {
     let due_at = cluster.future_minute();
-    let ids = accept_all(&cluster, due_at, 0..ITEM_COUNT).await;
+    let ids = accept_all(&cluster, due_at, 0..item_count()).await;
     let cancellations = Cancellations::default();
     let ids_to_cancel: Vec<_> = ids.iter().copied().step_by(CANCEL_EVERY_NTH).collect();
     cluster.advance_to_just_before(LEAD_TIME, due_at);
@@ -152,19 +159,19 @@ async fn run_notification_burst(cluster: TestCluster) {
 
 async fn accept_late_items(cluster: &TestCluster, due_at: UnixMs) -> Vec<NotificationId> {
     let mut ids = Vec::new();
-    for start in (ITEM_COUNT..ITEM_COUNT + LATE_ITEM_COUNT).step_by(10) {
+    for start in (item_count()..item_count() + late_item_count()).step_by(10) {
         ids.extend(accept_batch(cluster, due_at, start..start + 10).await);
     }
     ids
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn ten_thousand_notifications_due_in_one_millisecond_in_sqlite() {
+async fn thousands_of_notifications_due_in_one_millisecond_in_sqlite() {
     run_notification_burst(TestCluster::with_sqlite()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn ten_thousand_notifications_due_in_one_millisecond_in_redis() {
+async fn thousands_of_notifications_due_in_one_millisecond_in_redis() {
     run_notification_burst(TestCluster::with_redis().await).await;
 }
 
@@ -216,10 +223,10 @@ async fn stop_schedules(
 async fn run_schedule_burst(cluster: TestCluster) {
     let due_at = cluster.future_minute();
     let mut ids = Vec::new();
-    for start in (0..ITEM_COUNT - LATE_ITEM_COUNT).step_by(200) {
+    for start in (0..item_count() - late_item_count()).step_by(200) {
         ids.extend(
             join_all(
-                (start..(start + 200).min(ITEM_COUNT - LATE_ITEM_COUNT))
+                (start..(start + 200).min(item_count() - late_item_count()))
                     .map(|schedule_index| store_schedule(&cluster, due_at, schedule_index)),
             )
             .await,
@@ -229,11 +236,11 @@ async fn run_schedule_burst(cluster: TestCluster) {
     let indexes_to_stop: Vec<usize> = (0..ids.len()).step_by(CANCEL_EVERY_NTH).collect();
     cluster.advance_to_just_before(LEAD_TIME, due_at);
     let (mut late_ids, mut stop_batches) = (Vec::new(), indexes_to_stop.chunks(8));
-    for start in (ITEM_COUNT - LATE_ITEM_COUNT..ITEM_COUNT).step_by(8) {
+    for start in (item_count() - late_item_count()..item_count()).step_by(8) {
         let stop_batch = stop_batches.next().unwrap_or_default();
         let ((), added_ids) = tokio::join!(
             stop_schedules(&cluster, due_at, stop_batch, &cancellations),
-            join_all((start..(start + 8).min(ITEM_COUNT)).map(|schedule_index| store_schedule(
+            join_all((start..(start + 8).min(item_count())).map(|schedule_index| store_schedule(
                 &cluster,
                 due_at,
                 schedule_index
@@ -250,11 +257,11 @@ async fn run_schedule_burst(cluster: TestCluster) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn ten_thousand_schedules_due_in_one_millisecond_in_sqlite() {
+async fn thousands_of_schedules_due_in_one_millisecond_in_sqlite() {
     run_schedule_burst(TestCluster::with_sqlite()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn ten_thousand_schedules_due_in_one_millisecond_in_redis() {
+async fn thousands_of_schedules_due_in_one_millisecond_in_redis() {
     run_schedule_burst(TestCluster::with_redis().await).await;
 }

@@ -1,20 +1,20 @@
 //! Several in-process nodes that share one store and a mock provider that counts sends.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::{Address, OutgoingMessage, RenderedContent};
+use belfry_core::observe::NoopTelemetry;
 use belfry_core::observe::store_health::NoopHealthListener;
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER, Policy, Route};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_core::system::{SystemRng, SystemTasks};
+use belfry_core::worker::Supervisor;
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{ChannelKind, DeliveryId, NotificationId, Outcome, Reason, ReasonCode, UnixMs};
@@ -118,12 +118,6 @@ impl ContentCheck for FixedContent {
     }
 }
 
-struct NoopTelemetry;
-
-impl TelemetrySink for NoopTelemetry {
-    fn record(&self, _event: &TelemetryEvent) {}
-}
-
 pub struct Node {
     pub store: Arc<dyn AllStores>,
     pub intake: Arc<Intake>,
@@ -155,9 +149,8 @@ impl TestCluster {
 
     /// Creates a cluster on Redis in which each node has its own connections.
     pub async fn with_redis() -> Self {
-        static NEXT_PREFIX_ID: AtomicU32 = AtomicU32::new(0);
         let clock = Arc::new(ShiftedClock::default());
-        let prefix = format!("due{}", NEXT_PREFIX_ID.fetch_add(1, Ordering::SeqCst));
+        let prefix = belfry_test_support::redis::unique_prefix();
         let mut stores: Vec<Arc<dyn AllStores>> = Vec::new();
         for _ in 0..NODE_COUNT {
             let clocks = Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) };
@@ -270,7 +263,7 @@ fn start_node(
         clock: clock.clone(),
         telemetry: telemetry.clone(),
     };
-    worker::start(scheduler_deps, &*tasks);
+    Supervisor::new(tasks.clone(), clock.clone(), telemetry.clone()).spawn("schedules", scheduler_deps, worker::run);
     let schedule_service = Arc::new(ScheduleService::new(store.clone(), intake.clone(), clock.clone(), telemetry));
     Node { store, intake, schedule_service, _engine: engine, _tasks: tasks }
 }

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use belfry_test_support::mail::check::{can_verify_dkim, python};
+use belfry_test_support::mail::check::python;
 use belfry_test_support::mail::generate_key_pair;
 use belfry_test_support::smtp_stub::{SmtpScript, SmtpStub};
 use mail_parser::MessageParser;
@@ -108,10 +108,6 @@ fn both_unsubscribe_headers_are_added_to_the_maximum_number_of_custom_headers() 
 /// RFC 8058, section 4: the DKIM signature must cover both unsubscribe headers.
 #[test]
 fn the_dkim_signature_covers_both_unsubscribe_headers() {
-    if !can_verify_dkim() {
-        eprintln!("skipped: dkimpy is not installed for python3; set BELFRY_TEST_PYTHON to an interpreter that has it");
-        return;
-    }
     let app = UnsubscribeApp::new();
     app.send_and_get_state("a", "marketing");
     let email = app.stub.messages().pop().unwrap();

@@ -11,6 +11,7 @@ use belfry_brokers::{SourceConnector, TransportConfig};
 use belfry_core::ports::events::Connector;
 use belfry_core::system::SystemClock;
 use belfry_test_support::broker::Broker;
+use belfry_test_support::size::sized;
 use belfry_test_support::wait::{wait_for_count, wait_with_progress};
 use serde_json::{Value, json};
 
@@ -22,7 +23,11 @@ use crate::kill::server::{self, ServerDir};
 use crate::kill::sink::SmtpSink;
 
 const TRACEPARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
-pub(super) const DISTINCT_EVENT_COUNT: usize = 8_000;
+
+/// A quarter of these events are published twice.
+pub(super) fn distinct_event_count() -> usize {
+    sized(800, 8_000)
+}
 
 /// Generates a test module for each broker. The literal is the broker's prefix for CloudEvents attribute headers.
 macro_rules! on_every_broker {
@@ -33,7 +38,7 @@ macro_rules! on_every_broker {
         }
 
         #[test]
-        fn ten_thousand_events_are_each_sent_once_despite_duplicates_crashes_and_replay() {
+        fn events_are_each_sent_once_despite_duplicates_crashes_and_replay() {
             super::run_chaos_test(stringify!($kind));
         }
     })+};
@@ -133,8 +138,8 @@ fn start_proxy(target_port: u16, connections: Arc<Mutex<Vec<TcpStream>>>) -> u16
 pub(super) fn wait_until_all_received(sink: &SmtpSink) {
     wait_with_progress("every event's email has arrived", TIMEOUT, || {
         let received_count = sink.total_received();
-        let is_complete = received_count >= DISTINCT_EVENT_COUNT
-            && (0..DISTINCT_EVENT_COUNT).all(|event_id| sink.received_count(&event_id.to_string()) > 0);
+        let is_complete = received_count >= distinct_event_count()
+            && (0..distinct_event_count()).all(|event_id| sink.received_count(&event_id.to_string()) > 0);
         is_complete.then_some(()).ok_or(received_count)
     });
 }
@@ -157,19 +162,24 @@ fn run_chaos_test(broker_kind: &'static str) {
     let (smtp_sink, connections) = (SmtpSink::start(), Arc::default());
     let mut broker = Broker::start(broker_kind, |port| start_proxy(port, Arc::clone(&connections)));
     let url = broker.url();
-    let server_dir = ServerDir::new(smtp_sink.address, &(source_config(&url, "max_deliver = 100\nbatch = 50") + ROUTE));
+    // Each round has many batches, so that a fault finds the node at work.
+    let batch_setting = sized("batch = 10", "batch = 50");
+    let server_dir = ServerDir::new(
+        smtp_sink.address,
+        &(source_config(&url, &format!("max_deliver = 100\n{batch_setting}")) + ROUTE),
+    );
     write_small_template(&server_dir);
     let read_metric =
         |node: &server::Server, name, fate| source_metric(&node.client().get("/metrics").unwrap().body, name, fate);
     let events_for_round = |round| {
-        (round * DISTINCT_EVENT_COUNT / 5..(round + 1) * DISTINCT_EVENT_COUNT / 5)
+        (round * distinct_event_count() / 5..(round + 1) * distinct_event_count() / 5)
             .flat_map(|event_id| vec![login_event(event_id); 1 + usize::from(event_id % 4 == 0)])
     };
     let mut node = server_dir.start();
     for round in 0..5 {
         let accepted_before = read_metric(&node, "events_total", Some("accepted"));
         publish(&url, events_for_round(round));
-        wait_for_count("the node is processing events", TIMEOUT, accepted_before + 101, || {
+        wait_for_count("the node is processing events", TIMEOUT, accepted_before + sized(1, 101), || {
             read_metric(&node, "events_total", Some("accepted"))
         });
         match round {
@@ -197,17 +207,17 @@ fn run_chaos_test(broker_kind: &'static str) {
             let config_path = server_dir.folder().join("belfry.toml");
             fs::write(
                 &config_path,
-                fs::read_to_string(&config_path).unwrap().replace("batch = 50", "group = 'replay'"),
+                fs::read_to_string(&config_path).unwrap().replace(batch_setting, "group = 'replay'"),
             )
             .unwrap();
         }
     }
     let node = server_dir.start();
-    wait_for_count("all events are replayed as duplicates", TIMEOUT, 10_000, || {
+    wait_for_count("all events are replayed as duplicates", TIMEOUT, distinct_event_count() as i64 * 5 / 4, || {
         read_metric(&node, "events_total", Some("repeat"))
     });
     assert_eq!(["accepted", "dead_letter"].map(|fate| read_metric(&node, "events_total", Some(fate))), [0, 0]);
-    for event_id in 0..DISTINCT_EVENT_COUNT {
+    for event_id in 0..distinct_event_count() {
         // An email that was in flight during a kill is sent again with the same Message-ID.
         let emails = smtp_sink.received_emails(&event_id.to_string());
         assert_eq!(BTreeSet::from_iter(emails.into_iter().map(|email| email.message_id)).len(), 1, "{event_id}");

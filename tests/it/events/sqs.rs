@@ -13,7 +13,7 @@ use belfry_test_support::moto::Moto;
 use belfry_test_support::wait::wait_with_progress;
 use serde_json::{Value, json};
 
-use super::brokers::{DISTINCT_EVENT_COUNT, source_connector, wait_until_all_received, write_small_template};
+use super::brokers::{distinct_event_count, source_connector, wait_until_all_received, write_small_template};
 use super::{ROUTE, TIMEOUT, login_event, source_metric};
 use crate::kill::server::ServerDir;
 use crate::kill::sink::SmtpSink;
@@ -118,20 +118,20 @@ async fn a_long_poll_is_used_and_visibility_is_extended_after_a_third_of_the_tim
 }
 
 #[test]
-fn ten_thousand_events_are_each_sent_once_despite_duplicates_and_crashes() {
+fn events_are_each_sent_once_despite_duplicates_and_crashes() {
     let (mut moto, sink) = (Moto::start("sqs"), SmtpSink::start());
     let server_dir = create_server_dir(&moto, &sink);
     // Half of the duplicates directly follow their original; the others arrive after the last crash.
-    let event_ids: Vec<usize> = (0..DISTINCT_EVENT_COUNT)
+    let event_ids: Vec<usize> = (0..distinct_event_count())
         .flat_map(|event_id| vec![event_id; 1 + usize::from(event_id % 8 == 0)])
-        .chain((4..DISTINCT_EVENT_COUNT).step_by(8))
+        .chain((4..distinct_event_count()).step_by(8))
         .collect();
-    assert_eq!(event_ids.len(), 10_000);
+    let batch_count = event_ids.len() / ENQUEUE_BATCH_SIZE;
     let mut node = server_dir.start();
     for (index, event_id_batch) in event_ids.chunks(ENQUEUE_BATCH_SIZE).enumerate() {
         moto.enqueue(event_id_batch.iter().copied().map(login_event));
         wait_for_queue_length(&mut moto, ENQUEUE_BATCH_SIZE / 2);
-        if [20, 50, 80].contains(&index) {
+        if [20, 50, 80].map(|percent| batch_count * percent / 100).contains(&index) {
             node.kill();
             node = server_dir.start();
         }
@@ -139,9 +139,9 @@ fn ten_thousand_events_are_each_sent_once_despite_duplicates_and_crashes() {
     wait_for_queue_length(&mut moto, 0);
     wait_until_all_received(&sink);
     let metrics = node.client().get("/metrics").unwrap().body;
-    assert!(source_metric(&metrics, "events_total", Some("repeat")) >= 1_000, "{metrics}");
+    assert!(source_metric(&metrics, "events_total", Some("repeat")) >= distinct_event_count() as i64 / 8, "{metrics}");
     assert_eq!(source_metric(&metrics, "events_total", Some("dead_letter")), 0);
-    for event_id in 0..DISTINCT_EVENT_COUNT {
+    for event_id in 0..distinct_event_count() {
         // An email that was in flight during a kill is sent again with the same Message-ID.
         let emails = sink.received_emails(&event_id.to_string());
         assert_eq!(BTreeSet::from_iter(emails.into_iter().map(|email| email.message_id)).len(), 1, "{event_id}");

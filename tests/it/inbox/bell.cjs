@@ -58,7 +58,7 @@ async function visit(browser) {
 
 (async () => {
   await once(shop.listen(0, "127.0.0.1"), "listening");
-  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args: ["--no-sandbox", "--no-proxy-server"] });
+  const browser = await chromium.launch({ executablePath: "/usr/bin/chromium-headless-shell", args: ["--no-sandbox", "--no-proxy-server"] });
   await visit(browser).finally(() => browser.close());
   process.exit(0);
 })();

@@ -8,6 +8,7 @@ use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
 use belfry_test_support::redis::RedisServer;
+use belfry_test_support::size::sized;
 use belfry_test_support::wait::{wait_until, wait_with_progress};
 use serde_json::{Value, json};
 
@@ -15,9 +16,7 @@ use super::http::{Client, RawResponse};
 use super::server::{Server as Node, ServerDir};
 use super::sink::SmtpSink;
 
-const ROW_COUNT: usize = 20_000;
 const NODE_COUNT: usize = 2;
-const KILL_COUNT: usize = 6;
 /// Timeout for a single wait, and the longest time that the broadcast may go without progress.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Searching for unknown outcomes takes CPU from the senders, so it starts only once no email has arrived for this
@@ -46,17 +45,17 @@ fn wait_for_broadcast(client: &mut Client, path: &str, description: &str, condit
 }
 
 /// Waits until every row's email has arrived or has an unknown outcome. Times out only if emails stop arriving.
-fn wait_until_sent_or_unknown(client: &mut Client, sink: &SmtpSink, group: &str) {
+fn wait_until_sent_or_unknown(client: &mut Client, sink: &SmtpSink, group: &str, row_count: usize) {
     let (mut previous_count, mut quiet_since) = (0, Instant::now());
     wait_with_progress("every email has arrived or is unknown", TIMEOUT, || {
         let arrived_count = sink.received_count("spring sale");
         if std::mem::replace(&mut previous_count, arrived_count) != arrived_count {
             quiet_since = Instant::now();
         }
-        let is_finished = arrived_count == ROW_COUNT
+        let is_finished = arrived_count == row_count
             || quiet_since.elapsed() >= QUIET_PERIOD
                 && ["queued", "sending"].iter().all(|state| has_none_in_state(client, group, state))
-                && arrived_count + unknown_ids(client, group).len() >= ROW_COUNT;
+                && arrived_count + unknown_ids(client, group).len() >= row_count;
         is_finished.then_some(()).ok_or(arrived_count)
     });
 }
@@ -138,7 +137,8 @@ fn create_broadcast(client: &mut Client, row_count: usize) -> String {
 
 #[test]
 fn every_row_of_a_broadcast_is_sent_once_while_its_nodes_are_killed() {
-    let (row_count, kill_count) = (ROW_COUNT, KILL_COUNT);
+    let row_count = sized(4_000, 20_000);
+    let kill_count = sized(2, 6);
     let (redis, sink) = (RedisServer::start_default(), SmtpSink::start_recipients_only());
     let store_config = format!("[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\n", redis.url());
     let server_dirs: Vec<ServerDir> = (0..NODE_COUNT).map(|_| create_server_dir(&store_config, &sink)).collect();
@@ -151,9 +151,13 @@ fn every_row_of_a_broadcast_is_sent_once_while_its_nodes_are_killed() {
         let (victim_index, survivor_index) = (kill_index % NODE_COUNT, (kill_index + 1) % NODE_COUNT);
         let mut survivor_client = nodes[survivor_index].client();
         let target_rows = row_count * (kill_index + 1) / (kill_count + 2);
-        wait_for_broadcast(&mut survivor_client, &path, "enough rows are processed for the next kill", |broadcast| {
-            rows_processed(broadcast) >= target_rows || broadcast["state"] == "done"
-        });
+        let broadcast = wait_for_broadcast(
+            &mut survivor_client,
+            &path,
+            "enough rows are processed for the next kill",
+            |broadcast| rows_processed(broadcast) >= target_rows || broadcast["state"] == "done",
+        );
+        assert!(kill_index > 0 || broadcast["state"] != "done", "the fan-out ended before the first kill");
         assert_receipt_email_is_sent(&mut survivor_client, &sink, &format!("kill-{kill_index}"));
         let replacement_node = server_dirs[victim_index].start();
         std::mem::replace(&mut nodes[victim_index], replacement_node).kill();
@@ -173,7 +177,7 @@ fn every_row_of_a_broadcast_is_sent_once_while_its_nodes_are_killed() {
         "{finished_broadcast}"
     );
     // At most once: a message in flight when its node died has an unknown outcome and is not sent again.
-    wait_until_sent_or_unknown(&mut client, &sink, &broadcast_id);
+    wait_until_sent_or_unknown(&mut client, &sink, &broadcast_id, row_count);
     let counts_by_recipient = count_by_recipient(&sink);
     let duplicates: Vec<_> = counts_by_recipient.iter().filter(|(_, email_count)| **email_count > 1).collect();
     assert!(duplicates.is_empty(), "notified twice: {duplicates:?}");

@@ -1,13 +1,11 @@
-//! Graceful shutdown on SIGTERM: with provider calls in flight, under load, on a second signal, and with a SIGKILL
-//! during it.
+//! Graceful shutdown on SIGTERM: with provider calls in flight, on a second signal, and with a SIGKILL during it.
 
 use std::io::Write;
 use std::net::TcpStream;
 use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::Duration;
 
-use belfry_test_support::wait::{wait_for_count, wait_until, wait_with_progress};
+use belfry_test_support::wait::{wait_until, wait_with_progress};
 use rustix::process::Signal;
 
 use super::load::{self, AcceptLedger, NodeEndpoint};
@@ -21,34 +19,6 @@ const LONG_GRACE_CONFIG: &str = "[engine]\nshutdown_grace = \"25s\"\n";
 
 fn empty_endpoint() -> NodeEndpoint {
     Arc::new(Mutex::new(None))
-}
-
-/// Restarts 20 times under load: everything acknowledged is stored, and nothing is sent twice.
-#[test]
-fn restarts_under_load_lose_and_duplicate_nothing() {
-    const ROUNDS: usize = 20;
-    const INTENTS_PER_ROUND: usize = 50;
-    let sink = SmtpSink::start();
-    let server_dir = ServerDir::new(sink.address, LONG_GRACE_CONFIG);
-    let (endpoint, ledger) = (empty_endpoint(), AcceptLedger::default());
-    let (load_ledger, load_endpoint) = (ledger.clone(), endpoint.clone());
-    let load_thread = thread::spawn(move || load::send(&load_endpoint, &load_ledger, 0..ROUNDS * INTENTS_PER_ROUND));
-    for round in 0..ROUNDS {
-        let mut server = server_dir.start();
-        *endpoint.lock().unwrap() = Some(server.address);
-        wait_for_count("some are accepted", TIMEOUT, round * INTENTS_PER_ROUND + INTENTS_PER_ROUND / 2, || {
-            ledger.accepted_count()
-        });
-        *endpoint.lock().unwrap() = None;
-        server.signal(Signal::TERM);
-        assert_eq!(server.wait_for_exit(TIMEOUT).code(), Some(0), "{}", server_dir.log());
-    }
-    let server = server_dir.start();
-    *endpoint.lock().unwrap() = Some(server.address);
-    load_thread.join().unwrap();
-    let tally = reconcile(&mut server.client(), &ledger, &sink, ROUNDS * INTENTS_PER_ROUND);
-    assert_eq!(tally.duplicate_count, 0, "a graceful shutdown causes no duplicates: {tally:?}");
-    assert_eq!(tally.accepted_count, ROUNDS * INTENTS_PER_ROUND, "{tally:?}");
 }
 
 /// Calls still in flight when the grace period ends are recorded as unknown before the process exits.

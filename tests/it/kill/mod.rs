@@ -1,4 +1,5 @@
-//! Tests against the real server process: killing, stopping and restarting it, and deliveries that have to wait.
+//! The harness for real server processes, and tests of single features across a kill or restart. The scenarios for
+//! delivery itself, on SQLite and on Redis, are in `nodes`.
 
 mod backup_restore;
 mod broadcast;
@@ -8,7 +9,5 @@ pub(crate) mod http;
 pub(crate) mod load;
 pub(crate) mod reconcile;
 pub(crate) mod server;
-mod sigkill;
 pub(crate) mod sink;
-mod suspended;
 mod workflow;

@@ -17,6 +17,7 @@ use tempfile::TempDir;
 use super::http::Client;
 
 pub(crate) const KEY: &str = "kill-0123456789abcdef0123456789abcdef";
+pub(crate) const SQLITE_CONFIG: &str = "[store.sqlite]\npath = \"store/belfry.db\"\n";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A server's working directory, with its configuration and log. It outlives the process.
@@ -27,7 +28,7 @@ pub(crate) struct ServerDir {
 impl ServerDir {
     /// Sets up a SQLite store in the directory, with email going to `relay`, one-second leases and short retry delays.
     pub(crate) fn new(relay: SocketAddr, extra_config: &str) -> Self {
-        Self::with_store("[store.sqlite]\npath = \"store/belfry.db\"\n", relay, extra_config)
+        Self::with_store(SQLITE_CONFIG, relay, extra_config)
     }
 
     /// Like [`Self::new`], but with the store configured by `store_config`.

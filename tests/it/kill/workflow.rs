@@ -10,6 +10,7 @@ use std::{fs, thread};
 
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_test_support::redis::RedisServer;
+use belfry_test_support::size::sized;
 use belfry_test_support::wait::{wait_for_count, wait_with_progress};
 use serde_json::{Value, json};
 
@@ -17,9 +18,7 @@ use super::http::Client;
 use super::server::{Server as Node, ServerDir};
 use super::sink::{Phase, SmtpSink};
 
-const DEFAULT_SUBSCRIBER_COUNT: usize = 1_500;
 const NODE_COUNT: usize = 3;
-const KILL_COUNT: usize = 20;
 /// Number of concurrent clients that store recipients and read results.
 const CLIENT_COUNT: usize = 8;
 /// The longest time without progress. The work of a killed node waits ten seconds for its lease to expire.
@@ -150,9 +149,10 @@ fn reconcile(nodes: &[Node], sink: &SmtpSink, recipient_ids: &[String], trigger:
 }
 
 #[test]
-fn every_subscriber_is_notified_once_while_three_nodes_are_killed_twenty_times() {
+fn every_subscriber_is_notified_once_while_three_nodes_are_killed() {
+    let kill_count = sized(8, 20);
     let subscriber_count =
-        std::env::var("BELFRY_TEST_SUBSCRIBERS").map_or(DEFAULT_SUBSCRIBER_COUNT, |text| text.parse().unwrap());
+        std::env::var("BELFRY_TEST_SUBSCRIBERS").map_or(sized(400, 1_500), |text| text.parse().unwrap());
     let program = std::env::var_os("BELFRY_TEST_PROGRAM").map_or(env!("CARGO_BIN_EXE_belfry").into(), PathBuf::from);
     let program = std::path::absolute(program).unwrap();
     let (redis, sink) = (RedisServer::start_default(), SmtpSink::start_recipients_only());
@@ -169,12 +169,12 @@ fn every_subscriber_is_notified_once_while_three_nodes_are_killed_twenty_times()
     sink.withhold_replies(Phase::FinalDot);
     let trigger_response = post_trigger(&nodes[0]);
     wait_for_count("a call is in flight", TIMEOUT, 1, || sink.received_count(AT_MOST_ONCE_STEP));
-    for kill_index in 0..KILL_COUNT {
+    for kill_index in 0..kill_count {
         if kill_index >= NODE_COUNT {
             sink.release_replies();
             // Spread the kills over the first three quarters of the emails.
             let target_email_count =
-                subscriber_count * 3 / 2 * (kill_index + 1 - NODE_COUNT) / (KILL_COUNT - NODE_COUNT);
+                subscriber_count * 3 / 2 * (kill_index + 1 - NODE_COUNT) / (kill_count - NODE_COUNT);
             wait_for_count("enough emails arrive for the next kill", TIMEOUT, target_email_count, || {
                 sink.total_received()
             });

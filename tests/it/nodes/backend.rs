@@ -1,4 +1,4 @@
-//! The Redis deployments that the chaos tests run against.
+//! The stores that the scenarios run against.
 
 use std::time::Duration;
 
@@ -12,14 +12,17 @@ use belfry_test_support::wait::wait_elapsed;
 use rustix::process::Signal;
 
 use super::fleet::redis_config;
+use crate::kill::server::SQLITE_CONFIG;
 
 const FREEZE_DURATION: Duration = Duration::from_secs(2);
 /// Default number of shards on Redis Cluster.
 const SHARD_COUNT: u16 = 16;
 
-/// The kind of Redis deployment to start.
+/// The kind of store to start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RedisTopology {
+pub enum Topology {
+    /// A file, which only one node can use. All others are Redis.
+    Sqlite,
     /// A single server without persistence.
     Plain,
     /// A single server that fsyncs before replying.
@@ -29,7 +32,14 @@ pub enum RedisTopology {
     Cluster,
 }
 
-pub enum RedisBackend {
+impl Topology {
+    pub const fn node_count(self, on_redis: usize) -> usize {
+        if matches!(self, Self::Sqlite) { 1 } else { on_redis }
+    }
+}
+
+pub enum Backend {
+    Sqlite,
     Single { server: Box<RedisServer>, durability: &'static str },
     Sentinel(SentinelGroup),
     Cluster(Cluster),
@@ -42,26 +52,28 @@ pub struct SlotMigration {
     target_server: usize,
 }
 
-impl RedisBackend {
-    pub fn start(topology: RedisTopology) -> Self {
+impl Backend {
+    pub fn start(topology: Topology) -> Self {
         let start_single_server = |options: RedisOptions, durability| Self::Single {
             server: Box::new(RedisServer::start(options)),
             durability,
         };
         match topology {
-            RedisTopology::Plain => start_single_server(RedisOptions::default(), "ack"),
-            RedisTopology::Fsync => start_single_server(
+            Topology::Sqlite => Self::Sqlite,
+            Topology::Plain => start_single_server(RedisOptions::default(), "ack"),
+            Topology::Fsync => start_single_server(
                 RedisOptions::default().with_config_line("appendonly yes").with_config_line("appendfsync always"),
                 "fsync",
             ),
-            RedisTopology::Sentinel => Self::Sentinel(SentinelGroup::start(2, 3)),
-            RedisTopology::Cluster => Self::Cluster(Cluster::start()),
+            Topology::Sentinel => Self::Sentinel(SentinelGroup::start(2, 3)),
+            Topology::Cluster => Self::Cluster(Cluster::start()),
         }
     }
 
     /// Returns the store section of the nodes' configuration.
     pub fn config_section(&self) -> String {
         match self {
+            Self::Sqlite => SQLITE_CONFIG.to_owned(),
             Self::Single { server, durability } => redis_config(&server.url(), durability),
             Self::Sentinel(sentinels) => redis_config(&sentinels.url(), "replicas:1"),
             Self::Cluster(cluster) => redis_config(&cluster.url(), "ack"),

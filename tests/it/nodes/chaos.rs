@@ -1,15 +1,16 @@
-//! Chaos tests: intents are sent through three nodes while the nodes and their Redis servers are killed, suspended and
+//! Chaos tests: intents are sent while the nodes and their Redis servers are killed, suspended and
 //! disconnected.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
 use belfry_test_support::rng::SplitMix64;
+use belfry_test_support::size::{is_full_size, sized};
 use belfry_test_support::wait::{wait_elapsed, wait_for_count, wait_with_progress};
 use rustix::process::Signal;
 
 use super::audit::Audit;
-use super::backend::{RedisBackend, RedisTopology};
+use super::backend::{Backend, Topology};
 use super::fleet::{Fleet, TIMEOUT};
 use super::report::ReportRow;
 use crate::kill::load::{self, AcceptLedger};
@@ -42,12 +43,12 @@ enum InjectedFailure {
 struct ChaosPlan {
     name: &'static str,
     seed: u64,
-    topology: RedisTopology,
+    topology: Topology,
     rounds: usize,
     intents_per_round: usize,
     /// Intents per round that are submitted once, without retries.
     submit_once_per_round: usize,
-    /// The failures to choose from at random in each round.
+    /// The failures to choose from in each round.
     failures: &'static [InjectedFailure],
     failures_per_round: usize,
     /// A round number, and an additional failure to inject in that round.
@@ -55,13 +56,14 @@ struct ChaosPlan {
 }
 
 struct ChaosRun {
-    backend: RedisBackend,
+    backend: Backend,
     sink: SmtpSink,
     fleet: Fleet,
     ledger: AcceptLedger,
     rng: SplitMix64,
     /// Number of slots migrated so far.
     slots_moved: usize,
+    chosen_failure_count: usize,
 }
 
 /// Returns `BELFRY_STORM_SEED` if set (a failed run prints its value), or else the default.
@@ -86,17 +88,30 @@ impl InjectedFailure {
 }
 
 impl ChaosRun {
-    fn new(topology: RedisTopology, seed: u64) -> Self {
-        let (backend, sink) = (RedisBackend::start(topology), SmtpSink::start());
-        let fleet = Fleet::start(NODE_COUNT, &backend.config_section(), sink.address);
-        Self { backend, sink, fleet, ledger: AcceptLedger::default(), rng: SplitMix64(seed), slots_moved: 0 }
+    fn new(topology: Topology, seed: u64) -> Self {
+        let (backend, sink) = (Backend::start(topology), SmtpSink::start());
+        let fleet = Fleet::start(topology.node_count(NODE_COUNT), &backend.config_section(), sink.address);
+        Self {
+            backend,
+            sink,
+            fleet,
+            ledger: AcceptLedger::default(),
+            rng: SplitMix64(seed),
+            slots_moved: 0,
+            chosen_failure_count: 0,
+        }
     }
 
     fn random_node(&mut self) -> usize {
-        usize::try_from(self.rng.below(NODE_COUNT as u64)).unwrap()
+        usize::try_from(self.rng.below(self.fleet.endpoints.len() as u64)).unwrap()
     }
 
-    fn random_failure(&mut self, failures: &[InjectedFailure]) -> InjectedFailure {
+    /// A run of the default size takes the failures in turn, because a few random choices could miss one.
+    fn choose_failure(&mut self, failures: &[InjectedFailure]) -> InjectedFailure {
+        self.chosen_failure_count += 1;
+        if !is_full_size() {
+            return failures[(self.chosen_failure_count - 1) % failures.len()];
+        }
         failures[usize::try_from(self.rng.below(failures.len() as u64)).unwrap()]
     }
 
@@ -189,7 +204,7 @@ impl ChaosRun {
                     .then_some(())
                     .ok_or((accepted_count, received_count))
             });
-            let failure = extra_failure.filter(|_| index == 0).unwrap_or_else(|| self.random_failure(plan.failures));
+            let failure = extra_failure.filter(|_| index == 0).unwrap_or_else(|| self.choose_failure(plan.failures));
             self.inject(failure);
         }
         load_thread.join().unwrap();
@@ -201,6 +216,11 @@ impl ChaosRun {
         println!("{}: BELFRY_STORM_SEED={}", plan.name, effective_seed(plan.seed));
         for round in 0..plan.rounds {
             self.run_round(plan, round);
+            if plan.topology == Topology::Sqlite && round % 5 == 2 {
+                // There is no other node, so let this one live long enough to take over the claims of those before it.
+                let audit = Audit { fleet: &self.fleet, ledger: &self.ledger, sink: &self.sink };
+                audit.reconcile(0..(round + 1) * plan.intents_per_round);
+            }
         }
         let load_duration = started_at.elapsed();
         let audit = Audit { fleet: &self.fleet, ledger: &self.ledger, sink: &self.sink };
@@ -208,6 +228,7 @@ impl ChaosRun {
         for round in 0..plan.rounds {
             tally.add(&audit.reconcile_unconfirmed(plan.submit_once_range(round)));
         }
+        assert!(tally.accepted_count > tally.checked_count / 2, "most notifications were sent: {tally:?}");
         let row = audit.report(plan.name, &tally);
         println!("{}: load took {load_duration:?}, total {:?}", plan.name, started_at.elapsed());
         let (intents, submitted_once) =
@@ -236,11 +257,26 @@ pub fn random_node_kills_lose_nothing_and_cause_no_unexplained_duplicate() -> Op
     let plan = ChaosPlan {
         name: "kills",
         seed: 1,
-        topology: RedisTopology::Plain,
-        rounds: 30,
+        topology: Topology::Plain,
+        rounds: sized(4, 30),
         intents_per_round: 140,
         submit_once_per_round: 10,
         failures: &[InjectedFailure::KillNode, InjectedFailure::KillNode, InjectedFailure::KillTwoNodes],
+        failures_per_round: 2,
+        extra_failure: None,
+    };
+    plan.run()
+}
+
+pub fn random_kills_on_sqlite_lose_nothing_and_cause_no_unexplained_duplicate() -> Option<ReportRow> {
+    let plan = ChaosPlan {
+        name: "kills on SQLite",
+        seed: 7,
+        topology: Topology::Sqlite,
+        rounds: sized(5, 25),
+        intents_per_round: sized(100, 200),
+        submit_once_per_round: 10,
+        failures: &[InjectedFailure::KillNode],
         failures_per_round: 2,
         extra_failure: None,
     };
@@ -251,9 +287,9 @@ pub fn random_node_kills_and_store_failures_lose_nothing_and_cause_no_unexplaine
     let plan = ChaosPlan {
         name: "kills and the store",
         seed: 2,
-        topology: RedisTopology::Plain,
-        rounds: 8,
-        intents_per_round: 390,
+        topology: Topology::Plain,
+        rounds: sized(2, 8),
+        intents_per_round: sized(190, 390),
         submit_once_per_round: 10,
         failures: &[
             InjectedFailure::KillNode,
@@ -273,9 +309,9 @@ pub fn random_node_suspensions_cause_no_unexplained_duplicate() -> Option<Report
     let plan = ChaosPlan {
         name: "suspensions",
         seed: 3,
-        topology: RedisTopology::Plain,
-        rounds: 4,
-        intents_per_round: 690,
+        topology: Topology::Plain,
+        rounds: sized(2, 4),
+        intents_per_round: sized(190, 690),
         submit_once_per_round: 10,
         failures: &[
             InjectedFailure::SuspendNode,
@@ -294,8 +330,8 @@ pub fn random_kills_of_nodes_and_of_a_redis_with_fsync_lose_nothing() -> Option<
     let plan = ChaosPlan {
         name: "fsync",
         seed: 4,
-        topology: RedisTopology::Fsync,
-        rounds: 10,
+        topology: Topology::Fsync,
+        rounds: sized(2, 10),
         intents_per_round: 190,
         submit_once_per_round: 10,
         failures: &[InjectedFailure::KillNode, InjectedFailure::KillTwoNodes, InjectedFailure::RestartStore],
@@ -310,13 +346,13 @@ pub fn node_kills_during_a_sentinel_failover_lose_nothing_when_writes_wait_for_a
     let plan = ChaosPlan {
         name: "kills and a failover",
         seed: 5,
-        topology: RedisTopology::Sentinel,
-        rounds: 5,
+        topology: Topology::Sentinel,
+        rounds: sized(2, 5),
         intents_per_round: 190,
         submit_once_per_round: 10,
         failures: &[InjectedFailure::KillNode, InjectedFailure::KillTwoNodes],
         failures_per_round: 2,
-        extra_failure: Some((2, InjectedFailure::FailOver)),
+        extra_failure: Some((sized(1, 2), InjectedFailure::FailOver)),
     };
     plan.run()
 }
@@ -325,8 +361,8 @@ pub fn node_kills_during_slot_migrations_lose_nothing_and_cause_no_unexplained_d
     let plan = ChaosPlan {
         name: "kills and a Cluster",
         seed: 6,
-        topology: RedisTopology::Cluster,
-        rounds: 8,
+        topology: Topology::Cluster,
+        rounds: sized(2, 8),
         intents_per_round: 190,
         submit_once_per_round: 10,
         failures: &[InjectedFailure::KillNode, InjectedFailure::KillTwoNodes, InjectedFailure::MoveSlot],
@@ -339,7 +375,7 @@ pub fn node_kills_during_slot_migrations_lose_nothing_and_cause_no_unexplained_d
 /// Callers notice nothing when the script cache is flushed repeatedly.
 pub fn a_script_cache_that_is_emptied_under_load_fails_no_request() -> ReportRow {
     const INTENT_COUNT: usize = 600;
-    let mut chaos = ChaosRun::new(RedisTopology::Plain, 0);
+    let mut chaos = ChaosRun::new(Topology::Plain, 0);
     let (endpoints, ledger) = (chaos.fleet.endpoints.clone(), chaos.ledger.clone());
     let load_thread = thread::spawn(move || load::send_round_robin(&endpoints, &ledger, 0..INTENT_COUNT));
     let mut flush_count = 0;

@@ -29,8 +29,8 @@ const HOUR_SECS: i64 = 3_600;
 
 /// Steps the store's clock by `offset_secs` under load. Returns `None` if no server with an adjustable clock is
 /// available.
-fn run_with_clock_step(offset_secs: i64) -> Option<ReportRow> {
-    let options = valkey_options()?;
+fn run_with_clock_step(offset_secs: i64) -> ReportRow {
+    let options = valkey_options();
     let (server, sink, ledger) =
         (RedisServer::start(options.with_fake_clock()), SmtpSink::start(), AcceptLedger::default());
     let mut fleet = Fleet::start(NODE_COUNT, &redis_config(&server.url(), "ack"), sink.address);
@@ -52,7 +52,7 @@ fn run_with_clock_step(offset_secs: i64) -> Option<ReportRow> {
     // Cancel the only notification that would otherwise stay pending.
     let cancel_response = client.post(&format!("/v1/notifications/{scheduled_id}/cancel"), "stop", &json!({})).unwrap();
     assert_eq!(cancel_response.status, 200, "{cancel_response:?}");
-    Some(audit.report(&format!("the store's clock stepped {offset_secs} s"), &tally))
+    audit.report(&format!("the store's clock stepped {offset_secs} s"), &tally)
 }
 
 /// Schedules a notification for two hours from now and returns its id.
@@ -71,11 +71,11 @@ fn schedule_for_later(fleet: &Fleet) -> String {
     response.json()["id"].as_str().unwrap().to_owned()
 }
 
-pub fn a_store_clock_stepping_forward_sends_nothing_early_and_expires_no_lease() -> Option<ReportRow> {
+pub fn a_store_clock_stepping_forward_sends_nothing_early_and_expires_no_lease() -> ReportRow {
     run_with_clock_step(HOUR_SECS)
 }
 
-pub fn a_store_clock_stepping_back_delays_nothing() -> Option<ReportRow> {
+pub fn a_store_clock_stepping_back_delays_nothing() -> ReportRow {
     run_with_clock_step(-HOUR_SECS)
 }
 

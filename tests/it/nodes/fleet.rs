@@ -55,7 +55,7 @@ impl Fleet {
 
     /// Describes the number of nodes and the actions applied to them.
     pub fn summary(&self) -> String {
-        let mut parts = vec![format!("{} nodes", self.nodes.len())];
+        let mut parts = vec![belfry_domain::plural(self.nodes.len() as u64, "node", "nodes")];
         parts.extend(self.actions.iter().map(|(action, count)| match count {
             1 => action.clone(),
             _ => format!("{count} × {action}"),

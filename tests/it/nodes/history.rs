@@ -14,7 +14,7 @@ use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::wait::{wait_for_count, wait_until};
 use serde_json::{Value, json};
 
-use super::backend::{RedisBackend, RedisTopology};
+use super::backend::{Backend, Topology};
 use super::fleet::Fleet;
 use crate::kill::http::{Client, RawResponse};
 use crate::kill::load::{self, AcceptLedger, NodeEndpoint, intent_name};
@@ -40,13 +40,13 @@ const KILL_TARGETS: [KillTarget; 5] =
 /// The fields are dropped in this order, so that the nodes stop first.
 struct Servers {
     fleet: Fleet,
-    redis: RedisBackend,
+    redis: Backend,
     postgres: PostgresServer,
 }
 
 impl Servers {
     fn start(sink: &SmtpSink) -> Self {
-        let (redis, postgres) = (RedisBackend::start(RedisTopology::Fsync), PostgresServer::start());
+        let (redis, postgres) = (Backend::start(Topology::Fsync), PostgresServer::start());
         let config = format!("{}[history]\nurl = '{}'\nmove_after = '0s'\n", redis.config_section(), postgres.url());
         Self { fleet: Fleet::start(2, &config, sink.address), redis, postgres }
     }

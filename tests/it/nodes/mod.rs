@@ -1,4 +1,4 @@
-//! Several real processes on one Redis are killed, suspended and restarted while the Redis servers fail too. Nothing
+//! Real processes on SQLite or Redis are killed, suspended and restarted while the Redis servers fail too. Nothing
 //! acknowledged may be lost, and nothing duplicated without a recorded reason.
 
 mod audit;

@@ -1,24 +1,23 @@
 //! Nodes that repeatedly die with calls in flight must not leak any concurrency slots.
 
-use belfry_test_support::redis::RedisServer;
+use belfry_test_support::size::sized;
 use belfry_test_support::wait::wait_until;
 use serde_json::json;
 
 use super::audit::Audit;
-use super::fleet::{Fleet, GRACE_CONFIG, TIMEOUT, redis_config};
+use super::backend::{Backend, Topology};
+use super::fleet::{Fleet, GRACE_CONFIG, TIMEOUT};
 use super::report::ReportRow;
 use crate::kill::load::{self, AcceptLedger};
 use crate::kill::server::ServerDir;
 use crate::kill::sink::{Phase, SmtpSink};
 
-const NODE_COUNT: usize = 3;
-const KILL_COUNT: usize = 100;
 const INTENTS_PER_KILL: usize = 45;
 /// More intents than all nodes together may claim. Most claimed deliveries wait for one of their node's concurrency
 /// slots.
 const BACKLOG_SIZE: usize = 400;
 /// A quarter of each node's 8 connections is reserved for urgent lanes, which are empty here.
-const MAX_IN_FLIGHT_CALLS: usize = NODE_COUNT * 6;
+const MAX_CALLS_PER_NODE: usize = 6;
 
 struct KillScenario {
     /// One SMTP listener per node.
@@ -46,11 +45,12 @@ impl KillScenario {
     fn assert_full_concurrency(&mut self) {
         self.sink().withhold_replies(Phase::FinalDot);
         self.submit(BACKLOG_SIZE);
+        let max_calls = self.listeners.len() * MAX_CALLS_PER_NODE;
         wait_until("the maximum number of calls is in flight", TIMEOUT, || {
-            (self.sink().waiting_count() == MAX_IN_FLIGHT_CALLS).then_some(())
+            (self.sink().waiting_count() == max_calls).then_some(())
         });
         wait_until("the gauge shows the in-flight calls", TIMEOUT, || {
-            (sending_gauge(&self.fleet, 0) >= MAX_IN_FLIGHT_CALLS as f64).then_some(())
+            (sending_gauge(&self.fleet, 0) >= max_calls as f64).then_some(())
         });
         self.urgent_sent_count += 1;
         let name = urgent_name(self.urgent_sent_count);
@@ -99,18 +99,21 @@ fn sending_gauge(fleet: &Fleet, node_index: usize) -> f64 {
     lane_lines.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
 }
 
-pub fn a_hundred_nodes_killed_during_sends_free_their_concurrency_slots() -> ReportRow {
-    let (server, sink) = (RedisServer::start_default(), SmtpSink::start());
-    let listeners: Vec<SmtpSink> = (0..NODE_COUNT).map(|_| sink.add_listener()).collect();
-    let store_config = redis_config(&server.url(), "ack");
+pub fn nodes_killed_during_sends_free_their_concurrency_slots(topology: Topology) -> ReportRow {
+    let node_count = topology.node_count(3);
+    let kill_count = if topology == Topology::Sqlite { sized(3, 10) } else { sized(10, 100) };
+    let backend = Backend::start(topology);
+    let sink = SmtpSink::start();
+    let listeners: Vec<SmtpSink> = (0..node_count).map(|_| sink.add_listener()).collect();
+    let store_config = backend.config_section();
     let fleet = Fleet::from_server_dirs(
         listeners.iter().map(|listener| ServerDir::with_store(&store_config, listener.address, GRACE_CONFIG)).collect(),
     );
     let mut scenario =
         KillScenario { listeners, fleet, ledger: AcceptLedger::default(), submitted_count: 0, urgent_sent_count: 0 };
     scenario.assert_full_concurrency();
-    for kill_index in 0..KILL_COUNT {
-        scenario.kill_in_the_middle_of_a_send(kill_index % NODE_COUNT);
+    for kill_index in 0..kill_count {
+        scenario.kill_in_the_middle_of_a_send(kill_index % node_count);
     }
     scenario.sink().release_replies();
     let audit = Audit { fleet: &scenario.fleet, ledger: &scenario.ledger, sink: &sink };
@@ -119,7 +122,7 @@ pub fn a_hundred_nodes_killed_during_sends_free_their_concurrency_slots() -> Rep
     scenario.sink().release_replies();
     let audit = Audit { fleet: &scenario.fleet, ledger: &scenario.ledger, sink: &sink };
     let tally = audit.reconcile(0..scenario.submitted_count);
-    for node_index in 0..NODE_COUNT {
+    for node_index in 0..node_count {
         wait_until("no claim is held", TIMEOUT, || (sending_gauge(&scenario.fleet, node_index) == 0.0).then_some(()));
     }
     scenario.fleet.record_action("each time with calls in flight");

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use belfry_test_support::guarantees;
+use belfry_test_support::size::is_full_size;
 
 use super::scenarios::TITLES;
 
@@ -61,7 +62,7 @@ fn render_page(rows: &BTreeMap<&str, &str>) -> String {
         .concat()
 }
 
-/// Compares a scenario's result with the document. The result is `None` if the scenario could not run as planned.
+/// Compares a scenario's result with the document. The result is `None` if the scenario ran with another seed.
 pub fn compare_with_docs(title: &str, result: Option<ReportRow>) {
     let Some(row) = result else { return println!("{title}: not compared with the document") };
     let line = row.to_markdown(title);
@@ -72,7 +73,29 @@ pub fn compare_with_docs(title: &str, result: Option<ReportRow>) {
         render_page(&rows)
     });
     let documented_line = parse_rows(&documented_page).get(title).copied().unwrap_or("no row").to_owned();
-    assert_eq!(documented_line, line, "docs/guarantees.md does not match this run (set UPDATE_DOCS=1 to update it)");
+    if is_full_size() {
+        assert_eq!(
+            documented_line, line,
+            "docs/guarantees.md does not match this run (set UPDATE_DOCS=1 to update it)"
+        );
+    }
+    assert!(matches_apart_from_size(&line, &documented_line), "docs/guarantees.md says: {documented_line}");
+}
+
+/// Whether a row has the documented results, and every kind of fault that the documented row has.
+fn matches_apart_from_size(line: &str, documented_line: &str) -> bool {
+    let cells: Vec<&str> = line.split(" | ").collect();
+    let documented_cells: Vec<&str> = documented_line.split(" | ").collect();
+    let has_fault = |fault: &str| cells[1].contains(fault.split_once(" × ").map_or(fault, |(_, kind)| kind));
+    cells.get(3..) == documented_cells.get(3..) && documented_cells[1].split("; ").all(has_fault)
+}
+
+#[test]
+fn a_smaller_run_must_have_the_same_faults_and_results() {
+    let documented_line = "| title | 9 × kill; 2 × flush | 900 | 0 | 0 |";
+    assert!(matches_apart_from_size("| title | 2 × kill; flush | 90 | 0 | 0 |", documented_line));
+    assert!(!matches_apart_from_size("| title | 2 × kill | 90 | 0 | 0 |", documented_line));
+    assert!(!matches_apart_from_size("| title | 2 × kill; flush | 90 | 1 | 0 |", documented_line));
 }
 
 #[test]

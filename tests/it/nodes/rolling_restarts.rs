@@ -3,9 +3,11 @@
 use std::thread;
 
 use belfry_test_support::redis::RedisServer;
+use belfry_test_support::size::sized;
 use belfry_test_support::wait::{wait_for_count, wait_until};
 
 use super::audit::Audit;
+use super::backend::{Backend, Topology};
 use super::fleet::{Fleet, TIMEOUT, redis_config};
 use super::report::ReportRow;
 use crate::kill::load::{self, AcceptLedger};
@@ -13,13 +15,16 @@ use crate::kill::sink::{Phase, SmtpSink};
 
 const NODE_COUNT: usize = 3;
 
-pub fn rolling_restarts_of_three_nodes_lose_and_duplicate_nothing() -> ReportRow {
-    const ROUNDS: usize = 6;
+pub fn rolling_restarts_lose_and_duplicate_nothing(topology: Topology) -> ReportRow {
     const INTENTS_PER_RESTART: usize = 60;
-    const INTENT_COUNT: usize = ROUNDS * NODE_COUNT * INTENTS_PER_RESTART;
-    let (server, sink, ledger) = (RedisServer::start_default(), SmtpSink::start(), AcceptLedger::default());
-    let mut fleet = Fleet::start(NODE_COUNT, &redis_config(&server.url(), "ack"), sink.address);
-    for restart_index in 0..ROUNDS * NODE_COUNT {
+    let node_count = topology.node_count(NODE_COUNT);
+    let restart_count = sized(6, 21);
+    let intent_count = restart_count * INTENTS_PER_RESTART;
+    let backend = Backend::start(topology);
+    let sink = SmtpSink::start();
+    let ledger = AcceptLedger::default();
+    let mut fleet = Fleet::start(node_count, &backend.config_section(), sink.address);
+    for restart_index in 0..restart_count {
         let (endpoints, load_ledger) = (fleet.endpoints.clone(), ledger.clone());
         let submitted_before = restart_index * INTENTS_PER_RESTART;
         let load_thread = thread::spawn(move || {
@@ -28,15 +33,15 @@ pub fn rolling_restarts_of_three_nodes_lose_and_duplicate_nothing() -> ReportRow
         wait_for_count("some are accepted", TIMEOUT, submitted_before + INTENTS_PER_RESTART / 3, || {
             ledger.accepted_count()
         });
-        fleet.stop(restart_index % NODE_COUNT);
-        fleet.restart_node(restart_index % NODE_COUNT);
+        fleet.stop(restart_index % node_count);
+        fleet.restart_node(restart_index % node_count);
         load_thread.join().unwrap();
     }
     let audit = Audit { fleet: &fleet, ledger: &ledger, sink: &sink };
-    let tally = audit.reconcile(0..INTENT_COUNT);
+    let tally = audit.reconcile(0..intent_count);
     assert_eq!(
         (tally.duplicate_count, tally.accepted_count),
-        (0, INTENT_COUNT),
+        (0, intent_count),
         "a graceful shutdown causes no duplicates: {tally:?}"
     );
     audit.report("rolling restarts", &tally)

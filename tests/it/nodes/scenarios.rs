@@ -1,39 +1,53 @@
 //! The scenarios behind the second half of `docs/guarantees.md`, in document order. Each returns its result, which is
 //! compared with its row.
 
+use super::backend::Topology;
 use super::{
     chaos, claim_contention, clocks, failover, redis_failures, repeated_kills, report, rolling_restarts,
     slot_migration, suspended, takeover,
 };
 
 macro_rules! scenarios {
-    ($($module:ident::$name:ident => $title:literal),+ $(,)?) => {
+    ($($module:ident::$name:ident => $title:literal $(and on sqlite $sqlite_title:literal)?),+ $(,)?) => {
         /// The first cell of each row.
-        pub const TITLES: &[&str] = &[$($title),+];
+        pub const TITLES: &[&str] = &[$($title, $($sqlite_title,)?)+];
 
-        $(#[test] fn $name() { report::compare_with_docs($title, $module::$name().into()); })+
+        $(scenarios!(@tests $module $name $title $($sqlite_title)?);)+
+    };
+    (@tests $module:ident $name:ident $title:literal) => {
+        #[test] fn $name() { report::compare_with_docs($title, $module::$name().into()); }
+    };
+    (@tests $module:ident $name:ident $title:literal $sqlite_title:literal) => {
+        mod $name {
+            use super::*;
+
+            #[test] fn on_redis() { report::compare_with_docs($title, $module::$name(Topology::Plain).into()); }
+            #[test] fn on_sqlite() { report::compare_with_docs($sqlite_title, $module::$name(Topology::Sqlite).into()); }
+        }
     };
 }
 
 scenarios! {
     chaos::random_node_kills_lose_nothing_and_cause_no_unexplained_duplicate =>
         "nodes are killed",
+    chaos::random_kills_on_sqlite_lose_nothing_and_cause_no_unexplained_duplicate =>
+        "SQLite: killed",
     chaos::random_node_kills_and_store_failures_lose_nothing_and_cause_no_unexplained_duplicate =>
         "nodes are killed and Redis has faults",
     chaos::random_node_suspensions_cause_no_unexplained_duplicate =>
         "nodes are suspended until their leases expire",
-    suspended::a_node_suspended_before_its_calls_makes_none_when_it_resumes =>
-        "a node is suspended just before its calls",
+    suspended::a_node_suspended_before_its_calls_causes_no_duplicate =>
+        "a node is suspended just before its calls" and on sqlite "SQLite: suspended just before its calls",
     suspended::a_node_suspended_during_its_calls_causes_no_unrecorded_duplicate =>
-        "a node is suspended during its calls",
-    takeover::a_dead_nodes_claims_are_taken_over_within_two_leases =>
-        "a node is killed and not restarted",
-    repeated_kills::a_hundred_nodes_killed_during_sends_free_their_concurrency_slots =>
-        "nodes are killed during calls",
+        "a node is suspended during its calls" and on sqlite "SQLite: suspended during its calls",
+    takeover::a_dead_nodes_claims_are_taken_over =>
+        "a node is killed and not restarted" and on sqlite "SQLite: killed just before its calls",
+    repeated_kills::nodes_killed_during_sends_free_their_concurrency_slots =>
+        "nodes are killed during calls" and on sqlite "SQLite: killed during calls",
     claim_contention::of_three_competing_nodes_one_claims_each_intent_and_none_claims_a_finished_one =>
         "all nodes compete for the same backlog",
-    rolling_restarts::rolling_restarts_of_three_nodes_lose_and_duplicate_nothing =>
-        "rolling restarts",
+    rolling_restarts::rolling_restarts_lose_and_duplicate_nothing =>
+        "rolling restarts" and on sqlite "SQLite: restarts",
     rolling_restarts::nodes_scaled_down_to_none_and_up_again_leave_nothing_behind =>
         "scaled to zero and back",
     chaos::a_script_cache_that_is_emptied_under_load_fails_no_request =>

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, SystemTime};
 
-use belfry_test_support::redis::RedisServer;
 use belfry_test_support::wait::wait_until;
 use jiff::Timestamp;
 
 use super::audit::{Audit, delivery_states, timeline_entries};
-use super::fleet::{Fleet, TIMEOUT, redis_config};
+use super::backend::{Backend, Topology};
+use super::fleet::{Fleet, TIMEOUT};
 use super::report::ReportRow;
 use crate::kill::http::Client;
 use crate::kill::load::{self, AcceptLedger, intent_name};
@@ -17,22 +17,29 @@ use crate::kill::sink::{Phase, SmtpSink};
 const INTENT_COUNT: usize = 40;
 const TWO_LEASES: Duration = Duration::from_secs(2);
 
-/// The killed node is not restarted. The survivor reclaims its deliveries within two lease periods.
-pub fn a_dead_nodes_claims_are_taken_over_within_two_leases() -> ReportRow {
-    let (server, sink, ledger) = (RedisServer::start_default(), SmtpSink::start(), AcceptLedger::default());
-    let mut fleet = Fleet::start(2, &redis_config(&server.url(), "ack"), sink.address);
+/// On Redis, the killed node is not restarted, and the survivor reclaims its deliveries within two lease periods. On
+/// SQLite, the restarted node reclaims them.
+pub fn a_dead_nodes_claims_are_taken_over(topology: Topology) -> ReportRow {
+    let backend = Backend::start(topology);
+    let sink = SmtpSink::start();
+    let ledger = AcceptLedger::default();
+    let mut fleet = Fleet::start(topology.node_count(2), &backend.config_section(), sink.address);
     sink.withhold_replies(Phase::Greeting);
     load::send_round_robin(&fleet.endpoints, &ledger, 0..INTENT_COUNT);
-    let mut client = fleet.client(1);
-    wait_until("both nodes are at their concurrency limit", TIMEOUT, || {
+    let mut client = fleet.client(0);
+    wait_until("the nodes are at their concurrency limit", TIMEOUT, || {
         let count_sending = |ledger: &AcceptLedger, client: &mut Client| {
             delivery_states(client, ledger).iter().filter(|state| *state == "sending").count()
         };
-        (sink.waiting_count() >= 2 && count_sending(&ledger, &mut client) >= INTENT_COUNT / 4).then_some(())
+        (sink.waiting_count() >= 2 && count_sending(&ledger, &mut client) >= 5 * fleet.endpoints.len()).then_some(())
     });
     fleet.kill(0);
     let killed_at = Timestamp::try_from(SystemTime::now()).unwrap();
     sink.release_replies();
+    if topology == Topology::Sqlite {
+        fleet.restart_node(0);
+    }
+    let mut client = fleet.client(fleet.running_nodes()[0]);
     let (mut max_delay, mut takeover_count) = (Duration::ZERO, 0);
     for intent_index in 0..INTENT_COUNT {
         let delivery =
@@ -45,7 +52,10 @@ pub fn a_dead_nodes_claims_are_taken_over_within_two_leases() -> ReportRow {
     }
     println!("{takeover_count} claims of a dead node were taken over within {max_delay:?}");
     assert!(takeover_count > 0, "the dead node held no claims");
-    assert!(max_delay <= TWO_LEASES, "the last of {takeover_count} was taken over after {max_delay:?}");
+    assert!(
+        topology == Topology::Sqlite || max_delay <= TWO_LEASES,
+        "the last of {takeover_count} was taken over after {max_delay:?}"
+    );
     let audit = Audit { fleet: &fleet, ledger: &ledger, sink: &sink };
     let tally = audit.reconcile(0..INTENT_COUNT);
     assert_eq!(tally.duplicate_count, 0, "no message had been sent before the kill: {tally:?}");

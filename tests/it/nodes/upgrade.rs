@@ -1,12 +1,12 @@
 //! Upgrade and rollback between two versions that share a store. `BELFRY_TEST_OLDER` is the path of the older binary
-//! (see `scripts/check-upgrade`). Without it this build is used as both versions, and only the procedure is tested.
+//! (see `scripts/check-upgrade`). The tests that need it are ignored by default.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
 use belfry_test_support::programs::{python, stdout_of};
-use belfry_test_support::wait::wait_for_count;
+use belfry_test_support::wait::{wait_for_count, wait_until};
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -20,7 +20,7 @@ const INTENTS_PER_STEP: usize = 40;
 
 fn older_and_newer_binaries() -> (PathBuf, PathBuf) {
     let newer_binary = PathBuf::from(env!("CARGO_BIN_EXE_belfry"));
-    (std::env::var_os("BELFRY_TEST_OLDER").map_or(newer_binary.clone(), PathBuf::from), newer_binary)
+    (std::env::var_os("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade").into(), newer_binary)
 }
 
 fn stop_gracefully(mut server: Server) {
@@ -50,6 +50,7 @@ fn assert_all_sent_once(server: &Server, ledger: &AcceptLedger, sink: &SmtpSink,
 }
 
 #[test]
+#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn upgrade_and_rollback_of_two_redis_nodes_under_load_lose_and_duplicate_nothing() {
     let ((older_binary, newer_binary), store, sink, ledger) = (
         older_and_newer_binaries(),
@@ -117,6 +118,7 @@ fn bump_schema_version(server_dir: &ServerDir, increment: u8) -> String {
 }
 
 #[test]
+#[ignore = "needs an older binary; run by scripts/check-upgrade"]
 fn sqlite_upgrade_keeps_queued_deliveries_and_rollback_requires_the_same_schema_version() {
     let ((older_binary, newer_binary), sink, ledger) =
         (older_and_newer_binaries(), SmtpSink::start(), AcceptLedger::default());
@@ -131,11 +133,91 @@ fn sqlite_upgrade_keeps_queued_deliveries_and_rollback_requires_the_same_schema_
     } else {
         println!("the schema version has changed since {initial_schema_version}: a rollback requires a backup");
     }
+    assert_newer_file_is_refused(&server_dir, &older_binary);
+}
+
+#[test]
+fn a_sqlite_file_with_a_newer_schema_version_is_refused_and_unchanged() {
+    let sink = SmtpSink::start();
+    let server_dir = ServerDir::new(sink.address, "");
+    stop_gracefully(server_dir.start());
+    bump_schema_version(&server_dir, 1);
+    assert_newer_file_is_refused(&server_dir, Path::new(env!("CARGO_BIN_EXE_belfry")));
+}
+
+fn assert_newer_file_is_refused(server_dir: &ServerDir, binary: &Path) {
     let read_database = || std::fs::read(server_dir.folder().join("store/belfry.db")).unwrap();
-    let (database_before, mut serve_command) = (read_database(), std::process::Command::new(&older_binary));
+    let database_before = read_database();
+    let mut serve_command = std::process::Command::new(binary);
     let serve_output =
         serve_command.args(["serve", "--config", "belfry.toml"]).current_dir(server_dir.folder()).output().unwrap();
     let stderr = String::from_utf8_lossy(&serve_output.stderr);
     assert!(!serve_output.status.success() && stderr.contains("was written by a newer"), "{stderr}");
     assert!(read_database() == database_before, "the file is unchanged");
+}
+
+/// Stores a profile, preferences, a brand, a template and a workflow called `name`, and returns their paths.
+fn write_resources(server: &Server, name: &str) -> [String; 5] {
+    let files = json!({"meta.toml": "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n",
+        "subject.txt": name, "text.txt": "Sent by {{ belfry.brand.name }}"});
+    let steps = json!([
+        {"name": "wait", "delay": "1s"},
+        {"name": "collect", "batch": {"window": "1s"}},
+        {"name": "offer", "send": {"template": name, "channels": ["email"], "class": "marketing"}},
+        {"name": "mail", "if": "recipient.attributes.plan == 'pro'", "send": {"template": name, "channels": ["email"]}},
+    ]);
+    let resources = [
+        ("recipients", json!({"email": format!("{name}@example.com"), "attributes": {"plan": "pro"}})),
+        ("preferences", json!({"categories": {"marketing": {"all": false}}})),
+        ("brands", json!({"name": "Acme", "color": "#0f766e"})),
+        ("templates", json!({"files": files})),
+        ("workflows", json!({"class": "receipt", "steps": steps})),
+    ];
+    resources.map(|(kind, body)| {
+        let path = format!("/v1/{kind}/{name}");
+        let mut response = server.client().put_json(&path, &body).unwrap();
+        if kind == "templates" {
+            let version = json!({"version": response.json()["version"]});
+            response = server.client().post(&format!("{path}/publish"), name, &version).unwrap();
+        }
+        assert!(response.status < 300, "{path}: {response:?}");
+        path
+    })
+}
+
+#[test]
+#[ignore = "needs an older binary; run by scripts/check-upgrade"]
+fn each_version_uses_the_resources_and_triggers_that_the_other_wrote_to_one_redis() {
+    let (older_binary, newer_binary) = older_and_newer_binaries();
+    let store = belfry_test_support::redis::RedisServer::start_default();
+    let sink = SmtpSink::start();
+    let [writer_dir, worker_dir] =
+        [(); 2].map(|()| ServerDir::with_store(&redis_config(&store.url(), "ack"), sink.address, GRACE_CONFIG));
+    for (name, writer_binary, worker_binary) in
+        [("forward", &older_binary, &newer_binary), ("back", &newer_binary, &older_binary)]
+    {
+        // The writer runs no workers, so only the other version can run the workflow and send.
+        let writer = writer_dir.start_program(writer_binary, &["--roles", "api"]);
+        let paths = write_resources(&writer, name);
+        let worker = worker_dir.start_program(worker_binary, &[]);
+        for path in &paths {
+            assert_eq!(worker.client().get(path).unwrap().status, 200, "{path}");
+        }
+        let trigger = json!({"to": {"recipients": [name]}, "brand": name});
+        let [first, duplicate] = [&writer, &worker]
+            .map(|node| node.client().post(&format!("/v1/workflows/{name}/trigger"), name, &trigger).unwrap());
+        assert!(duplicate.head.contains("idempotency-replayed: true"), "{first:?} {duplicate:?}");
+        for state in ["suppressed", "accepted"] {
+            let filter = json!({"recipient": name, "state": state});
+            wait_until(&format!("a notification is {state}"), TIMEOUT, || {
+                writer.client().post("/v1/notifications/search", name, &filter).unwrap().json()["data"].get(0).cloned()
+            });
+        }
+        assert_eq!(writer.client().get(&format!("/v1/recipients/{name}/runs")).unwrap().status, 200);
+        write_resources(&worker, name);
+        [writer, worker].into_iter().for_each(stop_gracefully);
+        let emails = sink.received_emails(name);
+        assert_eq!(emails.len(), 1, "{name}");
+        assert!(emails[0].text.contains("Sent by Acme"), "{}", emails[0].text);
+    }
 }

@@ -15,10 +15,11 @@ use tokio::runtime::Runtime;
 use super::{SIGNING_KEY, email_request};
 use crate::server::LiveServer;
 
-const FAST_ALERTS_CONFIG: &str = "[alerts]\nname = 'Shop'\nevery = '100ms'\nafter = '0s'\nunknown_age = '0s'\n";
+pub(super) const FAST_ALERTS_CONFIG: &str =
+    "[alerts]\nname = 'Shop'\nevery = '100ms'\nafter = '0s'\nunknown_age = '0s'\n";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn webhook_target_config(stub: &HttpStub) -> String {
+pub(super) fn webhook_target_config(stub: &HttpStub) -> String {
     format!(
         "[alerts.to.pager]\nprovider = 'hooks'\naddress = '{}'\n[providers.hooks]\nkind = 'webhook'\nallow_http = true\n\
          allow_networks = ['127.0.0.1/32']\nkeys_file = '{{dir}}/key'\n",
@@ -26,7 +27,7 @@ fn webhook_target_config(stub: &HttpStub) -> String {
     )
 }
 
-fn start_nodes<const N: usize>(redis: &RedisServer, config: &str) -> [LiveServer; N] {
+pub(super) fn start_nodes<const N: usize>(redis: &RedisServer, config: &str) -> [LiveServer; N] {
     let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
     let write_key = |dir: &tempfile::TempDir| std::fs::write(dir.path().join("key"), SIGNING_KEY).unwrap();
     [(); N].map(|()| LiveServer::start_with(Runtime::new().unwrap(), Some(&store_config), config, write_key))
@@ -34,7 +35,7 @@ fn start_nodes<const N: usize>(redis: &RedisServer, config: &str) -> [LiveServer
 
 /// Receives the next alert, asserts its state and kind, and returns its `data`.
 #[track_caller]
-fn expect_alert(stub: &HttpStub, state: &str, kind: &str) -> Value {
+pub(super) fn expect_alert(stub: &HttpStub, state: &str, kind: &str) -> Value {
     let request = stub.next_request();
     let body = request.json();
     request.respond(200, &json!({}));

@@ -14,7 +14,8 @@ use belfry_core::observe::{
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{LaneDepth, QueueDepths};
 use belfry_core::ports::mail_receipts::ReceiptEvent;
-use belfry_core::system::SystemClock;
+use belfry_core::system::{SystemClock, SystemTasks};
+use belfry_core::worker::Supervisor;
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::delivery::StateName;
 use belfry_domain::failover::FailoverCause;
@@ -130,7 +131,9 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 
 /// Returns the label names of every exposed metric.
 fn exposed_labels_by_metric() -> BTreeMap<String, BTreeSet<String>> {
-    let recorder = Recorder::new(LabelNames::new(["main"], ["main"]), Arc::new(SystemClock));
+    let recorder = Arc::new(Recorder::new(LabelNames::new(["main"], ["main"]), Arc::new(SystemClock)));
+    let supervisor = Supervisor::new(Arc::new(SystemTasks::default()), Arc::new(SystemClock), recorder.clone());
+    supervisor.spawn("main", (), |(), _| std::future::pending());
     sample_events().iter().for_each(|event| recorder.record(event));
     let parse_line = |line: &str| {
         let labels = line
@@ -162,8 +165,8 @@ fn unexposed_names(text: &str, labels_by_metric: &BTreeMap<String, BTreeSet<Stri
     unexposed.into_iter().map(str::to_owned).collect()
 }
 
-#[test]
-fn rules_dashboards_and_their_pages_name_only_metrics_and_labels_that_are_exposed() {
+#[tokio::test]
+async fn rules_dashboards_and_their_pages_name_only_metrics_and_labels_that_are_exposed() {
     let labels_by_metric = exposed_labels_by_metric();
     let invalid_query = "sum by (kind) (belfry_lane_due{lane=\"a\", provider=~\"b\"} + belfry_lanes) {{tenant}}";
     assert_eq!(unexposed_names(invalid_query, &labels_by_metric), ["belfry_lanes", "kind", "tenant", "lane"]);

@@ -6,6 +6,7 @@ mod dashboards;
 mod incidents;
 mod index_page;
 mod traces;
+mod workers;
 
 use serde_json::{Value, json};
 

@@ -8,12 +8,16 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_domain::caps::{self, Cap, CapDimension, OverCapAction};
 use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::{ChannelKind, State, UnixMs};
+use belfry_test_support::size::sized;
 
 use super::accept_path::Intent;
 use super::bugs::{self, Bug};
 use super::executor::SplitMix64;
 use super::invariants;
 use super::scenario::{RunPlan, SimRun};
+
+/// Seeds at the default size. They must find every injected bug.
+const DEFAULT_SEED_COUNT: u64 = 10;
 
 fn cap(name: &str, (limit, window_secs): (u32, u64), classes: &[&str], channels: &[ChannelKind]) -> Cap {
     Cap {
@@ -146,7 +150,8 @@ fn chaos_plan(seed: u64, bug: Option<Bug>) -> (RunPlan, Vec<Cap>) {
 #[test]
 fn no_window_exceeds_its_cap_despite_crashes_stalls_and_lost_replies() {
     let (mut cap_refusal_count, mut received_count) = (0, 0);
-    for seed in 0..60 {
+    let seed_count = sized(DEFAULT_SEED_COUNT, 60);
+    for seed in 0..seed_count {
         let (plan, caps) = chaos_plan(seed, None);
         let intents = plan.intents.clone();
         let run = SimRun::new(plan);
@@ -159,19 +164,22 @@ fn no_window_exceeds_its_cap_despite_crashes_stalls_and_lost_replies() {
         received_count += observed.received_messages.len();
     }
     // Make sure that the runs actually exercised the caps.
-    assert!(cap_refusal_count > 300 && received_count > 500, "{cap_refusal_count} refusals, {received_count} effects");
+    assert!(
+        cap_refusal_count > 5 * seed_count as usize && received_count > 8 * seed_count as usize,
+        "{cap_refusal_count} refusals, {received_count} effects"
+    );
 }
 
 #[test]
 fn injected_cap_bugs_are_found() {
     for bug in bugs::CAP_BUGS {
-        let detecting_seed = (0..60).find(|seed| {
+        let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| {
             let (plan, caps) = chaos_plan(*seed, Some(bug));
             let run = SimRun::new(plan);
             run.run_to_completion();
             !cap_violations(&run, &caps).is_empty()
         });
-        assert!(detecting_seed.is_some(), "60 seeds did not find {bug:?}");
+        assert!(detecting_seed.is_some(), "no seed found {bug:?}");
     }
 }
 

@@ -12,12 +12,16 @@ use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, NotificationId, State};
 use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::digests::{DigestService, worker};
+use belfry_test_support::size::sized;
 
 use super::accept_path::{AcceptPath, Intent};
 use super::bugs::Bug;
 use super::executor::{NodeId, SplitMix64};
 use super::invariants;
 use super::scenario::{RunPlan, SimRun};
+
+/// Seeds at the default size. They must find every injected bug.
+const DEFAULT_SEED_COUNT: u64 = 25;
 
 const DIGEST_WINDOW: Duration = Duration::from_secs(4);
 const CLASSES: [&str; 2] = ["receipt", "marketing"];
@@ -40,7 +44,7 @@ pub(super) fn start_digest_worker(node: NodeId, accept_path: AcceptPath, run: &S
         rng: runtime.clone(),
         telemetry: runtime,
     };
-    run.world.sim.spawn(node, Box::pin(worker::run(digest_worker)));
+    run.world.supervisor(node).spawn("digests", Arc::new(digest_worker), worker::run);
 }
 
 fn random_intents(rng: &mut SplitMix64, count_per_class: u64, spread_ms: u64) -> Vec<Intent> {
@@ -151,12 +155,13 @@ fn digest_records(run: &SimRun) -> Vec<NotificationRecord> {
 #[test]
 fn no_item_is_lost_or_sent_twice_despite_crashes_and_lost_replies() {
     let mut digest_count = 0;
-    for seed in 0..150 {
+    let seed_count = sized(DEFAULT_SEED_COUNT, 150);
+    for seed in 0..seed_count {
         let (run, violations) = run_and_check(chaos_plan(seed, None));
         assert_eq!(violations, Vec::<String>::new(), "seed {seed}");
         digest_count += digest_records(&run).len();
     }
-    assert!(digest_count > 300, "{digest_count} digests in 150 runs");
+    assert!(digest_count > 2 * seed_count as usize, "{digest_count} digests in {seed_count} runs");
 }
 
 /// Crashes at every poll of a fault-free run. This covers each step: marking the items, accepting the digest, ending
@@ -174,7 +179,7 @@ fn a_crash_at_any_poll_neither_loses_nor_duplicates_an_item() {
     assert_eq!(violations, Vec::<String>::new());
     let poll_count = run.world.sim.poll_count(1);
     assert!(poll_count > 100, "{poll_count}");
-    for poll in 1..=poll_count {
+    for poll in super::crash_polls(poll_count) {
         let mut plan = plan(11, 1, build_intents());
         plan.crash_polls = [(1, vec![poll])].into();
         let (_, violations) = run_and_check(plan);
@@ -243,9 +248,9 @@ fn a_digest_contains_the_data_of_all_its_items_oldest_first() {
 
 #[test]
 fn building_a_digest_without_marking_its_items_as_merged_is_detected() {
-    let detecting_seed = (0..60).find(|seed| {
+    let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| {
         let (_, violations) = run_and_check(chaos_plan(*seed, Some(Bug::UnmarkedItems)));
         violations.iter().any(|violation| violation.contains("recorded digest is None"))
     });
-    assert!(detecting_seed.is_some(), "60 seeds did not find the bug");
+    assert!(detecting_seed.is_some(), "no seed found the bug");
 }

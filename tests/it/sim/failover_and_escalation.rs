@@ -11,6 +11,7 @@ use belfry_domain::failover::FailoverCause;
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::{ChannelKind, Delivery, State};
+use belfry_test_support::size::sized;
 
 use super::accept_path::Intent;
 use super::scenario::{RunPlan, SimRun, classes};
@@ -35,7 +36,11 @@ fn run_and_check(
 fn failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() {
     let rules = AdmissionRules { failover_after_unknown: true, ..AdmissionRules::default() };
     let mut causes = BTreeSet::new();
+    let expected_causes = [FailoverCause::NotAccepted, FailoverCause::AfterUnknown, FailoverCause::CircuitOpen].into();
     for seed in 0..200 {
+        if seed >= sized(30, 200) && causes.is_superset(&expected_causes) {
+            break;
+        }
         // An at-most-once class must ignore `failover_after_unknown` even when it is enabled.
         let rules = ["code", "marketing"].map(|class| (class.to_owned(), rules.clone())).into();
         for delivery in run_and_check(random_plan(seed, None), rules, Duration::ZERO).1.concat() {
@@ -53,11 +58,7 @@ fn failover_after_an_unknown_outcome_happens_only_if_the_class_allows_it() {
             }
         }
     }
-    assert!(
-        causes
-            .is_superset(&[FailoverCause::NotAccepted, FailoverCause::AfterUnknown, FailoverCause::CircuitOpen].into()),
-        "{causes:?}"
-    );
+    assert!(causes.is_superset(&expected_causes), "{causes:?}");
 }
 
 #[test]
@@ -73,7 +74,7 @@ fn escalation_happens_exactly_when_the_first_channel_fails_or_is_late() {
         ..AdmissionRules::default()
     };
     let mut cases_seen = BTreeSet::new();
-    for seed in 0..200 {
+    for seed in 0..sized(30, 200) {
         let mut plan = RunPlan { inject_clock_jumps: false, ..random_plan(seed, None) };
         plan.intents.iter_mut().for_each(|intent| intent.should_cancel = false);
         let (run, deliveries_per_intent) =

@@ -15,9 +15,10 @@ use belfry_domain::broadcast::{
     Audience, Broadcast, BroadcastCounts, BroadcastPlan, BroadcastState, HaltReason, LocalSendTime, NewBroadcast, Rate,
 };
 use belfry_domain::{BroadcastId, ChannelKind, NotificationId};
-use belfry_service::broadcasts::fan_out::{self, FanOutWorker};
+use belfry_service::broadcasts::fan_out;
 use belfry_service::broadcasts::row::AudienceRow;
 use belfry_service::broadcasts::row_service::RowService;
+use belfry_test_support::size::sized;
 use futures::FutureExt as _;
 
 use super::accept_path::{AcceptPath, Intent};
@@ -92,13 +93,11 @@ pub(super) fn start_fan_out_worker(node: NodeId, accept_path: AcceptPath, run: &
         holds: run.store.clone(),
         rows: RowService::new(&Arc::new(accept_path.intake())),
         clock: runtime.clone(),
-        tasks: runtime.clone(),
         telemetry: runtime,
         policy: Arc::new(move || policy.clone()),
         node: format!("fan-out-{node}-{}", run.world.observations().crash_count),
     };
-    // Dropping the handle does not stop the fan-out.
-    drop(FanOutWorker::start(fan_out_deps));
+    run.world.supervisor(node).spawn("walker", fan_out_deps, fan_out::run);
 }
 
 /// Returns the result of a store call that must complete without waiting.
@@ -240,7 +239,7 @@ fn broadcast_mismatches(run: &SimRun) -> Vec<String> {
 
 #[test]
 fn every_row_is_sent_once_despite_crashes_and_lost_replies() {
-    for seed in 0..100 {
+    for seed in 0..sized(30, 100) {
         let mut rng = SplitMix64(seed ^ 0xb40adca5);
         let nodes = 1 + usize::try_from(rng.below(3)).unwrap();
         let crashes = (1..=nodes).map(|node| (node, (0..rng.below(5)).map(|_| 1 + rng.below(1_200)).collect()));
@@ -266,7 +265,7 @@ fn a_fan_out_interrupted_at_any_poll_sends_no_duplicates() {
     assert_eq!((counts.accepted, counts.duplicates), (u64::from(CHUNK_COUNT * ROWS_PER_CHUNK - 3), 3));
     let poll_count = run.world.sim.poll_count(1);
     assert!(poll_count > 100, "{poll_count}");
-    for poll in 1..=poll_count {
+    for poll in super::crash_polls(poll_count) {
         let crashes = [(1, vec![poll])].into();
         let (run, violations) =
             run_and_check(RunPlan { crash_polls: crashes, ..plan(5, 1) }, "marketing", BroadcastPlan::default());

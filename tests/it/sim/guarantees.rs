@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use belfry_domain::ChannelKind;
 use belfry_test_support::guarantees;
+use belfry_test_support::size::sized;
 
 use super::accept_path::Intent;
 use super::invariants;
@@ -57,7 +58,7 @@ struct CrashOutcomes {
 /// Crashes before each poll of the crash-free run, for several seeds so as to cover different interleavings.
 fn sweep_crash_points(class: &'static str) -> BTreeMap<Phase, CrashOutcomes> {
     let mut outcomes_by_phase: BTreeMap<Phase, CrashOutcomes> = BTreeMap::new();
-    for seed in 0..8 {
+    for seed in 0..sized(4, 8) {
         let crash_free_run = new_run(plan(seed, class, None));
         assert!(crash_free_run.run_to_completion());
         assert_eq!(

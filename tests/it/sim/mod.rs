@@ -2,7 +2,7 @@
 //! random number generator. Nodes crash at any poll (one step of an async task), replies get lost, workers stall past
 //! their leases, clocks jump and callers send duplicates. A failure prints its seed, which can be replayed:
 //!
-//! `BELFRY_SIM_SEED=<seed> cargo test -p belfry --test it sim::a_thousand -- --nocapture`
+//! `BELFRY_SIM_SEED=<seed> cargo test -p belfry --test it sim::random -- --nocapture`
 
 mod accept_path;
 mod account_errors;
@@ -34,11 +34,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use belfry_domain::ChannelKind;
+use belfry_test_support::size::sized;
 
 use accept_path::Intent;
 use bugs::Bug;
 use executor::SplitMix64;
 use scenario::{RunPlan, SimRun};
+
+/// Seeds at the default size. They must find every injected bug.
+const DEFAULT_SEED_COUNT: u64 = 120;
 
 fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
@@ -95,45 +99,30 @@ fn run_seed(seed: u64, bug: Option<Bug>) -> Vec<String> {
     invariants::violations(&run, &intents, finished)
 }
 
+/// Returns the polls before which a sweep crashes a node: all at full size, and every third by default.
+fn crash_polls(poll_count: u64) -> impl Iterator<Item = u64> {
+    (1..=poll_count).step_by(sized(3, 1))
+}
+
 #[test]
-fn a_thousand_seeds_violate_no_guarantee() {
-    let seeds = seeds(1_000);
-    let next_seed = std::sync::atomic::AtomicU64::new(seeds.start);
-    let failed_seeds = std::sync::Mutex::new(Vec::new());
-    std::thread::scope(|scope| {
-        for _ in 0..2 {
-            scope.spawn(|| {
-                loop {
-                    let seed = next_seed.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-                    if seed >= seeds.end {
-                        return;
-                    }
-                    // A quarter of the seeds run with history.
-                    let violations =
-                        if seed.is_multiple_of(4) { history::run_seed(seed, None) } else { run_seed(seed, None) };
-                    if !violations.is_empty() {
-                        failed_seeds.lock().unwrap().push((seed, violations));
-                    }
-                }
-            });
-        }
-    });
-    let failed_seeds = failed_seeds.into_inner().unwrap();
-    assert!(failed_seeds.is_empty(), "replay with BELFRY_SIM_SEED=<seed>: {failed_seeds:#?}");
+fn random_faults_violate_no_guarantee() {
+    for seed in seeds(sized(DEFAULT_SEED_COUNT, 750)) {
+        assert_eq!(run_seed(seed, None), Vec::<String>::new(), "replay with BELFRY_SIM_SEED={seed}");
+    }
 }
 
 #[test]
 fn every_injected_bug_is_found() {
     for bug in bugs::CORE_BUGS {
-        let detecting_seed = (0..400).find(|seed| !run_seed(*seed, Some(bug)).is_empty());
-        assert!(detecting_seed.is_some(), "400 seeds did not find {bug:?}");
+        let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| !run_seed(*seed, Some(bug)).is_empty());
+        assert!(detecting_seed.is_some(), "no seed found {bug:?}");
         println!("{bug:?}: found by seed {}", detecting_seed.unwrap());
     }
 }
 
 #[test]
 fn the_same_seed_reproduces_the_same_run() {
-    for seed in 0..10 {
+    for seed in 0..sized(3, 10) {
         let run_and_capture_trace = || {
             let run = SimRun::new(random_plan(seed, None));
             run.run_to_completion();

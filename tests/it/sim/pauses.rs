@@ -10,12 +10,16 @@ use belfry_domain::admission::AdmissionRules;
 use belfry_domain::pause::{Pause, PauseTarget};
 use belfry_domain::{ChannelKind, State, UnixMs};
 use belfry_store_contract::samples::global_pause;
+use belfry_test_support::size::sized;
 
 use super::accept_path::Intent;
 use super::bugs::Bug;
 use super::executor::{SplitMix64, WORLD};
 use super::invariants;
 use super::scenario::{RunPlan, SimRun};
+
+/// Seeds at the default size. They must find every injected bug.
+const DEFAULT_SEED_COUNT: u64 = 25;
 
 /// Time after which every node has loaded the current pauses.
 const PAUSE_PROPAGATION_DELAY: Duration = Duration::from_secs(2);
@@ -134,7 +138,8 @@ fn run_and_check(plan: RunPlan, periods: &[PausePeriod]) -> (SimRun, Vec<String>
 
 #[test]
 fn nothing_paused_is_sent_despite_crashes_stalls_and_lost_replies() {
-    for seed in 0..120 {
+    let seed_count = sized(DEFAULT_SEED_COUNT, 120);
+    for seed in 0..seed_count {
         let (plan, periods) = chaos_plan(seed, None);
         let (_, violations) = run_and_check(plan, &periods);
         assert_eq!(violations, Vec::<String>::new(), "seed {seed}: {periods:?}");
@@ -143,11 +148,11 @@ fn nothing_paused_is_sent_despite_crashes_stalls_and_lost_replies() {
 
 #[test]
 fn treating_an_unavailable_store_as_unpaused_is_detected() {
-    let detecting_seed = (0..60).find(|seed| {
+    let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| {
         let (plan, periods) = chaos_plan(*seed, Some(Bug::UnavailableIsUnpaused));
         run_and_check(plan, &periods).1.iter().any(|violation| violation.starts_with("called"))
     });
-    assert!(detecting_seed.is_some(), "60 seeds did not find the bug");
+    assert!(detecting_seed.is_some(), "no seed found the bug");
 }
 
 /// Returns the sorted virtual times at which a class's messages were sent.

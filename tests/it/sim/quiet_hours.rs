@@ -6,6 +6,7 @@ use std::time::Duration;
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::quiet_hours::QuietHours;
 use belfry_domain::{ChannelKind, State, UnixMs};
+use belfry_test_support::size::sized;
 
 use super::accept_path::Intent;
 use super::executor::SplitMix64;
@@ -21,7 +22,7 @@ fn messages_wait_during_quiet_hours_and_are_sent_once_afterwards() {
     let rules = AdmissionRules { quiet_hours: Some(quiet_hours), ..AdmissionRules::default() };
     let rules: BTreeMap<String, AdmissionRules> =
         ["marketing", "receipt"].map(|class| (class.to_owned(), rules.clone())).into();
-    for seed in 0..30 {
+    for seed in 0..sized(8, 30) {
         let mut rng = SplitMix64(seed ^ 0x9_1e7);
         let intents: Vec<Intent> = ["marketing", "receipt", "code"]
             .into_iter()

@@ -9,6 +9,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::warm_up::{WarmUp, WarmUpDay};
 use belfry_domain::{ChannelKind, Delivery, Pace, PacePlan};
+use belfry_test_support::size::sized;
 
 use super::accept_path::Intent;
 use super::executor::SplitMix64;
@@ -87,7 +88,7 @@ fn a_rate_violation_is_detected() {
 
 #[test]
 fn nodes_never_exceed_a_shared_rate_limit_despite_crashes_stalls_and_lost_replies() {
-    for seed in 0..60 {
+    for seed in 0..sized(15, 60) {
         let mut rng = SplitMix64(seed ^ 0x9ace);
         let nodes = 1 + usize::try_from(rng.below(4)).unwrap();
         let pace = pace(1 + u32::try_from(rng.below(40)).unwrap(), 1 + u32::try_from(rng.below(9)).unwrap());

@@ -273,7 +273,7 @@ impl SimRun {
             let (clock, telemetry) = (runtime.clone(), runtime.clone());
             let deps =
                 worker::SchedulerDeps { schedules: faulty_store, holds: self.store.clone(), intake, clock, telemetry };
-            worker::start(deps, &*runtime);
+            self.world.supervisor(node).spawn("schedules", deps, worker::run);
         }
         if self.has_broadcast {
             fan_out::start_fan_out_worker(node, self.node_accept_path(node), self);

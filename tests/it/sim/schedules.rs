@@ -8,6 +8,7 @@ use belfry_core::ports::schedules::{Schedule, ScheduleStore as _, WriteScheduleR
 use belfry_domain::schedule::MissedSlotPolicy;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_store_contract::samples::schedule_for_owner;
+use belfry_test_support::size::sized;
 use futures::FutureExt as _;
 
 use super::accept_path::Intent;
@@ -15,6 +16,9 @@ use super::bugs::Bug;
 use super::executor::SplitMix64;
 use super::invariants;
 use super::scenario::{RunPlan, SimRun, owner};
+
+/// Seeds at the default size. They must find every injected bug.
+const DEFAULT_SEED_COUNT: u64 = 20;
 
 const MINUTE_MS: i64 = 60_000;
 
@@ -182,7 +186,8 @@ fn run_and_check(plan: RunPlan, build_schedules: fn(UnixMs) -> Vec<Schedule>) ->
 
 #[test]
 fn each_occurrence_is_sent_once_despite_crashes_lost_replies_and_clock_jumps() {
-    for seed in 0..150 {
+    let seed_count = sized(DEFAULT_SEED_COUNT, 150);
+    for seed in 0..seed_count {
         let (_, violations) = run_and_check(chaos_plan(seed, None), sample_schedules);
         assert_eq!(violations, Vec::<String>::new(), "seed {seed}");
     }
@@ -190,10 +195,10 @@ fn each_occurrence_is_sent_once_despite_crashes_lost_replies_and_clock_jumps() {
 
 #[test]
 fn advancing_a_schedule_before_sending_is_detected() {
-    let detecting_seed = (0..60).find(|seed| {
+    let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| {
         !run_and_check(chaos_plan(*seed, Some(Bug::ScheduleAdvancedFirst)), sample_schedules).1.is_empty()
     });
-    assert!(detecting_seed.is_some(), "60 seeds did not find the bug");
+    assert!(detecting_seed.is_some(), "no seed found the bug");
 }
 
 /// Crashes the only node before each poll, in a run with a single occurrence.

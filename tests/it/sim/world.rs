@@ -9,6 +9,7 @@ use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::claim_at_accept::LocalWorker;
 use belfry_core::ports::clock::{BoxFuture, Clock, MonotonicTime, Rng, TaskSpawner};
 use belfry_core::ports::deliveries::ClaimToken;
+use belfry_core::worker::Supervisor;
 use belfry_domain::pause::Pause;
 use belfry_domain::{DeliveryId, NotificationId, Outcome, UnixMs};
 
@@ -163,6 +164,11 @@ impl World {
         *self.wall_clock_offset_ms.lock().unwrap() += step_ms;
     }
 
+    pub fn supervisor(&self, node: NodeId) -> Supervisor {
+        let runtime = self.node_runtime(node);
+        Supervisor::new(runtime.clone(), runtime.clone(), runtime)
+    }
+
     pub fn node_runtime(&self, node: NodeId) -> Arc<NodeRuntime> {
         Arc::new(NodeRuntime { world: self.clone(), node })
     }
@@ -203,6 +209,8 @@ impl TaskSpawner for NodeRuntime {
 
 impl TelemetrySink for NodeRuntime {
     fn record(&self, event: &TelemetryEvent) {
+        // A restart must not hide a panic in a worker.
+        assert!(!matches!(event, TelemetryEvent::TaskPanicked { task } if *task != "attempt"), "{event:?}");
         // Queue depths are measured at every sweep and are irrelevant to the guarantees.
         if !matches!(event, TelemetryEvent::DepthsMeasured { .. }) {
             self.world.observations().events.push(event.clone());

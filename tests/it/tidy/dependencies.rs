@@ -37,6 +37,7 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
             "admin",
             "api",
             "brokers",
+            "client",
             "core",
             "dashboard",
             "domain",

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
 use belfry_core::observe::incidents::{Incident, IncidentKind};
-use belfry_domain::UnixMs;
+use belfry_core::ports::StoreError;
+use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::AlertPlan;
@@ -31,6 +32,11 @@ pub struct AlertLedger {
 impl Document for AlertLedger {
     fn retain_until(&self) -> Option<UnixMs> {
         None
+    }
+
+    /// Ignores unknown fields, because alerts must keep working after a rollback.
+    fn decode(json: &[u8]) -> Result<(Key, Self), StoreError> {
+        serde_json::from_slice(json).map_err(|_| StoreError::Corrupt("the alert ledger".into()))
     }
 }
 

@@ -18,6 +18,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::{DeliveryStore, QueueDepths};
 use belfry_core::text::duration::ConfigDuration;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, KeyKind, Lane, Priority, UnixMs, derive_key};
 use futures::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
@@ -129,7 +130,7 @@ fn ledger_key() -> Key {
 }
 
 impl Alerts {
-    pub async fn run(self: Arc<Self>) {
+    pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let (mut state, mut plan_updates, started_at) =
             (NodeAlertState::default(), self.plan.subscribe(), self.clock.monotonic());
         loop {
@@ -137,7 +138,7 @@ impl Alerts {
             if plan.targets.is_empty() {
                 state = NodeAlertState::default();
                 // Cannot fail: the sender is part of `self`.
-                plan_updates.changed().await.ok();
+                context.idle(plan_updates.changed()).await.ok();
                 continue;
             }
             let (notices, outage) = match self.with_timeout(self.run_check(&plan, &state)).await {
@@ -165,7 +166,7 @@ impl Alerts {
             // After a send, skip the sleep so that the next check records the result at once: if the node dies before
             // that, the notice is sent again.
             if !any_arrived {
-                self.clock.sleep_until(self.clock.monotonic() + plan.check_interval).await;
+                context.sleep(plan.check_interval).await;
             }
         }
     }

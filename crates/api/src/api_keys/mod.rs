@@ -13,61 +13,64 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission, MAX_KEY_PAGE_SIZE};
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
+use belfry_service::request::fields::{FieldProblem, Problems};
 use belfry_service::request::instant::rfc3339;
-use belfry_service::request::json::Node;
+use belfry_service::request::object::request;
+use belfry_service::request::rules::{Reader, Rule};
+use belfry_service::request::schema::Kind;
+use belfry_service::request::{closed_sets, rules};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::notifications::{Id, mark_replayed};
 use crate::openapi::{BodyProblems, ListProblems, ReadProblems};
+use crate::paging::{NOT_FROM_ENDPOINT, PAGE_PARAMETERS, Page, Pager, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanAdmin};
-use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 use secret::{LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES, environment_error, name_error};
 
-pub const LIST_PARAMETERS: &[&str] = &["cursor", "limit"];
-const NEW_KEY_MEMBERS: &[&str] = &["name", "tenant", "environment", "namespace", "can", "same_as"];
+type KeyPager = Pager<u64, MAX_KEY_PAGE_SIZE, MAX_KEY_PAGE_SIZE>;
 
 pub(super) fn routes() -> Routes {
     routes![list, create, revoke]
 }
 
-/// A key to create. Omitted fields, except `can`, default to those of the calling key.
-#[derive(ToSchema)]
-#[schema(as = NewKey)]
-pub struct NewKeyRequest {
-    /// A display name for key lists.
-    #[schema(min_length = 1, max_length = 100, nullable = false, required = false)]
-    pub name: Option<String>,
-    #[schema(min_length = 1, max_length = 64, pattern = "^[a-z0-9_-]+$", nullable = false, required = false)]
-    pub tenant: Option<String>,
-    /// `live`, `test` or a configured environment. Other names are rejected, because messages in a mistyped environment
-    /// would really be sent.
-    #[schema(min_length = 1, max_length = 64, pattern = "^[a-z0-9_-]+$", nullable = false, required = false)]
-    pub environment: Option<String>,
-    /// Keys with the same namespace share their Idempotency-Keys.
-    #[schema(min_length = 1, max_length = 64, pattern = "^[a-z0-9_-]+$", nullable = false, required = false)]
-    pub namespace: Option<String>,
-    /// The key's permissions. Defaults to `send` and `read`.
-    #[schema(min_items = 1, max_items = 3, nullable = false, required = false)]
-    pub can: Option<Vec<Permission>>,
-    /// A key created in another region, to make it valid in this region too. Requires an operator key.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub same_as: Option<String>,
+request! {
+    /// A key to create. Omitted fields, except `can`, default to those of the calling key.
+    struct NewKeyRequest as NewKey {
+        /// A display name for key lists.
+        name: Option<String> = text(MAX_NAME_CHARS),
+        tenant: Option<String> = scope_name(),
+        /// `live`, `test` or a configured environment. Other names are rejected, because messages in a mistyped environment
+        /// would really be sent.
+        environment: Option<String> = scope_name(),
+        /// Keys with the same namespace share their Idempotency-Keys.
+        namespace: Option<String> = scope_name(),
+        /// The key's permissions. Defaults to `send` and `read`.
+        can: Option<Vec<KeyPermission>> = permissions().doc_as::<closed_sets::Permission>().doc_bounds(1..=3),
+        /// A key created in another region, to make it valid in this region too. Requires an operator key.
+        same_as: Option<String> =
+            custom(Kind::String, |node, _| Some(node.text().unwrap_or_default().to_owned())).doc_bounds(1..=255),
+    }
 }
 
-/// A permission of an API key.
-#[derive(ToSchema)]
-#[schema(rename_all = "snake_case")]
-pub enum Permission {
-    Send,
-    Read,
-    Admin,
-    Templates,
+/// The name of a tenant, an environment or a namespace.
+fn scope_name<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::text(4096).doc_bounds(1..=64).doc_pattern("^[a-z0-9_-]+$").then(|name: String, problems| {
+        if let Some(detail) = name_error(&name) {
+            problems.add("", detail);
+        }
+        Some(name)
+    })
+}
+
+fn permissions<'a>() -> Rule<impl Reader<'a, Vec<KeyPermission>>> {
+    let parse = rules::one_of(&KeyPermission::ALL, KeyPermission::name, "must be send, read, admin or templates");
+    rules::non_empty_list(KeyPermission::ALL.len(), rules::identifier(parse), "must name at least one permission")
 }
 
 /// An API key's details, without the secret.
@@ -82,7 +85,7 @@ pub struct KeyView {
     pub tenant: String,
     pub environment: String,
     pub namespace: String,
-    #[schema(value_type = Vec<Permission>)]
+    #[schema(value_type = Vec<closed_sets::Permission>)]
     pub can: Vec<KeyPermission>,
     /// Whether the key can manage the keys of every tenant. True for the first key and for the operator key from the
     /// environment.
@@ -117,30 +120,10 @@ impl FromStr for KeyId {
     }
 }
 
-/// Keys, oldest first.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = ApiKeyList)]
-pub struct KeyList {
-    pub data: Vec<KeyView>,
-    #[serde(default)]
-    pub has_more: bool,
-    /// Send as `cursor` to continue. Present when `has_more` is true.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
-
-impl KeyList {
-    #[must_use]
-    pub fn from_keys<'a>(keys: impl IntoIterator<Item = &'a ApiKey>) -> Self {
-        Self { data: keys.into_iter().map(KeyView::new).collect(), has_more: false, next_cursor: None }
-    }
-
-    #[must_use]
-    pub fn keys(&self) -> &[KeyView] {
-        &self.data
-    }
-}
+page!(
+    /// Keys, oldest first.
+    ApiKeyList = Page<KeyView>
+);
 
 impl KeyView {
     #[must_use]
@@ -186,7 +169,7 @@ impl KeyView {
         )
     ),
     responses(
-        (status = 200, description = "The API keys that the calling key can manage.", body = KeyList),
+        (status = 200, description = "The API keys that the calling key can manage.", body = ApiKeyList),
         ListProblems
     ),
     security(("key" = []))
@@ -195,29 +178,22 @@ pub async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     uri: Uri,
-) -> Result<Json<KeyList>, Problem> {
-    let mut params = QueryParams::from_uri(&uri, LIST_PARAMETERS);
-    let mut cursor = params.parsed("cursor", "must be a `next_cursor` returned by this endpoint", decode_cursor);
-    let limit = params.parsed("limit", "must be a number from 1 to 1000", |text| {
-        text.parse::<u16>().ok().filter(|limit| (1..=MAX_KEY_PAGE_SIZE).contains(limit))
-    });
-    params.finish()?;
+) -> Result<Json<ApiKeyList>, Problem> {
+    let mut params = QueryParams::from_uri(&uri, PAGE_PARAMETERS);
+    let Pager { after: mut cursor, limit } = KeyPager::read(&mut params, NOT_FROM_ENDPOINT, decode_cursor);
     // Without `cursor` or `limit`, return all keys, because a caller that sends neither does not paginate.
-    let is_paged = cursor.is_some() || limit.is_some();
+    let is_paged = cursor.is_some() || params.text("limit").is_some();
+    params.finish()?;
     let tenant = (!auth.key.is_operator).then_some(auth.key.tenant.as_str());
     let mut keys = Vec::new();
     loop {
-        let page = api.deps.api_keys.list_key_page(tenant, cursor, limit.unwrap_or(MAX_KEY_PAGE_SIZE));
+        let page = api.deps.api_keys.list_key_page(tenant, cursor, limit);
         let page = api.call_store("list", page).await?;
         let visible_keys = page.keys.iter().filter(|key| can_manage(&auth.key, &key.tenant, &key.environment));
         keys.extend(visible_keys.map(KeyView::new));
         cursor = page.next_cursor;
         if is_paged || cursor.is_none() {
-            return Ok(Json(KeyList {
-                data: keys,
-                has_more: cursor.is_some(),
-                next_cursor: cursor.map(encode_cursor),
-            }));
+            return Ok(Json(Page::new(keys, cursor.map(encode_cursor))));
         }
     }
 }
@@ -244,12 +220,11 @@ pub async fn create(
     request: Request,
 ) -> Result<Response, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let node = parse_json(&body.bytes)?;
-    let new_key = parse_new_key(&api, &auth.key, &node)?;
-    let random_bytes = match node.member("same_as") {
-        Some(existing_key) => {
-            random_bytes_from_existing_key(&api, &auth.key, existing_key.text().unwrap_or_default(), &new_key).await?
-        }
+    let (same_as, new_key) = body.parse(|mut request: NewKeyRequest, problems| {
+        Some((request.same_as.take(), validate_new_key(&api, &auth.key, request, problems)))
+    })?;
+    let random_bytes = match same_as {
+        Some(existing_key) => random_bytes_from_existing_key(&api, &auth.key, &existing_key, &new_key).await?,
         None => generate_random_bytes(&api),
     };
     let (secret, key) = new_key.generate(random_bytes, api.deps.clock.now());
@@ -329,26 +304,11 @@ fn generate_random_bytes(api: &Api) -> [u8; RANDOM_BYTES] {
     random_bytes
 }
 
-fn parse_new_key(api: &Api, caller_key: &ApiKey, node: &Node<'_>) -> Result<NewKey, Problem> {
-    let mut problems = Problems::default();
-    let Some(object) = ObjectReader::open(node, "", NEW_KEY_MEMBERS, &mut problems) else {
-        return Err(Problem::invalid(problems.into_sorted()));
-    };
-    let mut read_name = |member: &str, default: &str| {
-        if !object.has(member) {
-            return default.to_owned();
-        }
-        let name = object.text(member, single_line(4096), &mut problems).unwrap_or_else(|| default.to_owned());
-        if let Some(detail) = name_error(&name) {
-            problems.add(object.pointer_to(member), detail);
-        }
-        name
-    };
-    let tenant = read_name("tenant", &caller_key.tenant);
-    let environment = read_name("environment", &caller_key.environment);
-    let namespace = read_name("namespace", &caller_key.namespace);
-    let permissions = parse_permissions(&object, &mut problems);
-    let name = object.text("name", single_line(MAX_NAME_CHARS), &mut problems);
+fn validate_new_key(api: &Api, caller_key: &ApiKey, request: NewKeyRequest, problems: &mut Problems) -> NewKey {
+    let tenant = request.tenant.unwrap_or_else(|| caller_key.tenant.clone());
+    let environment = request.environment.unwrap_or_else(|| caller_key.environment.clone());
+    let namespace = request.namespace.unwrap_or_else(|| caller_key.namespace.clone());
+    let permissions = request.can.unwrap_or_else(|| vec![KeyPermission::Send, KeyPermission::Read]);
     if tenant != caller_key.tenant && !caller_key.is_operator {
         problems
             .add("/tenant", "must be the tenant of the requesting API key; another tenant requires an operator key");
@@ -360,26 +320,5 @@ fn parse_new_key(api: &Api, caller_key: &ApiKey, node: &Node<'_>) -> Result<NewK
     } else if let Some(detail) = environment_error(&environment, &(api.deps.environments)()) {
         problems.add("/environment", detail);
     }
-    if !problems.is_empty() {
-        return Err(Problem::invalid(problems.into_sorted()));
-    }
-    Ok(NewKey { name, tenant, environment, namespace, permissions })
-}
-
-fn parse_permissions(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Vec<KeyPermission> {
-    if !object.has("can") {
-        return vec![KeyPermission::Send, KeyPermission::Read];
-    }
-    let items = object.list("can", KeyPermission::ALL.len(), problems);
-    if items.is_empty() {
-        problems.add("/can", "must name at least one permission");
-    }
-    let mut permissions = Vec::new();
-    for (pointer, item) in items {
-        match item.text().and_then(|text| KeyPermission::ALL.into_iter().find(|permission| permission.name() == text)) {
-            Some(permission) => permissions.push(permission),
-            None => problems.add(pointer, "must be send, read, admin or templates"),
-        }
-    }
-    permissions
+    NewKey { name: request.name, tenant, environment, namespace, permissions }
 }

@@ -9,20 +9,21 @@ use axum::http::{StatusCode, Uri};
 use belfry_core::brand;
 use belfry_core::brand::store::{MAX_BRANDS, PutBrandResult};
 use belfry_core::ports::api_keys::KeyPermission;
-use belfry_service::brands::{BRAND_MEMBERS, check_senders, parse_brand};
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems};
+use belfry_domain::Key;
+use belfry_service::brands::{NewBrand, check_senders};
+use belfry_service::request::fields::{FieldProblem, Problems};
 
-use self::view::{BrandPage, BrandView, NewBrand};
+use self::view::{BrandPage, BrandView};
 use crate::key_audit::KeyAudit;
 use crate::openapi::{BodyProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::paging::{NOT_FROM_RESPONSE, Page, Pager};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
-use crate::request::query::QueryParams;
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub(crate) const LIST_PARAMETERS: &[&str] = &["cursor"];
-const PAGE_SIZE: u16 = 100;
+/// The page size is fixed: the route does not accept `limit`.
+type BrandPager = Pager<Key, 100, 100>;
 
 pub(super) fn routes() -> Routes {
     routes![list, put, read, remove]
@@ -80,12 +81,12 @@ async fn put(
     request: Request,
 ) -> Result<(StatusCode, Json<BrandView>), Problem> {
     let (owner, policy) = (auth.caller.owner(), (api.deps.policy)());
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let brand = parse_brand(&id, object, problems);
+    let parse = |request: NewBrand, problems: &mut Problems| {
+        let brand = request.into_brand(&id);
         check_senders(&brand, &owner.tenant, &policy.senders, problems);
         Some(brand)
     };
-    let brand = api.parse_fields(request, BRAND_MEMBERS, parse).await?;
+    let brand = api.parse_fields(request, parse).await?;
     let store_brand = async {
         match api.call_store("brand", api.deps.intake.brands().put(&owner, &brand)).await? {
             PutBrandResult::Created => Ok(StatusCode::CREATED),
@@ -135,14 +136,10 @@ async fn list(
     auth: Authorized<CanReadBrands>,
     uri: Uri,
 ) -> Result<Json<BrandPage>, Problem> {
-    let mut params = QueryParams::from_uri(&uri, LIST_PARAMETERS);
-    let after_key =
-        params.parsed("cursor", "must be the next_cursor of the previous response", |text| text.parse().ok());
-    params.finish()?;
+    let Pager { after, limit } = BrandPager::from_uri(&uri, NOT_FROM_RESPONSE, |text| text.parse().ok())?;
     let (brands, next_key) =
-        api.call_store("brand", api.deps.intake.brands().list(&auth.caller.owner(), after_key, PAGE_SIZE)).await?;
-    let data = brands.into_iter().map(BrandView::from).collect();
-    Ok(Json(BrandPage { data, has_more: next_key.is_some(), next_cursor: next_key.map(|key| key.to_string()) }))
+        api.call_store("brand", api.deps.intake.brands().list(&auth.caller.owner(), after, limit)).await?;
+    Ok(Json(Page::new(brands.into_iter().map(BrandView::from), next_key.map(|key| key.to_string()))))
 }
 
 /// Delete a brand

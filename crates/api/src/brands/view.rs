@@ -1,4 +1,4 @@
-//! Request and response bodies of the brands API.
+//! Response bodies of the brands API.
 
 use belfry_core::brand::Brand;
 use belfry_core::message::Mailbox;
@@ -6,35 +6,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-/// The values of a brand. All of them are plain text.
-#[derive(ToSchema)]
-pub struct NewBrand {
-    /// Shown in the built-in templates and on the recipient's pages.
-    #[schema(min_length = 1, max_length = 100, examples("Acme"))]
-    pub name: String,
-    /// The sender of emails that do not set `content.from`, on a domain that the operator allows for the tenant. An
-    /// address without a display name gets the brand's name.
-    #[schema(nullable = false, required = false, examples("Acme <hello@acme.example>"))]
-    pub from: Option<String>,
-    /// The Reply-To of emails that do not set `content.reply_to`.
-    #[schema(nullable = false, required = false, examples("support@acme.example"))]
-    pub reply_to: Option<String>,
-    /// The sender of SMS: a number or name that the operator allows for the tenant.
-    #[schema(min_length = 1, max_length = 34, nullable = false, required = false)]
-    pub sms_from: Option<String>,
-    /// An `https` URL of an image. The built-in layout shows it 36 pixels high.
-    #[schema(max_length = 2048, nullable = false, required = false, examples("https://acme.example/logo.png"))]
-    pub logo_url: Option<String>,
-    /// The colour of buttons and links.
-    #[schema(pattern = "^#([0-9A-Fa-f]{3}){1,2}$", nullable = false, required = false, examples("#0f766e"))]
-    pub color: Option<String>,
-    /// Text below every email and page, such as a postal address. It may have several lines.
-    #[schema(min_length = 1, max_length = 1000, nullable = false, required = false)]
-    pub footer: Option<String>,
-    /// Your own values, which templates read as `belfry.brand.data`. At most 4 KiB.
-    #[schema(value_type = Object, nullable = false, required = false)]
-    pub data: Option<()>,
-}
+use crate::paging::{Page, page};
 
 /// A stored brand.
 #[derive(Serialize, ToSchema)]
@@ -66,15 +38,10 @@ pub struct BrandView {
     pub data: Option<Box<RawValue>>,
 }
 
-/// One page of brands.
-#[derive(Serialize, ToSchema)]
-pub struct BrandPage {
-    pub data: Vec<BrandView>,
-    pub has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(
+    /// One page of brands.
+    BrandPage = Page<BrandView>
+);
 
 impl From<Brand> for BrandView {
     fn from(brand: Brand) -> Self {

@@ -8,12 +8,12 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::text::strip_bom;
 use belfry_domain::BroadcastId;
-use belfry_service::broadcasts::stored_audience::RecipientFilter;
+use belfry_service::broadcasts::stored_audience::{RecipientFilter, RecipientsAudience};
 use belfry_service::broadcasts::upload::{AudienceUpload, UploadError, UploadSummary};
 use belfry_tables::{OPTION_NAMES, Options};
 
 use super::broadcast_error_problem;
-use super::view::{AudienceUploadView, RecipientsAudience};
+use super::view::AudienceUploadView;
 use crate::notifications::Id;
 use crate::openapi::AudienceProblems;
 use crate::problem::{Code, Problem};

@@ -11,20 +11,20 @@ use belfry_core::ports::broadcasts::MAX_BROADCASTS;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::BroadcastError;
 use belfry_service::accept::canonical::to_canonical_json;
+use belfry_service::broadcasts::request::NewBroadcast;
 use belfry_service::broadcasts::{BroadcastCommand, CreateBroadcastOutcome};
-use belfry_service::request::fields::{ObjectReader, Problems, single_line};
+use belfry_service::request::object::request;
 
-use crate::notifications::schema::KeyHeader;
 use crate::notifications::stored_content::load_brands_and_templates;
 use crate::notifications::{Id, mark_replayed};
 use crate::openapi::{BroadcastProblems, ListProblems, NewBroadcastProblems, PreviewProblems, ReadProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
-use crate::request::body::parse_json;
-use crate::request::headers::idempotency_key;
+use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-use view::{BroadcastList, BroadcastView, NewBroadcast, NewPreview, PreviewView};
+use view::{BroadcastList, BroadcastView, PreviewView};
 
 pub use audience::{__path_upload, UPLOAD_PARAMETERS, upload};
 
@@ -143,6 +143,15 @@ pub async fn read(
     Ok(Json(BroadcastView::new(broadcast, api.deps.clock.now())))
 }
 
+request! {
+    /// The position from which to continue a preview.
+    struct NewPreview {
+        /// The `next_cursor` of the previous page.
+        cursor: Option<u32> =
+            text(64).parse(|text| text.parse::<u32>().or(Err("must be the `next_cursor` of the previous page"))),
+    }
+}
+
 /// Preview a broadcast
 ///
 /// Reports what would happen to up to 1,024 rows at a time if they were sent now. Nothing is accepted. Continue with
@@ -163,25 +172,12 @@ pub async fn preview(
     Id(id): Id<BroadcastId>,
     request: Request,
 ) -> Result<Json<PreviewView>, Problem> {
-    let chunk_index = read_cursor(&api, request).await?;
+    let body = api.optional_json_body(request, MAX_BODY_BYTES).await?;
+    let chunk_index = body.parse(|NewPreview { cursor }, _| Some(cursor.unwrap_or(0)))?;
     let broadcast = api.call_store("broadcast", api.deps.broadcasts.find(&auth.caller.owner(), id)).await?;
     let broadcast = broadcast.ok_or_else(Problem::not_found)?;
     let preview = api.call_store("preview", api.deps.broadcasts.preview(&broadcast, chunk_index)).await?;
     Ok(Json(PreviewView::new(preview.map_err(broadcast_error_problem)?)))
-}
-
-/// Reads the preview request's cursor, which is the index of an audience chunk. Defaults to the first chunk.
-async fn read_cursor(api: &Api, request: Request) -> Result<u32, Problem> {
-    let Some(body) = api.optional_json_body(request, crate::request::body::MAX_BODY_BYTES).await? else { return Ok(0) };
-    let node = parse_json(&body.bytes)?;
-    let mut problems = Problems::default();
-    let object = ObjectReader::open(&node, "", &["cursor"], &mut problems);
-    let text = object.and_then(|object| object.text("cursor", single_line(64), &mut problems));
-    let chunk_index = text.map_or(Ok(0), |text| text.parse::<u32>());
-    if chunk_index.is_err() {
-        problems.add("/cursor", "must be the `next_cursor` of the previous page");
-    }
-    if problems.is_empty() { Ok(chunk_index.unwrap_or(0)) } else { Err(Problem::invalid(problems.into_sorted())) }
 }
 
 macro_rules! action_handlers {

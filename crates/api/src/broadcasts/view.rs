@@ -1,98 +1,22 @@
-//! Request and response types of the broadcast endpoints.
-
-use std::collections::BTreeMap;
+//! Response types of the broadcast endpoints.
 
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::UnixMs;
-use belfry_domain::broadcast::{Broadcast, BroadcastCounts, HaltReason, RowProblem};
+use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
 use belfry_service::broadcasts::columns::ColumnUse;
 use belfry_service::broadcasts::file::AudienceWarning;
 use belfry_service::broadcasts::preview::BroadcastPreview;
+use belfry_service::broadcasts::request::{BroadcastLocalTime, BroadcastRate};
 use belfry_service::broadcasts::upload::UploadSummary;
 use belfry_service::request::instant::rfc3339;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::openapi::closed_sets;
-
-/// The content and settings of a new broadcast.
-#[derive(ToSchema)]
-pub struct NewBroadcast {
-    /// A display name.
-    #[schema(min_length = 1, max_length = 255, examples("spring sale"))]
-    pub name: String,
-    /// The notification that each row receives, without `to`, `unique`, `send_at` and `intent_at`. `data` applies to
-    /// all rows; a row's own values take precedence. `group` defaults to the broadcast's id.
-    pub notification: BroadcastNotification,
-    /// The broadcast pauses automatically after this many rows, so that you can check the results.
-    #[schema(minimum = 1, maximum = 1_000_000, nullable = false, required = false)]
-    pub canary: Option<u32>,
-    /// Maximum rate. If omitted, rows are accepted as fast as they can be sent.
-    #[schema(nullable = false, required = false)]
-    pub rate: Option<BroadcastRate>,
-    /// Once the broadcast is started, no row is processed before this time. At most 90 days ahead.
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub starts_at: Option<String>,
-    /// Sends each row at this local time in the recipient's time zone.
-    #[schema(nullable = false, required = false)]
-    pub local_time: Option<BroadcastLocalTime>,
-}
-
-/// The notification fields that are the same for all rows.
-#[derive(ToSchema)]
-pub struct BroadcastNotification {
-    #[schema(min_length = 1, max_length = 64)]
-    pub class: String,
-    #[schema(min_length = 1, max_length = 128, nullable = false, required = false)]
-    pub template: Option<String>,
-    #[schema(value_type = Object, nullable = false, required = false)]
-    pub data: Option<()>,
-    #[schema(value_type = Object, nullable = false, required = false)]
-    pub content: Option<()>,
-    #[schema(nullable = false, required = false)]
-    pub channels: Option<Vec<String>>,
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub scope: Option<String>,
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub reference: Option<String>,
-    /// The id of the brand to send with. Defaults to the brand named `default`, if there is one.
-    #[schema(pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$", nullable = false, required = false)]
-    pub brand: Option<String>,
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub group: Option<String>,
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub collapse: Option<String>,
-    #[schema(nullable = false, required = false)]
-    pub version: Option<i64>,
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub expires_at: Option<String>,
-    #[schema(value_type = Object, nullable = false, required = false)]
-    pub metadata: Option<()>,
-}
-
-/// A rate, in rows per period.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct BroadcastRate {
-    #[schema(minimum = 1, maximum = 1_000_000)]
-    pub rows: u32,
-    /// The period, from `1s` to `1d`. Defaults to `1s`.
-    #[schema(examples("1m"), required = false)]
-    pub per: String,
-}
-
-/// A local time, with a default time zone for recipients whose zone is unknown.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct BroadcastLocalTime {
-    /// Date and time of day, without an offset.
-    #[schema(pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}$", examples("2026-12-24T09:00:00"))]
-    pub at: String,
-    /// IANA time zone for rows and stored recipients that have none.
-    #[schema(max_length = 64, examples("Europe/Stockholm"))]
-    pub zone: String,
-}
+use crate::paging::NextPage;
 
 /// The current state of a broadcast.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Broadcast)]
 pub struct BroadcastView {
     #[schema(pattern = "^brc_[0-9a-f]{24}$")]
@@ -100,11 +24,11 @@ pub struct BroadcastView {
     pub name: String,
     pub class: String,
     #[schema(value_type = closed_sets::BroadcastState)]
-    pub state: &'static str,
+    pub state: String,
     /// Why the broadcast is paused or aborted.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = closed_sets::BroadcastHalt, required = false, nullable = false)]
-    pub why: Option<&'static str>,
+    pub why: Option<String>,
     /// Whether an audience upload is in progress.
     pub uploading: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -128,12 +52,12 @@ pub struct BroadcastView {
     #[schema(nullable = false)]
     pub bad_rows: Option<u64>,
     /// The first rows that could not be parsed.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false, max_items = 20)]
     pub bad: Vec<RowProblemView>,
     pub progress: ProgressView,
     /// The first rows that were rejected.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false, max_items = 20)]
     pub refused: Vec<RowProblemView>,
     /// Estimated completion time, based on the speed so far.
@@ -152,7 +76,7 @@ pub struct BroadcastView {
 
 /// Progress through the audience. `walked` rows have been processed and `left` rows remain. Each processed row is
 /// counted in one of `accepted`, `repeats`, `differing` and `refused`.
-#[derive(Clone, Copy, Debug, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ProgressView {
     pub walked: u64,
     pub left: u64,
@@ -172,7 +96,7 @@ pub struct ProgressView {
 }
 
 /// A problem with a row. Never includes the row's content.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = RowProblem)]
 pub struct RowProblemView {
     /// Line number in the file, starting at 1.
@@ -192,25 +116,8 @@ pub struct BroadcastList {
     pub data: Vec<BroadcastView>,
 }
 
-/// An audience of stored recipients.
-#[derive(ToSchema)]
-pub struct RecipientsAudience {
-    pub recipients: ChosenRecipients,
-}
-
-/// Selects stored recipients. If empty, selects all of them.
-#[derive(ToSchema)]
-pub struct ChosenRecipients {
-    /// Selects recipients that have all of these attributes with exactly these values.
-    #[schema(nullable = false, required = false)]
-    pub attributes: Option<BTreeMap<String, String>>,
-    /// Selects this topic's subscribers, except those who have muted it. Cannot be combined with `attributes`.
-    #[schema(pattern = "^[A-Za-z0-9._~:@-]{1,255}$", nullable = false, required = false)]
-    pub topic: Option<String>,
-}
-
 /// The result of an audience upload.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AudienceTaken)]
 pub struct AudienceUploadView {
     pub broadcast: BroadcastView,
@@ -219,15 +126,15 @@ pub struct AudienceUploadView {
     /// Columns that are ignored because the broadcast has inline content.
     pub unused: Vec<String>,
     /// Columns whose names resemble reserved column names and may be typos.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub perhaps: Vec<ColumnSuggestionView>,
     /// How each column was understood.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub columns: Vec<ColumnView>,
     /// Things that did not stop a row but may not be what was meant.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub warnings: Vec<WarningView>,
     /// The first sign of damaged encoding or quoting. Other rows may be wrong too, so check the file before starting.
@@ -237,7 +144,7 @@ pub struct AudienceUploadView {
 }
 
 /// How a column of the audience was understood. One with neither `field` nor `variable` is not used.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AudienceColumn)]
 pub struct ColumnView {
     pub name: String,
@@ -252,7 +159,7 @@ pub struct ColumnView {
 }
 
 /// A warning about one or more rows. Never includes their content.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AudienceWarning)]
 pub struct WarningView {
     /// The first line that the warning applies to.
@@ -265,23 +172,15 @@ pub struct WarningView {
     pub detail: String,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = PerhapsMeant)]
 pub struct ColumnSuggestionView {
     pub column: String,
-    pub meant: &'static str,
-}
-
-/// The position from which to continue a preview.
-#[derive(ToSchema)]
-pub struct NewPreview {
-    /// The `next_cursor` of the previous page.
-    #[schema(min_length = 1, max_length = 64, nullable = false, required = false)]
-    pub cursor: Option<String>,
+    pub meant: String,
 }
 
 /// What would happen to one page of rows if they were sent now.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = BroadcastPreview)]
 pub struct PreviewView {
     /// Rows checked on this page. Each is counted in one of `sendable`, `repeats`, `no_address`, `refused` and
@@ -306,14 +205,12 @@ pub struct PreviewView {
     #[schema(max_items = 20)]
     pub problems: Vec<RowProblemView>,
     /// How each column of the audience was understood. Only on the first page.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub columns: Vec<ColumnView>,
-    pub has_more: bool,
-    /// Cursor for the next page. Present if `has_more` is true.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub next: NextPage,
 }
 
 impl RowProblemView {
@@ -341,20 +238,20 @@ impl BroadcastView {
         } = broadcast.counts;
         Self {
             id: broadcast.id.to_string(),
-            state: broadcast.state.name(),
-            why: broadcast.state.halt_reason().map(HaltReason::name),
+            state: broadcast.state.name().into(),
+            why: broadcast.state.halt_reason().map(|reason| reason.name().into()),
             uploading: broadcast.upload.is_some(),
             canary: broadcast.plan.canary_rows,
-            rate: broadcast
-                .plan
-                .rate
-                .map(|rate| BroadcastRate { rows: rate.rows(), per: ConfigDuration(rate.per()).to_string() }),
+            rate: broadcast.plan.rate.map(|rate| BroadcastRate {
+                rows: Some(rate.rows().into()),
+                per: Some(ConfigDuration(rate.per()).to_string()),
+            }),
             starts_at: broadcast.plan.starts_at.map(rfc3339),
             estimated_end: broadcast.estimated_end(now).map(rfc3339),
             local_time: broadcast
                 .plan
                 .local_send_time
-                .map(|local| BroadcastLocalTime { at: local.local_time, zone: local.fallback_zone }),
+                .map(|local| BroadcastLocalTime { at: Some(local.local_time), zone: Some(local.fallback_zone) }),
             rows: broadcast.audience.map(|audience| audience.row_count),
             bad_rows: broadcast.audience.map(|audience| audience.unreadable_row_count),
             bad: RowProblemView::from_problems(broadcast.unreadable_rows),
@@ -400,7 +297,7 @@ impl AudienceUploadView {
             perhaps: summary
                 .suggestions
                 .into_iter()
-                .map(|(column, suggestion)| ColumnSuggestionView { column, meant: suggestion })
+                .map(|(column, suggestion)| ColumnSuggestionView { column, meant: suggestion.into() })
                 .collect(),
             columns: ColumnView::from_columns(summary.columns),
             warnings: summary.warnings.into_iter().map(WarningView::new).collect(),
@@ -423,8 +320,7 @@ impl PreviewView {
             scheduled: preview.scheduled_count,
             problems: RowProblemView::from_problems(preview.problems),
             columns: ColumnView::from_columns(preview.columns),
-            has_more: preview.next_chunk.is_some(),
-            next_cursor: preview.next_chunk.map(|chunk| chunk.to_string()),
+            next: NextPage::new(preview.next_chunk.map(|chunk| chunk.to_string())),
         }
     }
 }

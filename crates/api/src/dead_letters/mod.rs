@@ -18,6 +18,7 @@ use utoipa::ToSchema;
 
 use crate::notifications::Id;
 use crate::openapi::{DeadLetterProblems, ListProblems, ReadProblems};
+use crate::paging::{NOT_FROM_PAGE, Page, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::request::query::QueryParams;
@@ -42,7 +43,7 @@ pub(super) fn parse_channel(text: &str) -> Result<String, &'static str> {
 
 #[derive(Default, Serialize, ToSchema)]
 #[schema(as = DeadLetter)]
-struct DeadLetterView {
+pub struct DeadLetterView {
     /// The event's id (`evt_…`) or the delivery's id.
     id: String,
     /// `event` or `delivery`.
@@ -82,14 +83,7 @@ struct DeadEvent {
     body: String,
 }
 
-#[derive(Serialize, ToSchema)]
-struct DeadLetterPage {
-    data: Vec<DeadLetterView>,
-    has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
-    next_cursor: Option<String>,
-}
+page!(DeadLetterPage = Page<DeadLetterView>);
 
 impl From<DeadLetter> for DeadLetterView {
     fn from(dead_letter: DeadLetter) -> Self {
@@ -149,9 +143,8 @@ async fn list(
         since: params.parsed("since", "must be an RFC 3339 timestamp", instant::parse),
         ..DeadLetterFilter::default()
     };
-    let cursor = params.parsed("cursor", "must be the next_cursor of the previous page", |text| {
-        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()
-    });
+    let cursor =
+        params.parsed("cursor", NOT_FROM_PAGE, |text| serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok());
     params.finish()?;
     let (dead_letters, next_position) = api
         .call_store(
@@ -161,11 +154,7 @@ async fn list(
         .await?;
     let next_cursor =
         next_position.map(|next_position| URL_SAFE_NO_PAD.encode(serde_json::json!(next_position).to_string()));
-    Ok(Json(DeadLetterPage {
-        data: dead_letters.into_iter().map(Into::into).collect(),
-        has_more: next_position.is_some(),
-        next_cursor,
-    }))
+    Ok(Json(Page::new(dead_letters.into_iter().map(Into::into), next_cursor)))
 }
 
 /// Get a dead letter with its event

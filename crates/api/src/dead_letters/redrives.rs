@@ -5,66 +5,82 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
+use belfry_domain::UnixMs;
 use belfry_domain::redrive::{RedriveCommand, RedriveCounts, RedriveOptions, RedriveVerdict};
-use belfry_service::dead_letters::{CreateRedriveResult, DeadLetterFilter, Redrive};
+use belfry_service::dead_letters::{CreateRedriveResult, DeadLetterFilter, DeadLetterId, Redrive};
 use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::{ObjectReader, Problems, single_line};
+use belfry_service::request::fields::Problems;
 use belfry_service::request::instant::rfc3339;
+use belfry_service::request::object::{Field, request};
+use belfry_service::request::rules::{self, Reader, Rule};
+use belfry_service::request::schema::Kind;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{parse_channel, parse_kind};
 use crate::notifications::Id;
-use crate::notifications::schema::KeyHeader;
 use crate::openapi::{DeadLetterProblems, ListProblems, ReadProblems, RedriveProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
-use crate::request::headers::idempotency_key;
+use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-const REQUEST_FIELDS: &[&str] =
-    &["kind", "source", "class", "channel", "reason", "since", "ids", "include", "canary", "rate"];
+const DEFAULT_RATE: u32 = 100;
 
 pub(super) fn routes() -> Routes {
     routes![create, list, read, start, resume, abort]
 }
 
-/// Selects the dead letters to redrive (all, if no filter is given) and sets how they are redriven.
-#[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-struct NewRedrive {
-    /// `event` or `delivery`.
+request! {
+    /// Selects the dead letters to redrive (all, if no filter is given) and sets how they are redriven.
+    struct NewRedrive {
+        /// `event` or `delivery`.
+        kind: Option<String> = line().parse(parse_kind),
+        source: Option<String> = text(200).doc_bounds(..),
+        class: Option<String> = text(200).doc_bounds(..),
+        channel: Option<String> = line().parse(parse_channel),
+        /// A substring of the dead letter's reason.
+        reason: Option<String> = text(200).doc_bounds(..),
+        since: Option<UnixMs> = timestamp().doc_kind(Kind::String),
+        ids: Field<Vec<DeadLetterId>> = list(100, identifier(str::parse::<DeadLetterId>)),
+        /// Verdicts to redrive in addition to `safe`: `may_repeat`, `expired`, `over_cap`.
+        include: Vec<RedriveVerdict> = list(100, includable_verdict()).doc_bounds(..),
+        /// The redrive stops after this many dead letters until it is resumed.
+        canary: Option<u32> = positive_integer(),
+        /// Dead letters per second.
+        rate: Option<u32> = positive_integer().doc_default(DEFAULT_RATE),
+    }
+}
+
+fn includable_verdict<'a>() -> Rule<impl Reader<'a, RedriveVerdict>> {
+    let detail = "must be may_repeat, expired or over_cap";
+    rules::identifier(rules::one_of(&RedriveVerdict::INCLUDABLE, RedriveVerdict::name, detail))
+}
+
+fn positive_integer<'a>() -> Rule<impl Reader<'a, u32>> {
+    rules::integer_in(1..=u32::MAX as usize, "must be from 1 to 4294967295").doc_kind(Kind::Int32).doc_bounds(1..)
+}
+
+/// A redrive's request as it is stored, with the defaults filled in.
+#[derive(Serialize)]
+struct AskedView {
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
     kind: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
     source: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
     class: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
     channel: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
     since: Option<String>,
-    /// A substring of the dead letter's reason.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
     reason: Option<String>,
-    #[schema(max_items = 100, required = false)]
     ids: Vec<String>,
-    /// Verdicts to redrive in addition to `safe`: `may_repeat`, `expired`, `over_cap`.
-    #[schema(required = false)]
     include: Vec<&'static str>,
-    /// The redrive stops after this many dead letters until it is resumed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1, required = false, nullable = false)]
     canary: Option<u32>,
-    /// Dead letters per second.
-    #[schema(minimum = 1, default = 100, required = false)]
     rate: u32,
 }
 
@@ -77,7 +93,8 @@ struct RedriveView {
     by: String,
     #[schema(format = DateTime)]
     created_at: String,
-    asked: NewRedrive,
+    #[schema(value_type = NewRedrive)]
+    asked: AskedView,
     found: u32,
     /// The number of matching dead letters per verdict: `safe`, `already` (done), `impossible`, or one or more of
     /// `may_repeat`, `expired`, `over_cap`, `suppressed`.
@@ -106,7 +123,7 @@ impl From<Redrive> for RedriveView {
         let (ids, include) =
             (ids.iter().map(ToString::to_string).collect(), include.into_iter().map(RedriveVerdict::name).collect());
         let request =
-            NewRedrive { kind, source, class, channel, since: since.map(rfc3339), reason, ids, include, canary, rate };
+            AskedView { kind, source, class, channel, since: since.map(rfc3339), reason, ids, include, canary, rate };
         let preview = RedriveVerdict::ALL
             .iter()
             .map(|verdict| (verdict.to_string(), verdicts.get(verdict).copied().unwrap_or(0)))
@@ -127,46 +144,16 @@ impl From<Redrive> for RedriveView {
     }
 }
 
-fn parse_set<T: Ord>(
-    object: &ObjectReader<'_, '_>,
-    name: &str,
-    problems: &mut Problems,
-    parse: fn(&str) -> Result<T, &'static str>,
-) -> BTreeSet<T> {
-    let elements = object.list(name, 100, problems).into_iter();
-    elements
-        .filter_map(|(pointer, node)| {
-            parse(node.text().unwrap_or_default()).map_err(|detail| problems.add(pointer, detail)).ok()
-        })
-        .collect()
-}
-
-fn parse_request(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<(DeadLetterFilter, RedriveOptions)> {
-    let [canary, rate] = ["canary", "rate"].map(|name| {
-        let positive_value =
-            u32::try_from(object.integer(name, problems)?).ok().filter(|positive_value| *positive_value > 0);
-        positive_value.ok_or_else(|| problems.add(object.pointer_to(name), "must be from 1 to 4294967295")).ok()
-    });
-    let include = parse_set(object, "include", problems, |text| {
-        RedriveVerdict::INCLUDABLE
-            .into_iter()
-            .find(|verdict| verdict.name() == text)
-            .ok_or("must be may_repeat, expired or over_cap")
-    });
-    let ids = Vec::from_iter(parse_set(object, "ids", problems, str::parse));
-    if ids.is_empty() && object.has("ids") {
+fn validate_request(request: NewRedrive, problems: &mut Problems) -> Option<(DeadLetterFilter, RedriveOptions)> {
+    let NewRedrive { kind, source, class, channel, reason, since, mut ids, include, canary, rate } = request;
+    let distinct_ids = BTreeSet::from_iter(ids.take(problems).unwrap_or_default());
+    if distinct_ids.is_empty() && ids.is_present() {
         problems.add("/ids", "must contain at least one id; omit it to select all");
     }
-    let [source, class, reason] =
-        ["source", "class", "reason"].map(|name| object.text(name, single_line(200), problems));
-    let (kind, channel, since) = (
-        object.parse_text("kind", problems, parse_kind),
-        object.parse_text("channel", problems, parse_channel),
-        object.instant("since", problems),
-    );
+    let include = include.into_iter().collect();
     Some((
-        DeadLetterFilter { kind, source, class, channel, reason, since, ids },
-        RedriveOptions { include, canary_size: canary, rate: rate.unwrap_or(100) },
+        DeadLetterFilter { kind, source, class, channel, reason, since, ids: distinct_ids.into_iter().collect() },
+        RedriveOptions { include, canary_size: canary, rate: rate.unwrap_or(DEFAULT_RATE) },
     ))
 }
 
@@ -192,7 +179,7 @@ async fn create(
     request: Request,
 ) -> Result<(StatusCode, Json<RedriveView>), Problem> {
     let request_key = idempotency_key(request.headers())?;
-    let (filter, options) = api.parse_fields(request, REQUEST_FIELDS, parse_request).await?;
+    let (filter, options) = api.parse_fields(request, validate_request).await?;
     match api
         .call_store(
             "dead_letters",

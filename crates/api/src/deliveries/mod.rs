@@ -9,22 +9,36 @@ use belfry_domain::delivery::StateName;
 use belfry_domain::{ActionRequest, DeliveryId};
 use belfry_service::deliveries::ActionOutcome;
 use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
+use belfry_service::request::closed_sets;
+use belfry_service::request::fields::FieldProblem;
+use belfry_service::request::object::request;
 
-use crate::notifications::schema::{AfterSend, KeyHeader, Resolve};
 use crate::notifications::view::{DeliveryView, DetailLevel};
 use crate::notifications::{Id, mark_replayed};
 use crate::openapi::DeliveryActionProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
-use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::request::headers::idempotency_key;
+use crate::request::body::MAX_BODY_BYTES;
+use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::restore::wait_context;
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(super) fn routes() -> Routes {
     routes![redrive, send_again, resolve, seen::report_seen]
+}
+
+request! {
+    struct AfterSend {
+        /// The delivery's `send` number as you last read it. The response is 409 if it has changed.
+        after_send: Option<i64> = integer().doc_required().doc_bounds(1..=u32::MAX as usize),
+    }
+
+    struct Resolve {
+        to: Option<String> = text(32).doc_required().doc_as::<closed_sets::ResolvedTo>(),
+        /// The reason, recorded in the timeline.
+        why: Option<String> = text(200),
+    }
 }
 
 /// Redrive a delivery
@@ -123,42 +137,22 @@ pub async fn resolve(
 ) -> Result<Response, Problem> {
     let key = idempotency_key(request.headers())?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let node = parse_json(&body.bytes)?;
-    let mut problems = Problems::default();
-    let action = ObjectReader::open(&node, "", &["to", "why"], &mut problems).and_then(|object| {
-        let resolution =
-            object.text("to", single_line(32), &mut problems).and_then(|resolution| resolution.parse().ok());
-        if resolution.is_none() {
-            problems.add("/to", "must be delivered or failed");
-        }
-        let reason = object.text("why", single_line(200), &mut problems).unwrap_or_default();
-        resolution.map(|resolution| ActionRequest::Resolve { resolution, reason })
-    });
-    match action {
-        Some(action) if problems.is_empty() => apply_action(&api, &auth.caller, id, &key, action).await,
-        _ => Err(Problem::invalid(problems.into_sorted())),
-    }
+    let action = body.parse(|Resolve { to, why }, problems| {
+        let resolution = to.and_then(|name| name.parse().ok()).ok_or("must be delivered or failed");
+        Some(ActionRequest::Resolve { resolution: problems.check("/to", resolution)?, reason: why.unwrap_or_default() })
+    })?;
+    apply_action(&api, &auth.caller, id, &key, action).await
 }
 
 /// Reads the body's `after_send`: the delivery's send number as the caller last saw it.
 async fn read_after_send(api: &SharedApi, request: Request) -> Result<u32, Problem> {
-    let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let node = parse_json(&body.bytes)?;
-    let mut problems = Problems::default();
-    let send_number = ObjectReader::open(&node, "", &["after_send"], &mut problems)
-        .and_then(|object| object.integer("after_send", &mut problems))
-        .and_then(|send_number| u32::try_from(send_number).ok())
-        .filter(|send_number| *send_number > 0);
-    match send_number {
-        Some(send_number) if problems.is_empty() => Ok(send_number),
-        _ => {
-            if problems.is_empty() {
-                problems
-                    .add("/after_send", "is required: the delivery's `send` number as you last saw it, starting at 1");
-            }
-            Err(Problem::invalid(problems.into_sorted()))
+    api.json_body(request, MAX_BODY_BYTES).await?.parse(|AfterSend { after_send }, problems| {
+        let send_number = after_send.and_then(|number| u32::try_from(number).ok()).filter(|number| *number > 0);
+        if send_number.is_none() && problems.is_empty() {
+            problems.add("/after_send", "is required: the delivery's `send` number as you last saw it, starting at 1");
         }
-    }
+        send_number
+    })
 }
 
 async fn apply_action(

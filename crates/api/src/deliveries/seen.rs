@@ -4,17 +4,22 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_domain::DeliveryId;
 use belfry_service::deliveries::seen::SeenResult;
-use belfry_service::request::fields::{ObjectReader, Problems, single_line};
+use belfry_service::request::object::request;
 
 use crate::notifications::Id;
-use crate::notifications::schema::Seen;
 use crate::openapi::SeenProblems;
 use crate::problem::{Code, Problem};
-use crate::request::body::parse_json;
 use crate::state::SharedApi;
 
 /// Maximum body size in bytes; the body is a JSON object with a single token.
 const MAX_BODY_BYTES: usize = 1024;
+
+request! {
+    struct Seen {
+        /// The token from the message payload.
+        token: Option<String> = text(64).doc_required(),
+    }
+}
 
 /// Report that a delivery was seen
 ///
@@ -37,16 +42,12 @@ pub async fn report_seen(
     request: Request,
 ) -> Result<StatusCode, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let node = parse_json(&body.bytes)?;
-    let mut problems = Problems::default();
-    let token = ObjectReader::open(&node, "", &["token"], &mut problems)
-        .and_then(|object| object.text("token", single_line(64), &mut problems));
-    let Some(token) = token.filter(|_| problems.is_empty()) else {
-        if problems.is_empty() {
+    let token = body.parse(|Seen { token }, problems| {
+        if token.is_none() && problems.is_empty() {
             problems.add("/token", "is required: use the token from the message payload");
         }
-        return Err(Problem::invalid(problems.into_sorted()));
-    };
+        token
+    })?;
     match api.call_store("apply", api.services.deliveries.record_seen(id, &token)).await? {
         SeenResult::Recorded => Ok(StatusCode::NO_CONTENT),
         SeenResult::NotFound => Err(Problem::not_found()),

@@ -14,7 +14,7 @@ use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::plural;
 use belfry_service::pauses::describe_pause_target;
 use belfry_service::request::instant::rfc3339;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::openapi::OpsProblems;
@@ -34,7 +34,7 @@ pub struct Alive {
     pub alive: bool,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Readiness {
     pub ready: bool,
     /// Present with `?verbose`, and while the server is waiting for its store at startup.
@@ -48,12 +48,12 @@ pub struct Readiness {
     /// With `?verbose`: this node's roles (`api`, `worker`, `scheduler`). Other nodes perform the remaining roles.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub roles: Option<Vec<&'static str>>,
+    pub roles: Option<Vec<String>>,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Check {
-    pub name: &'static str,
+    pub name: String,
     pub ok: bool,
     #[schema(value_type = String)]
     pub detail: Cow<'static, str>,
@@ -97,20 +97,20 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
     // Deliveries on hold after a restore from backup are only reported; they do not affect readiness.
     let restored_at = if verbose && store_ok { current_hold_time(&api).await } else { None };
     let restore_check = restored_at.map(|_| Check {
-        name: "restore",
+        name: "restore".into(),
         ok: true,
         detail: "deliveries that were due before the store was restored are on hold: see belfry restored".into(),
         took_ms: 0,
     });
     let mut checks = vec![
         Check {
-            name: "draining",
+            name: "draining".into(),
             ok: !draining,
             detail: if draining { "the server is stopping" } else { "the server is accepting requests" }.into(),
             took_ms: 0,
         },
         Check {
-            name: "store",
+            name: "store".into(),
             ok: store_ok && !draining,
             detail: match probe_result {
                 Ok(_) if draining => "not checked: the server is stopping".into(),
@@ -135,7 +135,7 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
         ready,
         checks: verbose.then_some(checks),
         durability: verbose.then(|| api.deps.durability.clone()),
-        roles: verbose.then(|| api.deps.roles.clone()),
+        roles: verbose.then(|| api.deps.roles.iter().map(ToString::to_string).collect()),
     };
     let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, Json(readiness)).into_response()
@@ -144,7 +144,7 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
 /// Reports a partial outage. It does not affect readiness: only requests that need an unavailable part get a 503.
 fn store_parts_check(unavailable_parts: &[String]) -> Option<Check> {
     let detail = unavailable_parts.join("; ").into();
-    (!unavailable_parts.is_empty()).then_some(Check { name: "store_parts", ok: false, detail, took_ms: 0 })
+    (!unavailable_parts.is_empty()).then_some(Check { name: "store_parts".into(), ok: false, detail, took_ms: 0 })
 }
 
 /// Reports the history database. Readiness is unaffected, because accepting and sending do not need that database.
@@ -155,7 +155,7 @@ fn history_check(status: HistoryStatus) -> Check {
         HistoryStatus::Suspect => (false, "a call to the history database failed or was slow".into()),
         HistoryStatus::Unusable { reason } => (false, reason.into()),
     };
-    Check { name: "history", ok, detail, took_ms: 0 }
+    Check { name: "history".into(), ok, detail, took_ms: 0 }
 }
 
 /// Reports the number of workers. Without workers nothing is sent, but the node stays ready, because accepted
@@ -167,7 +167,7 @@ async fn workers_check(api: &SharedApi) -> Option<Check> {
         1 => "1 worker is running".into(),
         count => format!("{count} workers are running").into(),
     };
-    Some(Check { name: "workers", ok: worker_count > 0, detail, took_ms: 0 })
+    Some(Check { name: "workers".into(), ok: worker_count > 0, detail, took_ms: 0 })
 }
 
 /// Reports the pauses that this node knows of, without tenant or group names, which are not public. Pauses do not
@@ -176,7 +176,7 @@ fn pause_checks(api: &SharedApi) -> Vec<Check> {
     let (current_pauses, now) = (api.deps.pauses.active_pauses(), api.deps.clock.now());
     let mut active_pauses: Vec<&PauseRecord> = current_pauses.active_at(now).collect();
     active_pauses.sort_by_key(|stored| stored.pause.since);
-    let pause_check = |detail: String| Check { name: "pause", ok: true, detail: detail.into(), took_ms: 0 };
+    let pause_check = |detail: String| Check { name: "pause".into(), ok: true, detail: detail.into(), took_ms: 0 };
     let to_check = |PauseRecord { pause, .. }: &PauseRecord| {
         let tenant_note = if pause.tenant.is_some() { " of one tenant" } else { "" };
         let until = pause.until.map(|until| format!(" until {}", rfc3339(until))).unwrap_or_default();
@@ -198,7 +198,7 @@ fn flow_check(((side, name), flow_status): (&(FlowSide, String), &FlowStatus)) -
         flow_status.first_problem().map(|reason| format!(": {reason}")),
     );
     Check {
-        name: side.name(),
+        name: side.name().into(),
         ok: failure.is_none(),
         detail: format!("{name}: {lag}{paused_note}{}", failure.unwrap_or_default()).into(),
         took_ms: 0,
@@ -215,7 +215,7 @@ fn circuit_check(circuit: &OpenCircuit) -> Check {
     let (provider, since, hint, cause) =
         (&circuit.provider, rfc3339(circuit.since), circuit.reason.hint(), circuit.cause.name());
     let detail = format!("{provider}{service_note}: circuit open since {since}: {hint} ({cause})");
-    Check { name, ok: false, detail: detail.into(), took_ms: 0 }
+    Check { name: name.into(), ok: false, detail: detail.into(), took_ms: 0 }
 }
 
 /// Get metrics

@@ -3,16 +3,19 @@
 mod access;
 mod stream;
 
+use std::time::Duration;
+
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use belfry_core::inbox::InboxMessageContent;
 use belfry_core::ports::preferences::RecipientRef;
+use belfry_domain::Key;
 use belfry_domain::inbox::{InboxEntry, MAX_INBOX_MESSAGES, MessageState};
-use belfry_service::recipients::tokens::read_lifetime;
-use belfry_service::request::fields::{ObjectReader, Problems};
+use belfry_service::recipients::tokens::DEFAULT_TOKEN_LIFETIME;
 use belfry_service::request::instant::rfc3339;
+use belfry_service::request::object::request;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -20,7 +23,9 @@ use utoipa::ToSchema;
 use self::access::InboxAccess;
 use crate::notifications::Id;
 use crate::openapi::{InboxProblems, closed_sets};
+use crate::paging::{NOT_FROM_PAGE, NextPage};
 use crate::problem::Problem;
+use crate::recipients::token::token_lifetime;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::query::{self, QueryParams};
 use crate::routes::{Routes, routes};
@@ -79,10 +84,9 @@ impl From<(InboxEntry, InboxMessageContent)> for InboxMessage {
 #[derive(Serialize, ToSchema)]
 pub struct InboxPage {
     pub data: Vec<InboxMessage>,
-    pub has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
-    pub next_cursor: Option<String>,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub next: NextPage,
     /// Number of unread messages in the whole inbox.
     pub unread: usize,
     /// Pass this as `Last-Event-ID` to the stream to receive every change after this page.
@@ -94,18 +98,23 @@ pub struct Unread {
     pub unread: usize,
 }
 
-#[derive(ToSchema)]
-pub struct InboxMark {
-    #[schema(max_items = 200)]
-    pub ids: Vec<String>,
-    pub state: closed_sets::InboxState,
+request! {
+    struct InboxMark {
+        ids: Vec<Key> = list(MAX_INBOX_MESSAGES, identifier(parse_message_id)).required(),
+        state: Option<MessageState> = line()
+            .parse(one_of(MessageState::ALL, MessageState::name, INVALID_STATE_MESSAGE))
+            .required()
+            .doc_as::<closed_sets::InboxState>(),
+    }
+
+    struct NewInboxToken {
+        /// The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
+        lasts: Option<Duration> = token_lifetime(),
+    }
 }
 
-#[derive(ToSchema)]
-pub struct NewInboxToken {
-    /// The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
-    #[schema(examples("15m"), required = false, nullable = false)]
-    pub lasts: Option<String>,
+fn parse_message_id(text: &str) -> Result<Key, &'static str> {
+    text.parse().or(Err("must be a message id: 24 hex digits"))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -144,7 +153,7 @@ async fn list(
     let limit = params.parsed("limit", "must be from 1 to 200", |text| {
         text.parse().ok().filter(|count| (1..=MAX_INBOX_MESSAGES).contains(count))
     });
-    let before_version = params.parsed("cursor", "must be the next_cursor of the previous page", query::decode_cursor);
+    let before_version = params.parsed("cursor", NOT_FROM_PAGE, query::decode_cursor);
     params.finish()?;
     let (inbox, now) =
         (api.call_store("inbox", api.services.inbox.load(&access.recipient_ref)).await?, api.deps.clock.now());
@@ -165,8 +174,7 @@ async fn list(
         api.call_store("inbox", api.services.inbox.load_messages(entries)).await?.into_iter().map(Into::into).collect();
     Ok(Json(InboxPage {
         data,
-        has_more,
-        next_cursor,
+        next: NextPage::new(next_cursor),
         unread: inbox.unread_count(now),
         last_event_id: inbox.version.to_string(),
     }))
@@ -191,21 +199,7 @@ async fn mark_messages(
     access: InboxAccess<CanSend>,
     request: Request,
 ) -> Result<Json<Unread>, Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        ["ids", "state"]
-            .iter()
-            .filter(|name| !object.has(name))
-            .for_each(|name| problems.add(object.pointer_to(name), "is required"));
-        let mut ids = Vec::new();
-        for (pointer, node) in object.list("ids", MAX_INBOX_MESSAGES, problems) {
-            match node.text().and_then(|id| id.parse().ok()) {
-                Some(id) => ids.push(id),
-                None => problems.add(pointer, "must be a message id: 24 hex digits"),
-            }
-        }
-        Some((ids, object.parse_text("state", problems, |text| text.parse().map_err(|_| INVALID_STATE_MESSAGE))?))
-    };
-    let (ids, state) = api.parse_fields(request, &["ids", "state"], parse).await?;
+    let (ids, state) = api.parse_fields(request, |InboxMark { ids, state }, _| Some((ids, state?))).await?;
     Ok(Json(Unread {
         unread: api.call_store("inbox", api.services.inbox.mark_messages(&access.recipient_ref, &ids, state)).await?,
     }))
@@ -253,7 +247,7 @@ async fn token(
     request: Request,
 ) -> Result<Json<InboxToken>, Problem> {
     let lifetime =
-        api.parse_fields(request, &["lasts"], |object, problems| Some(read_lifetime(object, problems))).await?;
+        api.parse_fields(request, |NewInboxToken { lasts }, _| lasts.or(Some(DEFAULT_TOKEN_LIFETIME))).await?;
     let expires_at = api.deps.clock.now().plus(lifetime);
     let recipient_ref = RecipientRef { owner: auth.caller.owner(), recipient };
     let token = api.services.recipient_tokens.issue_for_inbox(&recipient_ref, expires_at);

@@ -4,15 +4,17 @@ use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::ports::search::SearchQuery;
 use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::{ObjectReader, Problems, single_line};
-use belfry_service::request::json::{Node, Value};
+use belfry_service::request::fields::Problems;
+use belfry_service::request::json::Node;
+use belfry_service::request::object::{Field, RequestObject as _, members, request};
 use belfry_workflows::Cursor;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::filters::{self, BODY_FILTERS};
-use super::schema::NewCancellation;
+use super::filters::{self, Filter};
 use crate::openapi::BodyProblems;
+use crate::openapi::closed_sets::json_name;
+use crate::paging::NextPage;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -23,14 +25,25 @@ use crate::state::{Api, SharedApi};
 const PAGE_SIZE: u16 = 100;
 /// Prefix of a cursor that points into a workflow's triggers, which are cancelled before its notifications.
 const TRIGGER_CURSOR_PREFIX: &str = "triggers.";
-const REQUEST_FIELDS: &[&str] = &["filter", "dry_run", "why", "cursor"];
 /// Human-readable explanation of why resending a corrected campaign needs new idempotency keys. Programs should use
 /// [`CorrectedRunCode`].
 const NEEDS_NEW_KEYS_MESSAGE: &str = "Cancelled notifications are still deduplicated: a request with the same Idempotency-Key, or the same class \
      and unique, returns the original response and sends nothing. A corrected run needs new keys.";
 
+request! {
+    struct NewCancellation {
+        filter: Option<Filter> = nested::<Filter>().doc_required(),
+        /// Only count what would be cancelled.
+        dry_run: Field<bool> = boolean(),
+        /// The reason, recorded in the timelines. Required unless `dry_run` is set.
+        why: Field<String> = text(200),
+        /// The `next_cursor` of a previous response for the same filter.
+        cursor: Field<String> = text(64),
+    }
+}
+
 /// The result of one page of a bulk cancellation. Counts are of deliveries unless stated otherwise.
-#[derive(Debug, Default, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct CancellationPage {
     /// Echoes the request. If true, nothing was changed.
     pub dry_run: bool,
@@ -51,33 +64,31 @@ pub struct CancellationPage {
     /// attempt's outcome is unknown, or the delivery is part of a digest that was or is being sent.
     pub out: u32,
     /// Broadcasts that were paused because they would have created more matching notifications. Only on the first page.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub paused_broadcasts: Vec<String>,
     /// Triggers whose unfinished runs were cancelled, if the only filter is `workflow`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub cancelled_triggers: Vec<String>,
     /// Guidance on sending a corrected version.
     pub corrected_run: CorrectedRun,
-    pub has_more: bool,
-    /// Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty and still be followed by
-    /// more.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub next: NextPage,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct CorrectedRun {
-    pub code: CorrectedRunCode,
+    #[schema(value_type = CorrectedRunCode)]
+    pub code: String,
     /// Human-readable explanation.
-    pub text: &'static str,
+    pub text: String,
 }
 
 impl Default for CorrectedRun {
     fn default() -> Self {
-        Self { code: CorrectedRunCode::NeedsNewKeys, text: NEEDS_NEW_KEYS_MESSAGE }
+        Self { code: json_name(CorrectedRunCode::NeedsNewKeys), text: NEEDS_NEW_KEYS_MESSAGE.into() }
     }
 }
 
@@ -132,15 +143,8 @@ pub async fn cancel_many(
         let page = api.call_store("workflows", page).await?;
         cancelled_triggers = page.items.iter().map(ToString::to_string).collect();
         if let Some(cursor) = page.next_cursor {
-            let next_cursor = Some(format!("{TRIGGER_CURSOR_PREFIX}{cursor}"));
-            let empty_page = CancellationPage::default();
-            return Ok(Json(CancellationPage {
-                dry_run,
-                cancelled_triggers,
-                has_more: true,
-                next_cursor,
-                ..empty_page
-            }));
+            let next = NextPage::new(Some(format!("{TRIGGER_CURSOR_PREFIX}{cursor}")));
+            return Ok(Json(CancellationPage { dry_run, cancelled_triggers, next, ..CancellationPage::default() }));
         }
     }
     // Pause matching broadcasts before cancelling. Pages go from newest to oldest, so notifications that a broadcast
@@ -168,54 +172,35 @@ pub async fn cancel_many(
         paused_broadcasts: paused_broadcast_ids.iter().map(ToString::to_string).collect(),
         cancelled_triggers,
         corrected_run: CorrectedRun::default(),
-        has_more: page_result.next_cursor.is_some(),
-        next_cursor: page_result.next_cursor.map(encode_cursor),
+        next: NextPage::new(page_result.next_cursor.map(encode_cursor)),
     }))
 }
 
 fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<BulkCancelRequest, Problem> {
-    let mut problems = Problems::default();
-    let Some(object) = ObjectReader::open(node, "", REQUEST_FIELDS, &mut problems) else {
-        return Err(Problem::invalid(problems.into_sorted()));
-    };
-    let filter = object.get("filter").and_then(|node| ObjectReader::open(node, "/filter", BODY_FILTERS, &mut problems));
-    // Require a filter, so that a typo cannot cancel everything.
-    if filter.as_ref().is_none_or(|filter| filter.members().next().is_none()) {
-        problems.add("/filter", "must contain at least one filter");
-    }
-    let address_variant_hashes =
-        filter.as_ref().map(|filter| filters::address_variant_hashes(api, filter)).unwrap_or_default();
-    let has_one_filter = filter.as_ref().is_some_and(|filter| filter.members().count() == 1);
-    let query = filter.map(|filter| filters::parse_body(api, caller, &filter, &mut problems));
-    let dry_run = match object.get("dry_run").map(|node| &node.value) {
-        None => false,
-        Some(Value::Bool(dry_run)) => *dry_run,
-        Some(_) => {
-            problems.add("/dry_run", "must be true or false");
-            true
+    let validate = |mut request: NewCancellation, problems: &mut Problems| {
+        // Require a filter, so that a typo cannot cancel everything.
+        let filter_count = request.filter.as_ref().and(node.member("filter")).map_or(0, |node| members(node).count());
+        if filter_count == 0 {
+            problems.add("/filter", "must contain at least one filter");
         }
+        let dry_run = request.dry_run.take(problems).unwrap_or(request.dry_run.is_present());
+        if !dry_run && !request.why.is_present() {
+            problems.add("/why", "is required: the reason is recorded in the timelines for later reference");
+        }
+        let reason = request.why.take(problems).unwrap_or_default();
+        let filter = request.filter?;
+        let address_variant_hashes = filter.address_variant_hashes(api);
+        let mut query = problems.within("filter", |problems| filter.into_query(api, caller, problems));
+        let workflow = query.workflow.clone().filter(|_| filter_count == 1);
+        let workflow_cursor = workflow.and_then(|workflow| match node.member("cursor") {
+            None => Some((workflow, None)),
+            Some(node) => Some((workflow, Some(node.text()?.strip_prefix(TRIGGER_CURSOR_PREFIX)?.parse().ok()?))),
+        });
+        if workflow_cursor.is_none() {
+            query.after = filters::parse_cursor(request.cursor.take(problems), &query, problems);
+        }
+        query.limit = PAGE_SIZE;
+        Some(BulkCancelRequest { query, address_variant_hashes, workflow_cursor, dry_run, reason })
     };
-    if !dry_run && !object.has("why") {
-        problems.add("/why", "is required: the reason is recorded in the timelines for later reference");
-    }
-    let reason = object.text("why", single_line(200), &mut problems).unwrap_or_default();
-    let workflow = query.as_ref().and_then(|query| query.workflow.clone()).filter(|_| has_one_filter);
-    let workflow_cursor = workflow.and_then(|workflow| match object.get("cursor") {
-        None => Some((workflow, None)),
-        Some(node) => Some((workflow, Some(node.text()?.strip_prefix(TRIGGER_CURSOR_PREFIX)?.parse::<Cursor>().ok()?))),
-    });
-    let after = query
-        .as_ref()
-        .filter(|_| workflow_cursor.is_none())
-        .and_then(|query| filters::parse_cursor(&object, query, &mut problems));
-    match query {
-        Some(query) if problems.is_empty() => Ok(BulkCancelRequest {
-            query: SearchQuery { after, limit: PAGE_SIZE, ..query },
-            address_variant_hashes,
-            workflow_cursor,
-            dry_run,
-            reason,
-        }),
-        _ => Err(Problem::invalid(problems.into_sorted())),
-    }
+    NewCancellation::parse_with(node, validate).map_err(Problem::invalid)
 }

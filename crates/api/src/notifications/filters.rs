@@ -1,289 +1,154 @@
 //! Filters shared by search, list and bulk cancellation. Addresses, recipients and keys must not appear in URLs, so the
 //! list endpoint does not offer those filters.
 
+use std::collections::HashSet;
+
 use belfry_core::ports::search::{MAX_QUERY_IDS, NamedRecipient, SearchQuery};
 use belfry_domain::delivery::StateName;
-use belfry_domain::{ChannelKind, NotificationId};
+use belfry_domain::{ChannelKind, NotificationId, UnixMs};
 use belfry_service::accept::plan::{derive_notification_id, idempotency_key_error};
 use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::{ObjectReader, Problems, read_text, single_line};
-use belfry_service::request::{address, instant, phone};
-use utoipa::ToSchema;
+use belfry_service::request::fields::Problems;
+use belfry_service::request::object::{Field, request};
+use belfry_service::request::rules::{Reader, Rule};
+use belfry_service::request::schema::Object;
+use belfry_service::request::{address, instant, phone, rules};
 
 use crate::openapi::closed_sets;
 use crate::request::query::{QueryParams, decode_cursor};
 use crate::state::Api;
 
-/// The filters that a request body may contain.
-pub const BODY_FILTERS: &[&str] = &[
-    "address",
-    "recipient",
-    "reference",
-    "group",
-    "workflow",
-    "class",
-    "template",
-    "template_version",
-    "accepted_from",
-    "accepted_until",
-    "except_classes",
-    "asked_by",
-    "event_id",
-    "trace_id",
-    "provider_ref",
-    "keys",
-    "unique",
-    "state",
-    "channel",
-];
-
-/// Search filters. A notification must match all that are given.
-#[derive(ToSchema)]
-pub struct Search {
-    /// A complete email address, phone number, token or other address.
-    #[schema(min_length = 1, max_length = 4096, nullable = false, required = false)]
-    pub address: Option<String>,
-    /// Your own name for the recipient, as given in the request. The recipient does not have to be stored.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub recipient: Option<String>,
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub reference: Option<String>,
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub group: Option<String>,
-    /// The name of the workflow that sent the notification, or `@topic` for topic notifications.
-    #[schema(min_length = 1, max_length = 64, nullable = false, required = false)]
-    pub workflow: Option<String>,
-    #[schema(min_length = 1, max_length = 64, nullable = false, required = false)]
-    pub class: Option<String>,
-    /// A template's name.
-    #[schema(min_length = 1, max_length = 128, nullable = false, required = false)]
-    pub template: Option<String>,
-    /// A template version, as it appears in responses.
-    #[schema(min_length = 1, max_length = 128, nullable = false, required = false)]
-    pub template_version: Option<String>,
-    /// Accepted at or after this time.
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub accepted_from: Option<String>,
-    /// Accepted before this time.
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub accepted_until: Option<String>,
-    /// Excludes notifications of these classes.
-    #[schema(min_items = 1, max_items = 64, nullable = false, required = false)]
-    pub except_classes: Option<Vec<String>>,
-    /// Public name of the API key that made the request, or the name of an event source.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub asked_by: Option<String>,
-    /// Id of the event that the notification was created from.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub event_id: Option<String>,
-    /// The 32 hex digits in the request's `traceparent`.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub trace_id: Option<String>,
-    /// The provider's own id for one of the notification's deliveries.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub provider_ref: Option<String>,
-    /// Idempotency keys or batch item keys in your API key's namespace. Results are in this order.
-    #[schema(min_items = 1, max_items = 1000, nullable = false, required = false)]
-    pub keys: Option<Vec<String>>,
-    /// Business keys; requires `class`. Results are in this order. Cannot be combined with `keys`.
-    #[schema(min_items = 1, max_items = 1000, nullable = false, required = false)]
-    pub unique: Option<Vec<String>>,
-    /// The notification's state.
-    #[schema(nullable = false, required = false)]
-    pub state: Option<closed_sets::State>,
-    /// Matches notifications that have a delivery on this channel.
-    #[schema(nullable = false, required = false)]
-    pub channel: Option<closed_sets::Channel>,
-    #[schema(min_length = 1, max_length = 64, nullable = false, required = false)]
-    pub cursor: Option<String>,
-    #[schema(minimum = 1, maximum = 100, nullable = false, required = false)]
-    pub limit: Option<i64>,
+request! {
+    /// Selects the notifications to cancel. At least one filter is required, and all must match.
+    pub struct Filter {
+        /// A complete email address, phone number, token or other address.
+        pub address: Option<String> = text(4096),
+        /// Your own name for the recipient, as given in the request. The recipient does not have to be stored.
+        pub recipient: Option<String> = text(255),
+        pub reference: Option<String> = text(255),
+        pub group: Option<String> = text(255),
+        /// The name of the workflow that sent the notification, or `@topic` for topic notifications. If this is the only
+        /// filter, the workflow's unfinished runs are cancelled too.
+        pub workflow: Option<String> = text(64),
+        pub class: Option<String> = text(64),
+        /// A template's name.
+        pub template: Option<String> = text(128),
+        /// A template version, as it appears in responses.
+        pub template_version: Option<String> = text(128),
+        /// Accepted at or after this time.
+        pub accepted_from: Option<UnixMs> = timestamp(),
+        /// Accepted before this time.
+        pub accepted_until: Option<UnixMs> = timestamp(),
+        /// Excludes notifications of these classes.
+        // An empty list would satisfy a bulk cancellation's requirement of at least one filter.
+        pub except_classes: Vec<String> = non_empty_list(64, text(64), "must contain 1 to 64 class names"),
+        /// Public name of the API key that made the request, or the name of an event source.
+        pub asked_by: Option<String> = text(255),
+        /// Id of the event that the notification was created from.
+        pub event_id: Option<String> = text(255),
+        /// The 32 hex digits in the request's `traceparent`.
+        pub trace_id: Option<String> = text(255),
+        /// The provider's own id for one of the notification's deliveries.
+        pub provider_ref: Option<String> = text(255),
+        /// Idempotency keys or batch item keys in your API key's namespace. Results are in this order.
+        pub keys: Field<Vec<String>> = key_list(text(255).parse(parse_idempotency_key)),
+        /// Business keys; requires `class`. Results are in this order. Cannot be combined with `keys`.
+        pub unique: Field<Vec<String>> = key_list(text(255)),
+        /// The notification's state.
+        pub state: Option<StateName> = text(32)
+            .parse(|name| name.parse::<StateName>().map_err(|_| invalid_state_message()))
+            .doc_as::<closed_sets::State>(),
+        /// Matches notifications that have a delivery on this channel.
+        pub channel: Option<ChannelKind> = text(32)
+            .parse(|name| name.parse::<ChannelKind>().map_err(|_| invalid_channel_message()))
+            .doc_as::<closed_sets::Channel>(),
+    } => require_one_filter;
 }
 
-/// Selects the notifications to cancel. At least one filter is required, and all must match.
-#[derive(ToSchema)]
-#[schema(min_properties = 1)]
-pub struct Filter {
-    /// A complete email address, phone number, token or other address.
-    #[schema(min_length = 1, max_length = 4096, nullable = false, required = false)]
-    pub address: Option<String>,
-    /// Your own name for the recipient, as given in the request. The recipient does not have to be stored.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub recipient: Option<String>,
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub reference: Option<String>,
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub group: Option<String>,
-    /// The name of the workflow that sent the notification, or `@topic` for topic notifications. If this is the only
-    /// filter, the workflow's unfinished runs are cancelled too.
-    #[schema(min_length = 1, max_length = 64, nullable = false, required = false)]
-    pub workflow: Option<String>,
-    #[schema(min_length = 1, max_length = 64, nullable = false, required = false)]
-    pub class: Option<String>,
-    /// A template's name.
-    #[schema(min_length = 1, max_length = 128, nullable = false, required = false)]
-    pub template: Option<String>,
-    /// A template version, as it appears in responses.
-    #[schema(min_length = 1, max_length = 128, nullable = false, required = false)]
-    pub template_version: Option<String>,
-    /// Accepted at or after this time.
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub accepted_from: Option<String>,
-    /// Accepted before this time.
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub accepted_until: Option<String>,
-    /// Excludes notifications of these classes.
-    #[schema(min_items = 1, max_items = 64, nullable = false, required = false)]
-    pub except_classes: Option<Vec<String>>,
-    /// Public name of the API key that made the request, or the name of an event source.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub asked_by: Option<String>,
-    /// Id of the event that the notification was created from.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub event_id: Option<String>,
-    /// The 32 hex digits in the request's `traceparent`.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub trace_id: Option<String>,
-    /// The provider's own id for one of the notification's deliveries.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub provider_ref: Option<String>,
-    /// Idempotency keys or batch item keys in your API key's namespace. Results are in this order.
-    #[schema(min_items = 1, max_items = 1000, nullable = false, required = false)]
-    pub keys: Option<Vec<String>>,
-    /// Business keys; requires `class`. Results are in this order. Cannot be combined with `keys`.
-    #[schema(min_items = 1, max_items = 1000, nullable = false, required = false)]
-    pub unique: Option<Vec<String>>,
-    /// The notification's state.
-    #[schema(nullable = false, required = false)]
-    pub state: Option<closed_sets::State>,
-    /// Matches notifications that have a delivery on this channel.
-    #[schema(nullable = false, required = false)]
-    pub channel: Option<closed_sets::Channel>,
+const fn require_one_filter(schema: &mut Object) {
+    schema.min_properties = Some(1);
 }
 
-/// Returns the hashes of the other spellings of the `address` filter's value, under which records may also be stored.
-/// Excludes the hash in the query itself.
-pub fn address_variant_hashes(api: &Api, filters: &ObjectReader<'_, '_>) -> Vec<String> {
-    let Some(text) = filters.get("address").and_then(|node| node.text()) else { return Vec::new() };
-    address::all_hashes_inferring_channel(api.deps.intake.secret(), text).split_off(1)
+fn key_list<'a>(key: Rule<impl Reader<'a, String>>) -> Rule<impl Reader<'a, Vec<String>>> {
+    rules::non_empty_list(MAX_QUERY_IDS, key, format!("must contain 1 to {MAX_QUERY_IDS} items"))
 }
 
-/// Parses the filters of a request body into a query for the first page.
-pub(super) fn parse_body(
-    api: &Api,
-    caller: &Caller,
-    object: &ObjectReader<'_, '_>,
-    problems: &mut Problems,
-) -> SearchQuery {
-    let (owner, secret) = (caller.owner(), api.deps.intake.secret());
-    let mut text_field = |name: &str, max_len: usize| object.text(name, single_line(max_len), problems);
-    let (reference, class, group) = (text_field("reference", 255), text_field("class", 64), text_field("group", 255));
-    let (template, template_version) = (text_field("template", 128), text_field("template_version", 128));
-    let workflow = text_field("workflow", 64);
-    let address_hash =
-        text_field("address", 4096).map(|text| address::hash_inferring_channel(secret, &phone::normalize(&text)));
-    let recipient = text_field("recipient", 255)
-        .map(|name| NamedRecipient { hash: address::recipient_hash(secret, &owner, &name), name });
-    let [asked_by, event_id, trace_id, provider_ref] =
-        ["asked_by", "event_id", "trace_id", "provider_ref"].map(|name| text_field(name, 255));
-    let state = text_field("state", 32).map(|text| text.parse::<StateName>().ok());
-    let channel = text_field("channel", 32).map(|text| text.parse::<ChannelKind>().ok());
-    for (name, detail, is_valid) in [
-        ("state", invalid_state_message(), state.map(|parsed| parsed.is_some())),
-        ("channel", invalid_channel_message(), channel.map(|parsed| parsed.is_some())),
-    ] {
-        if is_valid == Some(false) {
-            problems.add(object.pointer_to(name), detail);
+fn parse_idempotency_key(key: &str) -> Result<String, &'static str> {
+    idempotency_key_error(key).map_or_else(|| Ok(key.to_owned()), Err)
+}
+
+impl Filter {
+    /// Returns the hashes of the other spellings of `address`, under which records may also be stored. Excludes the
+    /// hash in the query itself.
+    pub fn address_variant_hashes(&self, api: &Api) -> Vec<String> {
+        let Some(text) = &self.address else { return Vec::new() };
+        address::all_hashes_inferring_channel(api.deps.intake.secret(), text).split_off(1)
+    }
+
+    /// Returns the query for the first page.
+    pub(super) fn into_query(mut self, api: &Api, caller: &Caller, problems: &mut Problems) -> SearchQuery {
+        let owner = caller.owner();
+        let secret = api.deps.intake.secret();
+        let ids = self.take_ids(caller, problems);
+        if self.accepted_from.zip(self.accepted_until).is_some_and(|(from, until)| from >= until) {
+            problems.add("/accepted_until", INVERTED_RANGE_MESSAGE);
+        }
+        let to_recipient = |name: String| NamedRecipient { hash: address::recipient_hash(secret, &owner, &name), name };
+        SearchQuery {
+            address_hash: self.address.map(|text| address::hash_inferring_channel(secret, &phone::normalize(&text))),
+            recipient: self.recipient.map(to_recipient),
+            excluded_classes: self.except_classes,
+            requested_by: self.asked_by,
+            reference: self.reference,
+            state: self.state,
+            class: self.class,
+            channel: self.channel,
+            group: self.group,
+            workflow: self.workflow,
+            event_id: self.event_id,
+            trace_id: self.trace_id,
+            provider_ref: self.provider_ref,
+            template: self.template,
+            template_version: self.template_version,
+            accepted_from: self.accepted_from,
+            accepted_until: self.accepted_until,
+            ids,
+            ..SearchQuery::for_owner(owner)
         }
     }
-    let ids = parse_ids(caller, class.as_deref(), object, problems);
-    let accepted_range = ["accepted_from", "accepted_until"].map(|name| object.instant(name, problems));
-    if let [Some(from), Some(until)] = accepted_range
-        && from >= until
-    {
-        problems.add(object.pointer_to("accepted_until"), INVERTED_RANGE_MESSAGE);
-    }
-    SearchQuery {
-        reference,
-        state: state.flatten(),
-        class,
-        channel: channel.flatten(),
-        group,
-        workflow,
-        address_hash,
-        recipient,
-        excluded_classes: parse_except_classes(object, problems),
-        requested_by: asked_by,
-        event_id,
-        trace_id,
-        provider_ref,
-        template,
-        template_version,
-        accepted_from: accepted_range[0],
-        accepted_until: accepted_range[1],
-        ids,
-        ..SearchQuery::for_owner(owner)
-    }
-}
 
-fn parse_except_classes(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Vec<String> {
-    let items = object.list("except_classes", 64, problems);
-    // Reject an empty list: it would satisfy a bulk cancellation's requirement of at least one filter.
-    if items.is_empty() && object.has("except_classes") {
-        problems.add(object.pointer_to("except_classes"), "must contain 1 to 64 class names");
+    /// Returns the distinct notification ids that `keys` or `unique` refer to.
+    fn take_ids(&mut self, caller: &Caller, problems: &mut Problems) -> Option<Vec<NotificationId>> {
+        let keys = match (self.keys.is_present(), self.unique.is_present()) {
+            (false, false) => return None,
+            (true, true) => {
+                let detail = "cannot be combined with `keys`: a notification is identified by one or the other";
+                problems.add("/unique", detail);
+                return None;
+            }
+            (true, false) => self.keys.take(problems),
+            (false, true) => {
+                if self.class.is_none() {
+                    let detail =
+                        "requires `class`: the same value in another class identifies a different notification";
+                    problems.add("/unique", detail);
+                }
+                self.unique.take(problems)
+            }
+        };
+        let class = self.class.as_deref().filter(|_| self.unique.is_present());
+        let to_id = |key: &String| derive_notification_id(caller, key, class.map(|class| (class, key.as_str())));
+        let mut seen_ids = HashSet::new();
+        Some(keys.iter().flatten().map(to_id).filter(|id| seen_ids.insert(*id)).collect())
     }
-    items.into_iter().filter_map(|(pointer, node)| read_text(node, &pointer, single_line(64), problems)).collect()
-}
-
-/// Returns the distinct notification ids that `keys` or `unique` refer to.
-fn parse_ids(
-    caller: &Caller,
-    class: Option<&str>,
-    object: &ObjectReader<'_, '_>,
-    problems: &mut Problems,
-) -> Option<Vec<NotificationId>> {
-    if object.has("keys") && object.has("unique") {
-        problems.add(
-            object.pointer_to("unique"),
-            "cannot be combined with `keys`: a notification is identified by one or the other",
-        );
-        return None;
-    }
-    if object.has("unique") && class.is_none() {
-        problems.add(
-            object.pointer_to("unique"),
-            "requires `class`: the same value in another class identifies a different notification",
-        );
-    }
-    let field_name = ["keys", "unique"].into_iter().find(|field_name| object.has(field_name))?;
-    let items = object.list(field_name, MAX_QUERY_IDS, problems);
-    if items.is_empty() {
-        problems.add(object.pointer_to(field_name), format!("must contain 1 to {MAX_QUERY_IDS} items"));
-    }
-    let mut distinct_ids = Vec::with_capacity(items.len());
-    let mut seen_ids = std::collections::HashSet::new();
-    for (pointer, node) in items {
-        let Some(key) = read_text(node, &pointer, single_line(255), problems) else { continue };
-        if let Some(detail) = idempotency_key_error(&key).filter(|_| field_name == "keys") {
-            problems.add(pointer, detail);
-            continue;
-        }
-        let business_key = class.filter(|_| field_name == "unique").map(|class| (class, key.as_str()));
-        let id = derive_notification_id(caller, &key, business_key);
-        if seen_ids.insert(id) {
-            distinct_ids.push(id);
-        }
-    }
-    Some(distinct_ids)
 }
 
 /// Parses the body's `cursor` into the position to continue after.
-pub(super) fn parse_cursor(object: &ObjectReader<'_, '_>, query: &SearchQuery, problems: &mut Problems) -> Option<u64> {
-    let position = decode_cursor(&object.text("cursor", single_line(64), problems)?);
+pub(super) fn parse_cursor(cursor: Option<String>, query: &SearchQuery, problems: &mut Problems) -> Option<u64> {
+    let position = decode_cursor(&cursor?);
     let max_position = query.ids.as_ref().map_or(u64::MAX, |ids| ids.len() as u64);
     if position.is_none_or(|offset| offset > max_position) {
-        problems
-            .add(object.pointer_to("cursor"), "must be a `next_cursor` returned by this endpoint for the same filters");
+        problems.add("/cursor", "must be a `next_cursor` returned by this endpoint for the same filters");
     }
     position
 }

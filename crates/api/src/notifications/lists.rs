@@ -7,14 +7,17 @@ use belfry_core::ports::search::SearchQuery;
 use belfry_domain::notification::NotificationRecord;
 use belfry_service::deliveries::search::search_all_spellings;
 use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::{ObjectReader, Problems};
+use belfry_service::request::fields::Problems;
+use belfry_service::request::object::request;
+use belfry_service::request::schema::{Object, property};
 
-use super::filters::{self, Search};
+use super::filters::{self, Filter};
 use super::view::{DetailLevel, NotificationList, NotificationView};
 use crate::openapi::{BodyProblems, ListProblems, closed_sets};
+use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};
-use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
 use crate::restore::wait_context;
 use crate::state::{Api, SharedApi};
@@ -36,29 +39,33 @@ pub const LIST_PARAMETERS: &[&str] = &[
     "cursor",
     "limit",
 ];
-pub const SEARCH_FIELDS: &[&str] = &[
-    "address",
-    "recipient",
-    "reference",
-    "group",
-    "workflow",
-    "class",
-    "template",
-    "template_version",
-    "accepted_from",
-    "accepted_until",
-    "except_classes",
-    "asked_by",
-    "event_id",
-    "trace_id",
-    "provider_ref",
-    "keys",
-    "unique",
-    "state",
-    "channel",
-    "cursor",
-    "limit",
-];
+type NotificationPager = Pager<u64, DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE>;
+
+request! {
+    /// Search filters. A notification must match all that are given.
+    pub struct Search {
+        #[flatten]
+        pub filter: Filter,
+        pub cursor: Option<String> = text(64),
+        pub limit: Option<u16> = integer_in::<u16>(1..=MAX_PAGE_SIZE.into(), "must be a number from 1 to 100"),
+    } => describe_workflow_filter;
+}
+
+/// Leaves out what the `workflow` filter does in a cancellation.
+fn describe_workflow_filter(schema: &mut Object) {
+    if let Some(workflow) = property(schema, "workflow") {
+        let description = "The name of the workflow that sent the notification, or `@topic` for topic notifications.";
+        workflow.description = Some(description.into());
+    }
+}
+
+impl Search {
+    pub fn into_query(self, api: &Api, caller: &Caller, problems: &mut Problems) -> SearchQuery {
+        let query = self.filter.into_query(api, caller, problems);
+        let after = filters::parse_cursor(self.cursor, &query, problems);
+        SearchQuery { after, limit: self.limit.unwrap_or(DEFAULT_PAGE_SIZE), ..query }
+    }
+}
 
 /// List notifications
 ///
@@ -94,14 +101,7 @@ pub const SEARCH_FIELDS: &[&str] = &[
             format = DateTime,
             description = "Only return notifications accepted before this time."
         ),
-        (
-            "cursor" = Option<String>,
-            Query,
-            min_length = 1,
-            max_length = 64,
-            description = "The `next_cursor` of the previous page."
-        ),
-        ("limit" = Option<u16>, Query, minimum = 1, maximum = 100, description = "Page size. Defaults to 50.")
+        NotificationPager
     ),
     responses((status = 200, description = "A page of matching notifications.", body = NotificationList), ListProblems),
     security(("key" = []))
@@ -112,15 +112,8 @@ pub async fn list(
     uri: Uri,
 ) -> Result<Json<NotificationList>, Problem> {
     let mut params = QueryParams::from_uri(&uri, LIST_PARAMETERS);
-    let query = SearchQuery {
-        after: params.parsed("cursor", "must be a `next_cursor` returned by this endpoint", decode_cursor),
-        limit: params
-            .parsed("limit", "must be a number from 1 to 100", |text| {
-                text.parse().ok().filter(|limit| (1..=MAX_PAGE_SIZE).contains(limit))
-            })
-            .unwrap_or(DEFAULT_PAGE_SIZE),
-        ..filters::parse_params(&auth.caller, &mut params)
-    };
+    let Pager { after, limit } = NotificationPager::read(&mut params, NOT_FROM_ENDPOINT, decode_cursor);
+    let query = SearchQuery { after, limit, ..filters::parse_params(&auth.caller, &mut params) };
     params.finish()?;
     load_page(&api, query, &[]).await
 }
@@ -143,28 +136,10 @@ pub async fn search(
     request: Request,
 ) -> Result<Json<NotificationList>, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let node = parse_json(&body.bytes)?;
-    let mut problems = Problems::default();
-    let object = ObjectReader::open(&node, "", SEARCH_FIELDS, &mut problems);
-    let address_variant_hashes =
-        object.as_ref().map(|object| filters::address_variant_hashes(&api, object)).unwrap_or_default();
-    let query = object.map(|object| parse_search(&api, &auth.caller, &object, &mut problems));
-    match query {
-        Some(query) if problems.is_empty() => load_page(&api, query, &address_variant_hashes).await,
-        _ => Err(Problem::invalid(problems.into_sorted())),
-    }
-}
-
-pub fn parse_search(api: &Api, caller: &Caller, object: &ObjectReader<'_, '_>, problems: &mut Problems) -> SearchQuery {
-    let query = filters::parse_body(api, caller, object, problems);
-    let after = filters::parse_cursor(object, &query, problems);
-    let limit = object.integer("limit", problems);
-    let valid_limit =
-        limit.and_then(|limit| u16::try_from(limit).ok()).filter(|limit| (1..=MAX_PAGE_SIZE).contains(limit));
-    if limit.is_some() && valid_limit.is_none() {
-        problems.add(object.pointer_to("limit"), "must be a number from 1 to 100");
-    }
-    SearchQuery { after, limit: valid_limit.unwrap_or(DEFAULT_PAGE_SIZE), ..query }
+    let (address_variant_hashes, query) = body.parse(|search: Search, problems| {
+        Some((search.filter.address_variant_hashes(&api), search.into_query(&api, &auth.caller, problems)))
+    })?;
+    load_page(&api, query, &address_variant_hashes).await
 }
 
 pub async fn load_page(
@@ -186,9 +161,5 @@ pub async fn load_page(
         }
         view
     };
-    Ok(Json(NotificationList {
-        data: page.records.iter().map(to_view).collect(),
-        has_more: page.next_cursor.is_some(),
-        next_cursor: page.next_cursor.map(encode_cursor),
-    }))
+    Ok(Json(Page::new(page.records.iter().map(to_view), page.next_cursor.map(encode_cursor))))
 }

@@ -3,8 +3,6 @@
 pub mod cancellations;
 pub mod filters;
 pub mod lists;
-pub mod push_schema;
-pub mod schema;
 pub(crate) mod stored_content;
 pub mod timeline;
 pub mod view;
@@ -21,17 +19,19 @@ use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{DeliveryId, NotificationId};
 use belfry_service::accept::Candidate;
-use belfry_service::accept::batch::{self, BatchItem};
+use belfry_service::accept::batch::{self, BatchItem, NewBatch};
 use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::plan::Arrival;
+use belfry_service::accept::request::NewNotification;
 use belfry_service::accept::response::{AcceptOutcome, Receipt};
 use belfry_service::accept::stored_recipients::{
     RequestContext, StoredRecipients, find_recipient_id, may_name_recipient,
 };
 use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
+use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::{RawJson, parse_lenient};
+use belfry_service::request::object::request;
 
 use crate::openapi::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
 use crate::problem::{Code, Problem};
@@ -40,11 +40,10 @@ use crate::request::body::{
     BufferedBody, MAX_BATCH_BYTES, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, OFFLOAD_THRESHOLD_BYTES,
     parse_json, parse_notification,
 };
-use crate::request::headers::{IDEMPOTENCY_REPLAYED, idempotency_key, traceparent};
+use crate::request::headers::{IDEMPOTENCY_REPLAYED, KeyHeader, idempotency_key, traceparent};
 use crate::restore::wait_context;
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-use schema::{Cancel, KeyHeader, NewBatch, NewNotification};
 use stored_content::load_brands_and_templates;
 use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, NotificationView, Taken};
 
@@ -367,6 +366,13 @@ pub async fn read_by_delivery(
     Ok(Json(NotificationView::new(&record, DetailLevel::Full, &wait_context(&api).await)))
 }
 
+request! {
+    struct Cancel {
+        /// The reason, recorded in the timeline.
+        why: Option<String> = text(200),
+    }
+}
+
 /// Cancel one notification
 ///
 /// Stops all further attempts, including for deliveries that are being sent right now. Safe to repeat.
@@ -393,19 +399,8 @@ pub async fn cancel(
     Id(id): Id<NotificationId>,
     request: Request,
 ) -> Result<Json<Cancellation>, Problem> {
-    let reason = match api.optional_json_body(request, MAX_BODY_BYTES).await? {
-        None => String::new(),
-        Some(body) => {
-            let node = parse_json(&body.bytes)?;
-            let mut problems = Problems::default();
-            let object = ObjectReader::open(&node, "", &["why"], &mut problems);
-            let reason = object.and_then(|object| object.text("why", single_line(200), &mut problems));
-            if !problems.is_empty() {
-                return Err(Problem::invalid(problems.into_sorted()));
-            }
-            reason.unwrap_or_default()
-        }
-    };
+    let body = api.optional_json_body(request, MAX_BODY_BYTES).await?;
+    let reason = body.parse(|Cancel { why }, _| Some(why.unwrap_or_default()))?;
     let cancel_result = api.call_store("apply", api.services.deliveries.cancel(&auth.caller, id, &reason)).await?;
     let (outcome, record) = cancel_result.ok_or_else(Problem::not_found)?;
     let to_strings = |ids: &[DeliveryId]| ids.iter().map(ToString::to_string).collect();

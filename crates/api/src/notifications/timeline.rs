@@ -1,17 +1,15 @@
 //! The API representation of a delivery's timeline.
 
-use belfry_domain::delivery::{DeferReason, StateName};
-use belfry_domain::outcome::{OutcomeKind, ReasonCode};
 use belfry_domain::report::DeliveryReport;
-use belfry_domain::timeline::{EntryPoint, ReceiptKind, Resolution, TimelineEntry, TimelineEvent};
+use belfry_domain::timeline::{TimelineEntry, TimelineEvent};
 use belfry_service::request::instant::rfc3339;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::openapi::closed_sets;
 
 /// One event in a delivery's timeline. Which optional fields are present depends on `what`.
-#[derive(Debug, Default, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[schema(as = TimelineEntry)]
 pub struct TimelineEntryView {
     #[schema(format = DateTime)]
@@ -20,7 +18,7 @@ pub struct TimelineEntryView {
     /// `cap_full` (a cap that suppresses is full until `until`), `folded` (merged into a digest), `looked_up`,
     /// `escalated`, `failed_over` (`text` gives both providers and the cause), `readdressed` (switched to a newer token
     /// of the same device), `stop_asked`, `receipt`, `redriven`, `sent_again`, `resolved`, `ended`.
-    pub what: &'static str,
+    pub what: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub send: Option<u32>,
@@ -31,11 +29,11 @@ pub struct TimelineEntryView {
     pub attempt: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = closed_sets::Outcome, required = false)]
-    pub outcome: Option<OutcomeKind>,
+    pub outcome: Option<String>,
     /// A stable, machine-readable reason code.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = closed_sets::Why, required = false)]
-    pub why: Option<ReasonCode>,
+    pub why: Option<String>,
     /// The reason as text: the provider's response (with addresses masked), or what an operator wrote.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -57,7 +55,7 @@ pub struct TimelineEntryView {
     pub until: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub deferred_for: Option<&'static str>,
+    pub deferred_for: Option<String>,
     /// The configured name of the cap that is full.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -84,40 +82,40 @@ pub struct TimelineEntryView {
     pub by: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub via: Option<&'static str>,
+    pub via: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub receipt: Option<&'static str>,
+    pub receipt: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub resolution: Option<&'static str>,
+    pub resolution: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = closed_sets::State, required = false)]
-    pub state: Option<StateName>,
+    pub state: Option<String>,
 }
 
 impl TimelineEntryView {
     fn merged_into_digest(digest_id: String, common_fields: Self) -> Self {
-        Self { what: "folded", into: Some(digest_id), ..common_fields }
+        Self { what: "folded".into(), into: Some(digest_id), ..common_fields }
     }
 
     fn from_report(report: &DeliveryReport, common_fields: Self) -> Self {
         let DeliveryReport { status, reason, .. } = report;
         Self {
-            what: "receipt",
-            receipt: Some(status.name()),
-            why: Some(reason.code),
+            what: "receipt".into(),
+            receipt: Some(status.name().into()),
+            why: Some(reason.code.name().into()),
             text: reason.detail.clone(),
             ..common_fields
         }
     }
 
     fn stop_requested(requester: String, reason: Option<String>, common_fields: Self) -> Self {
-        Self { what: "stop_asked", by: Some(requester), text: reason, ..common_fields }
+        Self { what: "stop_asked".into(), by: Some(requester), text: reason, ..common_fields }
     }
 
     fn cap_full(cap: &str, until: &str, common_fields: Self) -> Self {
-        Self { what: "cap_full", until: Some(until.to_owned()), cap: Some(cap.to_owned()), ..common_fields }
+        Self { what: "cap_full".into(), until: Some(until.to_owned()), cap: Some(cap.to_owned()), ..common_fields }
     }
 
     #[must_use]
@@ -127,40 +125,40 @@ impl TimelineEntryView {
         let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
         match &entry.event {
             TimelineEvent::Received { entry_point } => {
-                Self { what: "received", via: Some(EntryPoint::name(*entry_point)), ..common_fields }
+                Self { what: "received".into(), via: Some(entry_point.name().into()), ..common_fields }
             }
             TimelineEvent::Attempt { send, attempt, claim, outcome, reason, duration } => Self {
-                what: "attempt",
+                what: "attempt".into(),
                 send: Some(*send),
                 attempt: Some(*attempt),
                 worker: Some(claim.worker.clone()),
                 fence: Some(claim.fence),
-                outcome: Some(*outcome),
-                why: Some(reason.code),
+                outcome: Some(outcome.name().into()),
+                why: Some(reason.code.name().into()),
                 text: Some(reason.detail.clone().unwrap_or_else(|| reason.describe())),
                 took_ms: Some(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)),
                 ..common_fields
             },
             TimelineEvent::LeaseExpired { claim, may_have_sent } => Self {
-                what: "lapsed",
+                what: "lapsed".into(),
                 worker: Some(claim.worker.clone()),
                 fence: Some(claim.fence),
                 may_have_sent: Some(*may_have_sent),
                 ..common_fields
             },
             TimelineEvent::StaleReport { claim, outcome, reason } => Self {
-                what: "stale_report",
+                what: "stale_report".into(),
                 worker: Some(claim.worker.clone()),
                 fence: Some(claim.fence),
-                outcome: Some(*outcome),
-                why: Some(reason.code),
+                outcome: Some(outcome.name().into()),
+                why: Some(reason.code.name().into()),
                 text: Some(reason.detail.clone().unwrap_or_else(|| reason.describe())),
                 ..common_fields
             },
             TimelineEvent::Deferred { until, reason, cap, count } => Self {
-                what: "deferred",
+                what: "deferred".into(),
                 until: Some(rfc3339(*until)),
-                deferred_for: Some(DeferReason::name(*reason)),
+                deferred_for: Some(reason.name().into()),
                 cap: cap.clone(),
                 times: (*count > 1).then_some(*count),
                 ..common_fields
@@ -169,34 +167,40 @@ impl TimelineEntryView {
             TimelineEvent::MergedIntoDigest { digest_id } => {
                 Self::merged_into_digest(digest_id.to_string(), common_fields)
             }
-            TimelineEvent::LookedUp { found } => Self { what: "looked_up", found: Some(*found), ..common_fields },
-            TimelineEvent::Escalated => Self { what: "escalated", ..common_fields },
+            TimelineEvent::LookedUp { found } => {
+                Self { what: "looked_up".into(), found: Some(*found), ..common_fields }
+            }
+            TimelineEvent::Escalated => Self { what: "escalated".into(), ..common_fields },
             TimelineEvent::FailedOver { from, to, cause, .. } => Self {
-                what: "failed_over",
+                what: "failed_over".into(),
                 from: Some(from.clone()),
                 text: Some(format!("from {from} to {to}: {}", cause.describe())),
                 ..common_fields
             },
-            TimelineEvent::TokenChanged => Self { what: "readdressed", ..common_fields },
+            TimelineEvent::TokenChanged => Self { what: "readdressed".into(), ..common_fields },
             TimelineEvent::StopRequested { actor, reason } => {
                 Self::stop_requested(actor.clone(), non_empty(reason), common_fields)
             }
             TimelineEvent::Receipt { kind } => {
-                Self { what: "receipt", receipt: Some(ReceiptKind::name(*kind)), ..common_fields }
+                Self { what: "receipt".into(), receipt: Some(kind.name().into()), ..common_fields }
             }
             TimelineEvent::Reported(report) => Self::from_report(report, common_fields),
-            TimelineEvent::Redriven { actor } => Self { what: "redriven", by: Some(actor.clone()), ..common_fields },
+            TimelineEvent::Redriven { actor } => {
+                Self { what: "redriven".into(), by: Some(actor.clone()), ..common_fields }
+            }
             TimelineEvent::SentAgain { actor, send } => {
-                Self { what: "sent_again", by: Some(actor.clone()), send: Some(*send), ..common_fields }
+                Self { what: "sent_again".into(), by: Some(actor.clone()), send: Some(*send), ..common_fields }
             }
             TimelineEvent::Resolved { actor, to, reason } => Self {
-                what: "resolved",
+                what: "resolved".into(),
                 by: Some(actor.clone()),
-                resolution: Some(Resolution::name(*to)),
+                resolution: Some(to.name().into()),
                 text: non_empty(reason),
                 ..common_fields
             },
-            TimelineEvent::Ended { state } => Self { what: "ended", state: Some(*state), ..common_fields },
+            TimelineEvent::Ended { state } => {
+                Self { what: "ended".into(), state: Some(state.name().into()), ..common_fields }
+            }
         }
     }
 }

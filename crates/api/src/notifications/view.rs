@@ -1,4 +1,6 @@
 //! The API representations of notifications and deliveries.
+//!
+//! The CLI also reads a [`Receipt`] as a [`NotificationView`], so the fields that a receipt lacks have defaults.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,24 +8,24 @@ use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::delivery::{State, StateName};
-use belfry_domain::device::{SkipReason, SkippedDevice};
+use belfry_domain::device::SkippedDevice;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::warm_up::EffectivePace;
 use belfry_domain::{ChannelKind, Delivery, Notification, UnixMs, plural};
 use belfry_service::accept::response::Receipt;
 use belfry_service::pauses::{ActivePauses, describe_pause_target};
 use belfry_service::request::instant::rfc3339;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use super::schema::DeviceKind;
 use super::timeline::TimelineEntryView;
 use crate::openapi::closed_sets;
+use crate::paging::{Page, page};
 use crate::workflows::run_view::SendingStep;
 
 /// A notification and its current state.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Notification)]
 pub struct NotificationView {
     #[schema(pattern = "^ntf_[0-9a-f]{24}$", examples("ntf_a442d9c1608d0723a015e185"))]
@@ -31,14 +33,14 @@ pub struct NotificationView {
     pub class: String,
     /// The state of the notification's least finished delivery.
     #[schema(value_type = closed_sets::State)]
-    pub state: StateName,
+    pub state: String,
     /// `in_digest` if `state` is `cancelled` because the notification was merged into a digest. Show it to people
     /// instead of `state`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("in_digest"))]
-    pub display_state: Option<&'static str>,
+    pub display_state: Option<String>,
     /// The digests that this notification's deliveries were merged into.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub in_digests: Vec<String>,
     #[schema(format = DateTime)]
@@ -46,7 +48,8 @@ pub struct NotificationView {
     /// Duplicate requests are recognised until this time.
     #[schema(format = DateTime)]
     pub remembered_until: String,
-    #[schema(format = DateTime)]
+    #[serde(default)]
+    #[schema(format = DateTime, required = true)]
     pub expires_at: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
@@ -91,7 +94,7 @@ pub struct NotificationView {
     #[schema(nullable = false)]
     pub digest: Option<String>,
     /// For a digest: the notifications that it contains, oldest first.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false, max_items = 100)]
     pub gathered: Vec<String>,
     /// Public name of the API key that sent the request or created the schedule or broadcast. For an event, the name of
@@ -104,32 +107,34 @@ pub struct NotificationView {
     #[schema(nullable = false)]
     pub event_id: Option<String>,
     /// The number of duplicate requests recognised so far.
+    #[serde(default)]
+    #[schema(required = true)]
     pub repeats: u32,
     pub deliveries: Vec<DeliveryView>,
     /// The recipient's devices that were skipped because their tokens were dead or quarantined when the notification
     /// was accepted.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false, max_items = 40)]
     pub left_out: Vec<LeftOutView>,
 }
 
 /// A stored device that was skipped.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = LeftOut)]
 pub struct LeftOutView {
     /// The device id.
     pub device: String,
-    #[schema(value_type = DeviceKind)]
-    pub kind: ChannelKind,
+    #[schema(value_type = closed_sets::DeviceKind)]
+    pub kind: String,
     #[schema(value_type = closed_sets::LeftOutWhy)]
-    pub why: SkipReason,
+    pub why: String,
     /// When the token became dead or quarantined, as known when the notification was accepted.
     #[schema(format = DateTime)]
     pub since: String,
 }
 
 /// A delivery's target device, as it was when the notification was accepted.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = DeliveryDevice)]
 pub struct DeliveryDeviceView {
     /// The device id, if it is a stored device.
@@ -145,7 +150,7 @@ pub struct DeliveryDeviceView {
 }
 
 /// The template version that was pinned when the notification was accepted.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Template)]
 pub struct TemplateView {
     pub name: String,
@@ -154,17 +159,23 @@ pub struct TemplateView {
 }
 
 /// A delivery and its current state.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Delivery)]
 pub struct DeliveryView {
     #[schema(pattern = "^dlv_[0-9a-f]{24}$", examples("dlv_a442935c72d410964c9d5c2b"))]
     pub id: String,
+    #[serde(default)]
+    #[schema(required = true)]
     pub notification: String,
     #[schema(value_type = closed_sets::Channel)]
-    pub channel: ChannelKind,
+    pub channel: String,
     /// Identifies the address within the notification: `to`, `cc/0`, `device/2`.
+    #[serde(default)]
+    #[schema(required = true)]
     pub slot: String,
     /// The address, masked.
+    #[serde(default)]
+    #[schema(required = true)]
     pub address: String,
     /// In the results of a search by address: whether this delivery is to that address.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -175,23 +186,33 @@ pub struct DeliveryView {
     #[schema(nullable = false)]
     pub device: Option<DeliveryDeviceView>,
     #[schema(value_type = closed_sets::State)]
-    pub state: StateName,
+    pub state: String,
     /// `in_digest` if `state` is `cancelled` because the delivery was merged into the digest `folded_into`. Show it to
     /// people instead of `state`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("in_digest"))]
-    pub display_state: Option<&'static str>,
+    pub display_state: Option<String>,
     /// The delivery's status and its cause, as one human-readable sentence.
     pub reason: String,
     /// Whether the delivery has ended. Only a receipt or a manual action can still change it.
+    #[serde(default)]
+    #[schema(required = true)]
     pub ended: bool,
     /// Whether a copy may have arrived: a provider call of any send was accepted or has an unknown outcome, or a
     /// receipt or an operator marked the delivery as *delivered*.
+    #[serde(default)]
+    #[schema(required = true)]
     pub may_have_arrived: bool,
     /// Number of the current send, for `after_send`.
+    #[serde(default)]
+    #[schema(required = true)]
     pub send: u32,
     /// The number of provider calls within the current send.
+    #[serde(default)]
+    #[schema(required = true)]
     pub attempts: u32,
+    #[serde(default)]
+    #[schema(required = true)]
     pub provider: String,
     /// The digest that this delivery was merged into, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -202,7 +223,8 @@ pub struct DeliveryView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
     pub due_at: Option<String>,
-    #[schema(format = DateTime)]
+    #[serde(default)]
+    #[schema(format = DateTime, required = true)]
     pub expires_at: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
@@ -226,16 +248,10 @@ pub struct DeliveryView {
     pub timeline_left_out: Option<u32>,
 }
 
-/// One page of notifications, newest first.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct NotificationList {
-    pub data: Vec<NotificationView>,
-    pub has_more: bool,
-    /// Send as `cursor` to get the next page. Present when `has_more` is true.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(
+    /// One page of notifications, newest first.
+    NotificationList = Page<NotificationView>
+);
 
 /// The result for one item of a batch.
 #[derive(Debug, Serialize, ToSchema)]
@@ -269,7 +285,7 @@ pub enum Taken {
 }
 
 /// The result of a cancellation.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Cancellation {
     pub notification: NotificationView,
     /// Deliveries that were cancelled and will not be sent.
@@ -342,7 +358,7 @@ impl NotificationView {
         Self {
             id: notification.id.to_string(),
             class: notification.class.clone(),
-            state: record.state(),
+            state: record.state().name().into(),
             display_state: display_state(record.state(), !digest_ids.is_empty()),
             in_digests: digest_ids.iter().map(ToString::to_string).collect(),
             created_at: rfc3339(notification.created_at),
@@ -383,8 +399,8 @@ impl LeftOutView {
     fn new(skipped: &SkippedDevice) -> Self {
         Self {
             device: skipped.device_id.clone(),
-            kind: skipped.channel,
-            why: skipped.reason,
+            kind: skipped.channel.name().into(),
+            why: skipped.reason.name().into(),
             since: rfc3339(skipped.since),
         }
     }
@@ -399,8 +415,8 @@ impl DeliveryDeviceView {
     }
 }
 
-fn display_state(state: StateName, is_merged: bool) -> Option<&'static str> {
-    (is_merged && state == StateName::Cancelled).then_some("in_digest")
+fn display_state(state: StateName, is_merged: bool) -> Option<String> {
+    (is_merged && state == StateName::Cancelled).then(|| "in_digest".into())
 }
 
 /// Returns the next attempt time to display. For a deferred delivery this is the end of the deferral (a cap or quiet
@@ -429,12 +445,12 @@ impl DeliveryView {
         Self {
             id: delivery.id.to_string(),
             notification: delivery.notification.to_string(),
-            channel: delivery.channel,
+            channel: delivery.channel.name().into(),
             slot: delivery.slot.clone(),
             address: delivery.address_mask.clone(),
             matches: None,
             device: DeliveryDeviceView::from_delivery(delivery),
-            state: delivery.state.name(),
+            state: delivery.state.name().to_string(),
             display_state: display_state(delivery.state.name(), delivery.merged_into().is_some()),
             reason: context.describe_status(delivery, notification),
             ended: delivery.has_ended(),

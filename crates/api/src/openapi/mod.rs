@@ -1,26 +1,23 @@
 //! The OpenAPI document, generated from the handlers and extended with shared responses, headers and examples.
 
-/// Schemas of string enums.
-pub mod closed_sets;
 /// The table of contents: tag groups and the order of operations.
 mod contents;
 mod examples;
+mod pages;
 /// The error responses of each kind of endpoint.
 mod problem_sets;
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use belfry_service::schedules::FORBIDDEN_NOTIFICATION_MEMBERS;
+use utoipa::OpenApi as _;
 use utoipa::openapi::path::Operation;
-use utoipa::openapi::schema::{AdditionalProperties, AnyOf, ObjectBuilder, Schema, Type};
+use utoipa::openapi::schema::{AnyOf, ObjectBuilder, Schema, Type};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{ContentBuilder, Header, OpenApi, Ref, RefOr, Response, ResponseBuilder};
-use utoipa::{OpenApi as _, PartialSchema, ToSchema};
 
-use crate::notifications::schema::NewNotification;
 use crate::problem::{Code, ErrorBody, ProblemBody};
 
+pub use belfry_service::request::closed_sets;
 pub use problem_sets::*;
 
 #[derive(utoipa::OpenApi)]
@@ -49,78 +46,7 @@ pub fn base_document() -> OpenApi {
     document
 }
 
-/// Request schemas that reject unknown fields. They are listed here because the derive macro cannot express this.
-const STRICT_SCHEMAS: &[&str] = &[
-    "AfterSend",
-    "CodeAddresses",
-    "CodeCheck",
-    "CodeHolder",
-    "InboxMark",
-    "NewBrand",
-    "NewCode",
-    "NewEndpoint",
-    "NewEndpointAuth",
-    "NewErasure",
-    "NewExport",
-    "NewInboxToken",
-    "Replay",
-    "Rotation",
-    "Attachment",
-    "Alternative",
-    "RawHeader",
-    "BroadcastLocalTime",
-    "BroadcastNotification",
-    "BroadcastRate",
-    "Cancel",
-    "CancelHeld",
-    "ChosenRecipients",
-    "Content",
-    "Device",
-    "Filter",
-    "LocalSendAt",
-    "Misbehave",
-    "MissedRuns",
-    "NewBatch",
-    "NewBroadcast",
-    "NewCancellation",
-    "NewKey",
-    "NewNotification",
-    "NewPause",
-    "NewPreferencesLink",
-    "NewRecipientToken",
-    "NewSchedule",
-    "NewPreview",
-    "NewSuppression",
-    "NewPublication",
-    "NewTemplate",
-    "NewTemplatePreview",
-    "NewTemplateTest",
-    "NewTopicNotification",
-    "NewTrigger",
-    "NewWorkflowCancellation",
-    "Preferences",
-    "Profile",
-    "Push",
-    "PushAction",
-    "Recipient",
-    "RecipientsAudience",
-    "ReleaseHeld",
-    "Resolve",
-    "Search",
-    "Seen",
-    "SubscriberChanges",
-    "SuppressionQuery",
-    "Switches",
-    "TriggerAudience",
-    "WorkflowBatch",
-    "WorkflowDefinition",
-    "WorkflowDelayFields",
-    "WorkflowSend",
-    "WorkflowStep",
-    "WorkflowThrottle",
-];
-
-/// Completes the generated document: adds shared responses, headers, ordering and examples, and marks strict schemas.
+/// Completes the generated document: adds shared responses, headers, ordering and examples.
 pub fn finalize(document: &mut OpenApi) {
     let examples = examples::Examples::load();
     for (path, path_item) in &mut document.paths.paths {
@@ -148,27 +74,11 @@ pub fn finalize(document: &mut OpenApi) {
     {
         *schema = Schema::AnyOf(AnyOf { items: one_of.items, description: one_of.description, ..AnyOf::default() });
     }
-    for name in STRICT_SCHEMAS {
-        let Some(RefOr::T(schema)) = components.schemas.get_mut(*name) else { continue };
-        merge_all_of(schema);
-        if let Schema::Object(object) = schema {
-            object.additional_properties = Some(Box::new(AdditionalProperties::FreeForm(false)));
+    for (name, schema) in &mut components.schemas {
+        if let RefOr::T(schema) = schema {
+            pages::finalize(name, schema);
         }
     }
-}
-
-/// Merges the `allOf` that a flattened field produces into one object, because no single part could forbid additional
-/// properties.
-fn merge_all_of(schema: &mut Schema) {
-    let Schema::AllOf(all_of) = schema else { return };
-    let mut merged = ObjectBuilder::new().schema_type(Type::Object).description(all_of.description.take()).build();
-    for item in &all_of.items {
-        if let RefOr::T(Schema::Object(part)) = item {
-            merged.properties.extend(part.properties.clone());
-            merged.required.extend(part.required.clone());
-        }
-    }
-    *schema = Schema::Object(merged);
 }
 
 /// Adds the rate limit headers to the responses of a rate-limited operation, except to errors that occur before the key
@@ -200,71 +110,6 @@ const RATE_LIMIT_HEADERS: [(&str, &str); 2] = [
     ),
     ("RateLimit-Policy", "The API key's rate limit. Present whenever `RateLimit` is."),
 ];
-
-/// A batch item: a notification with its own idempotency key.
-pub struct BatchItem;
-
-impl PartialSchema for BatchItem {
-    fn schema() -> RefOr<Schema> {
-        let key = ObjectBuilder::new()
-            .schema_type(Type::String)
-            .pattern(Some("^[!-~]+$"))
-            .min_length(Some(1))
-            .max_length(Some(255))
-            .description(Some("The item's idempotency key, equivalent to a single request's `Idempotency-Key`."));
-        match NewNotification::schema() {
-            RefOr::T(Schema::Object(mut object)) => {
-                object.properties.insert("key".into(), RefOr::T(key.into()));
-                object.required.push("key".into());
-                object.additional_properties = Some(Box::new(AdditionalProperties::FreeForm(false)));
-                RefOr::T(Schema::Object(object))
-            }
-            other => other,
-        }
-    }
-}
-
-impl ToSchema for BatchItem {
-    fn name() -> Cow<'static, str> {
-        Cow::Borrowed("BatchItem")
-    }
-
-    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
-        NewNotification::schemas(schemas);
-    }
-}
-
-/// The notification that a schedule sends, without the timing and deduplication fields.
-pub struct ScheduledNotification;
-
-impl PartialSchema for ScheduledNotification {
-    fn schema() -> RefOr<Schema> {
-        match NewNotification::schema() {
-            RefOr::T(Schema::Object(mut object)) => {
-                object.properties.retain(|name, _| !FORBIDDEN_NOTIFICATION_MEMBERS.contains(&name.as_str()));
-                // A schedule with a topic has no `to`.
-                object.required.retain(|name| name != "to");
-                object.description = Some(SCHEDULED_DESCRIPTION.into());
-                object.additional_properties = Some(Box::new(AdditionalProperties::FreeForm(false)));
-                RefOr::T(Schema::Object(object))
-            }
-            other => other,
-        }
-    }
-}
-
-const SCHEDULED_DESCRIPTION: &str = "The notification to send on each run. It has the same format as the body of \
-    `POST /v1/notifications`, without the fields that set the timing or identify the notification. At most 32 KiB.";
-
-impl ToSchema for ScheduledNotification {
-    fn name() -> Cow<'static, str> {
-        Cow::Borrowed("ScheduledNotification")
-    }
-
-    fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
-        NewNotification::schemas(schemas);
-    }
-}
 
 /// Builds one response per HTTP status, listing the problem codes that have that status.
 fn problem_responses(codes: &[Code]) -> BTreeMap<String, RefOr<Response>> {

@@ -7,66 +7,24 @@ use axum::response::{IntoResponse, Response};
 use belfry_domain::login_code::{CodeCheckResponse, CodeRequestError, CodeVerdict};
 use belfry_domain::timeline::EntryPoint;
 use belfry_service::accept::plan::{Arrival, derive_notification_id};
-use belfry_service::otp::CodeScope;
-use belfry_service::request::fields::{ObjectReader, Problems, single_line};
+use belfry_service::otp::{CodeHolder, NewCode, scope_part};
 use belfry_service::request::instant::rfc3339;
+use belfry_service::request::object::request;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::notifications::schema::{self, KeyHeader};
 use crate::notifications::view::Taken;
 use crate::notifications::{into_response_body, mark_replayed};
 use crate::openapi::{BodyProblems, CodeProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
-use crate::request::headers::{idempotency_key, traceparent};
+use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(super) fn routes() -> Routes {
     routes![send, check, read_status, unlock]
-}
-
-#[derive(ToSchema)]
-pub struct NewCode {
-    /// Your ID for the recipient. The recipient does not have to be stored.
-    #[schema(min_length = 1, max_length = 255, examples("ann"))]
-    pub recipient: String,
-    /// What the code is for. A code is valid only for the purpose it was issued for.
-    #[schema(min_length = 1, max_length = 255, examples("login"))]
-    pub purpose: String,
-    #[schema(required = false, nullable = false)]
-    pub to: Option<CodeAddresses>,
-    /// Channels to try in order; each is used only if the earlier ones failed. Defaults to the channels of the class
-    /// `code`.
-    #[schema(max_items = 3, required = false, nullable = false)]
-    pub channels: Option<Vec<closed_sets::CodeChannel>>,
-    /// Defaults to `login_code`. The template receives `code` and `valid_until` in addition to `data`.
-    #[schema(max_length = 128, required = false, nullable = false)]
-    pub template: Option<String>,
-    #[schema(value_type = Object, required = false)]
-    pub data: Option<()>,
-    #[schema(max_length = 255, required = false, nullable = false)]
-    pub reference: Option<String>,
-    /// The id of the brand to send with. Defaults to the brand named `default`, if there is one.
-    #[schema(pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$", nullable = false, required = false)]
-    pub brand: Option<String>,
-}
-
-/// Where to send the code. Omitted fields are taken from the stored recipient.
-#[derive(ToSchema)]
-pub struct CodeAddresses {
-    #[schema(examples("ann@example.com"), required = false, nullable = false)]
-    pub email: Option<String>,
-    #[schema(required = false, nullable = false)]
-    pub phone: Option<String>,
-    #[schema(max_items = 50, required = false, nullable = false)]
-    pub devices: Option<Vec<schema::Device>>,
-    #[schema(required = false, nullable = false)]
-    pub locale: Option<String>,
-    #[schema(required = false, nullable = false)]
-    pub time_zone: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -78,15 +36,13 @@ pub struct CodeSent {
     pub notification: Taken,
 }
 
-#[derive(ToSchema)]
-pub struct CodeCheck {
-    #[schema(min_length = 1, max_length = 255, examples("ann"))]
-    pub recipient: String,
-    #[schema(min_length = 1, max_length = 255, examples("login"))]
-    pub purpose: String,
-    /// The code as the user typed it. Spaces and hyphens are ignored.
-    #[schema(min_length = 1, max_length = 64)]
-    pub code: String,
+request! {
+    struct CodeCheck {
+        recipient: Option<String> = scope_part().example("ann"),
+        purpose: Option<String> = scope_part().example("login"),
+        /// The code as the user typed it. Spaces and hyphens are ignored.
+        code: Option<String> = text(64).required(),
+    }
 }
 
 #[derive(Serialize, ToSchema)]
@@ -188,10 +144,11 @@ pub async fn check(
     request: Request,
 ) -> Result<Response, Problem> {
     let key = idempotency_key(request.headers())?;
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        CodeScope::parse(object, problems).zip(object.required_text("code", single_line(64), problems))
-    };
-    let (code_scope, submitted_code) = api.parse_fields(request, &["recipient", "purpose", "code"], parse).await?;
+    let (code_scope, submitted_code) = api
+        .parse_fields(request, |CodeCheck { recipient, purpose, code }, _| {
+            CodeHolder { recipient, purpose }.into_scope().zip(code)
+        })
+        .await?;
     api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
     let (outcome, replayed) =
         match api.call_store("code", api.services.otp.check(&auth.caller, &key, &code_scope, &submitted_code)).await? {
@@ -209,14 +166,6 @@ pub async fn check(
         Json(CodeChecked { valid, reason: outcome.verdict, tries_left: outcome.tries_left, locked_until }),
         replayed,
     ))
-}
-
-#[derive(ToSchema)]
-pub struct CodeHolder {
-    #[schema(min_length = 1, max_length = 255)]
-    pub recipient: String,
-    #[schema(min_length = 1, max_length = 255)]
-    pub purpose: String,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -255,7 +204,7 @@ pub async fn read_status(
     auth: Authorized<CanReadOrSend>,
     request: Request,
 ) -> Result<Json<CodeStatus>, Problem> {
-    let code_scope = api.parse_fields(request, &["recipient", "purpose"], CodeScope::parse).await?;
+    let code_scope = api.parse_fields(request, |holder: CodeHolder, _| holder.into_scope()).await?;
     api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
     let code_status = api.call_store("code", api.services.otp.status(&auth.caller, &code_scope)).await?;
     let [valid_until, locked_until, capped_until] =
@@ -280,7 +229,7 @@ pub async fn unlock(
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<StatusCode, Problem> {
-    let code_scope = api.parse_fields(request, &["recipient", "purpose"], CodeScope::parse).await?;
+    let code_scope = api.parse_fields(request, |holder: CodeHolder, _| holder.into_scope()).await?;
     api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
     api.call_store("code", api.services.otp.unlock(&auth.caller, &code_scope)).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -11,16 +11,17 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::outbox::{OutboxMessage, SeqRange};
 use belfry_core::simulated_failures::SimulatedFailure;
 use belfry_domain::{ChannelKind, DeliveryId};
-use belfry_service::request::fields::{ObjectReader, Problems};
 use belfry_service::request::instant::rfc3339;
+use belfry_service::request::object::request;
+use belfry_service::request::rules::{self, Reader, Rule};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::notifications::schema::Misbehave;
 use crate::openapi::{BodyProblems, ListProblems, closed_sets};
+use crate::paging::{NOT_FROM_ENDPOINT, Pager};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
-use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
@@ -29,9 +30,10 @@ use crate::state::{Api, SharedApi};
 const MAX_WAIT_SECS: u64 = 30;
 /// How often a waiting request polls the store.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-const MAX_PAGE_SIZE: u16 = 100;
 pub const LIST_PARAMETERS: &[&str] = &["to", "after", "cursor", "wait", "limit"];
 pub const CLEAR_PARAMETERS: &[&str] = &["to"];
+
+type OutboxPager = Pager<u64, 100, 100>;
 
 pub(super) fn routes() -> Routes {
     routes![list, clear, get_simulated_failures, set_simulated_failures]
@@ -152,6 +154,19 @@ pub struct Cleared {
     pub deleted: u64,
 }
 
+request! {
+    /// Fault injection: how many of the outbox's next calls fail in each way. 0 turns a fault off.
+    struct Misbehave {
+        fail_next: Option<u32> = call_count(),
+        time_out_after_accept: Option<u32> = call_count(),
+        crash_mid_send: Option<u32> = call_count(),
+    }
+}
+
+fn call_count<'a>() -> Rule<impl Reader<'a, u32>> {
+    rules::integer_in(0..=1000, "must be a number from 0 to 1000")
+}
+
 /// The number of upcoming calls that each simulated failure will affect.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Misbehaving {
@@ -164,7 +179,7 @@ pub struct Misbehaving {
     /// Whether the configuration allows simulated failures.
     pub misbehave_allowed: bool,
     /// The permissions of the calling key.
-    #[schema(value_type = Vec<crate::api_keys::Permission>)]
+    #[schema(value_type = Vec<closed_sets::Permission>)]
     pub may: Vec<KeyPermission>,
 }
 
@@ -219,20 +234,12 @@ pub async fn list(
     uri: Uri,
 ) -> Result<Json<OutboxMessages>, Problem> {
     let mut params = QueryParams::from_uri(&uri, LIST_PARAMETERS);
-    let query = OutboxQuery {
-        owner: auth.caller.owner(),
-        to: params.bounded_text("to", 1024),
-        // The stores hold sequence numbers as signed integers, so the value must fit in an `i64`.
-        after: params.parsed("after", "must be a `seq`", |text| {
-            text.parse::<u64>().ok().filter(|seq| i64::try_from(*seq).is_ok())
-        }),
-        before: params.parsed("cursor", "must be a `next_cursor` returned by this endpoint", decode_cursor),
-        limit: params
-            .parsed("limit", "must be a number from 1 to 100", |text| {
-                text.parse().ok().filter(|limit| (1..=MAX_PAGE_SIZE).contains(limit))
-            })
-            .unwrap_or(MAX_PAGE_SIZE),
-    };
+    let to = params.bounded_text("to", 1024);
+    // The stores hold sequence numbers as signed integers, so the value must fit in an `i64`.
+    let after = params
+        .parsed("after", "must be a `seq`", |text| text.parse::<u64>().ok().filter(|seq| i64::try_from(*seq).is_ok()));
+    let Pager { after: before, limit } = OutboxPager::read(&mut params, NOT_FROM_ENDPOINT, decode_cursor);
+    let query = OutboxQuery { owner: auth.caller.owner(), to, after, before, limit };
     let wait_secs = params.parsed("wait", "must be a number of seconds from 0 to 30", |text| {
         text.parse().ok().filter(|wait_secs| *wait_secs <= MAX_WAIT_SECS)
     });
@@ -356,24 +363,15 @@ pub async fn set_simulated_failures(
         return Err(Problem::new(Code::Forbidden, detail));
     }
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let json = parse_json(&body.bytes)?;
-    let mut problems = Problems::default();
-    let mut requested_failures = Vec::new();
-    let field_names = SimulatedFailure::ALL.map(field_name);
-    if let Some(object) = ObjectReader::open(&json, "", &field_names, &mut problems) {
-        for failure in SimulatedFailure::ALL {
-            let Some(call_count) = object.integer(field_name(failure), &mut problems) else { continue };
-            match u32::try_from(call_count).ok().filter(|call_count| *call_count <= 1000) {
-                Some(call_count) => requested_failures.push((failure, call_count)),
-                None => problems.add(object.pointer_to(field_name(failure)), "must be a number from 0 to 1000"),
-            }
+    let counts = body.parse(|counts: Misbehave, _| Some(counts))?;
+    for (failure, call_count) in [
+        (SimulatedFailure::FailNext, counts.fail_next),
+        (SimulatedFailure::TimeOutAfterAccept, counts.time_out_after_accept),
+        (SimulatedFailure::CrashMidSend, counts.crash_mid_send),
+    ] {
+        if let Some(call_count) = call_count {
+            api.deps.simulated_failures.arm(failure, call_count);
         }
-    }
-    if !problems.is_empty() {
-        return Err(Problem::invalid(problems.into_sorted()));
-    }
-    for (failure, call_count) in requested_failures {
-        api.deps.simulated_failures.arm(failure, call_count);
     }
     Ok(Json(simulated_failure_status(&api, &auth.key)))
 }
@@ -386,14 +384,6 @@ fn simulated_failure_status(api: &Api, key: &ApiKey) -> Misbehaving {
         crash_mid_send: remaining(SimulatedFailure::CrashMidSend),
         misbehave_allowed: api.deps.simulated_failures_allowed,
         may: key.permissions.clone(),
-    }
-}
-
-const fn field_name(failure: SimulatedFailure) -> &'static str {
-    match failure {
-        SimulatedFailure::FailNext => "fail_next",
-        SimulatedFailure::TimeOutAfterAccept => "time_out_after_accept",
-        SimulatedFailure::CrashMidSend => "crash_mid_send",
     }
 }
 

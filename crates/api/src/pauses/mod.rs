@@ -7,10 +7,10 @@ use axum::http::request::Parts;
 use belfry_core::ports::api_keys::ApiKey;
 use belfry_core::ports::pauses::{PauseId, PauseRecord};
 use belfry_domain::pause::Pause;
-use belfry_service::pauses::{PauseWithCount, limit_reached_message};
+use belfry_service::pauses::{NewPause, PauseWithCount, limit_reached_message};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::api_keys::secret::LIVE_ENVIRONMENT;
@@ -25,39 +25,15 @@ pub(super) fn routes() -> Routes {
     routes![put, list, remove]
 }
 
-/// What to pause.
-#[derive(ToSchema)]
-pub struct NewPause {
-    #[schema(value_type = closed_sets::PausedWhat)]
-    pub what: String,
-    /// The name of the channel, configured provider or class, template, group or workflow, or an API key's public name.
-    /// Omit it if `what` is `all`.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false, examples("marketing"))]
-    pub name: Option<String>,
-    /// Limits the pause to this tenant. A key that is not an operator key only ever pauses its own tenant, whether or
-    /// not this is set.
-    #[schema(min_length = 1, max_length = 64, pattern = "^[a-z0-9_-]+$", nullable = false, required = false)]
-    pub tenant: Option<String>,
-    /// When the pause ends automatically, at most a year ahead. If omitted, it lasts until it is lifted.
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub until: Option<String>,
-    /// Also holds the classes that pauses normally let through (`pause_exempt`: login codes, security alerts).
-    #[schema(nullable = false, required = false)]
-    pub forced: Option<bool>,
-    /// A human-readable reason.
-    #[schema(min_length = 1, max_length = 200, nullable = false, required = false)]
-    pub why: Option<String>,
-}
-
 /// A stored pause.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Pause)]
 pub struct PauseView {
     /// Derived from the paused target and the tenant, so pausing the same thing again gives the same id.
     #[schema(pattern = "^pau_[0-9a-f]{24}$")]
     pub id: String,
     #[schema(value_type = closed_sets::PausedWhat)]
-    pub what: &'static str,
+    pub what: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
@@ -72,7 +48,7 @@ pub struct PauseView {
     pub until: Option<String>,
     pub forced: bool,
     /// Classes that are still sent because the pause is not forced.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub lets_through: Vec<String>,
     /// Public name of the API key that last set the pause.
@@ -83,7 +59,7 @@ pub struct PauseView {
 }
 
 /// A pause and the number of deliveries it holds.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = HoldingPause)]
 pub struct PauseWithCountView {
     #[serde(flatten)]
@@ -115,7 +91,7 @@ impl PauseView {
         let Pause { target, tenant, since, until, forced } = stored.pause;
         Self {
             id: id.to_string(),
-            what: target.kind(),
+            what: target.kind().into(),
             name: target.name().map(str::to_owned),
             tenant,
             since: rfc3339(since),

@@ -11,12 +11,15 @@ use belfry_core::crypto::links::{LinkPayload, LinkPolicy};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, SET_WITH_RECIPIENT_TOKEN};
 use belfry_domain::ChannelKind;
-use belfry_domain::preferences::{ChannelToggles, Preferences as Settings};
+use belfry_domain::preferences::Preferences;
 use belfry_service::brands::UNKNOWN_BRAND;
-use belfry_service::preferences::{DEFAULT_LINK_TTL, EffectivePreference, LinkOptions, parse_link_request};
+use belfry_service::preferences::request::{NewPreferencesLink, PreferencesRequest, Switches};
+use belfry_service::preferences::{DEFAULT_LINK_TTL, EffectivePreference};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
-use serde::Serialize;
+use belfry_service::request::object::RequestObject as _;
+use belfry_service::request::schema::{Components, Object, named_schema, without};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use self::pages::translations::negotiated_title;
@@ -41,68 +44,6 @@ pub(super) fn routes() -> Routes {
         pages::open_preferences,
         pages::save_preferences
     ]
-}
-
-/// On/off settings by channel. A more specific setting takes precedence, and an omitted one falls back to a more
-/// general one.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Switches {
-    /// Applies to every channel that is not set individually.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub all: Option<bool>,
-    /// Sets `apns`, `fcm` and `web_push`. Responses show those three fields instead.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub push: Option<bool>,
-    #[serde(flatten)]
-    #[schema(inline)]
-    pub channels: ChannelSwitches,
-}
-
-/// On/off settings for individual channels.
-#[derive(Debug, Default, Serialize, ToSchema)]
-pub struct ChannelSwitches {
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub email: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub apns: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub fcm: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub web_push: Option<bool>,
-    /// If unset, Expo follows `apns` and `fcm`: it is off if either of them is.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub expo: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub sms: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub webhook: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub chat: Option<bool>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false, required = false)]
-    pub inbox: Option<bool>,
-}
-
-/// A recipient's preferences.
-#[derive(ToSchema)]
-pub struct Preferences {
-    /// Settings for all categories. A setting for a specific category and channel takes precedence. If a category's own
-    /// `all` and the channel's setting here disagree, the channel is off.
-    #[schema(required = false, nullable = false)]
-    pub every: Option<Switches>,
-    /// Settings by class. Classes that are `required` cannot be turned off.
-    #[schema(required = false, nullable = false)]
-    pub categories: Option<BTreeMap<String, Switches>>,
 }
 
 /// A recipient's stored preferences and their effective result.
@@ -138,35 +79,22 @@ pub struct EffectiveView {
     pub required: bool,
     /// For each of the class's channels and of `channels_in_use`, whether the recipient's preferences allow its
     /// messages.
-    #[schema(inline)]
-    pub channels: ChannelSwitches,
+    #[schema(inline, value_type = ChannelSwitches)]
+    pub channels: Switches,
     /// The channels to offer on a settings page: those that the class, its escalation or a workflow uses and that have a
     /// provider.
     #[schema(value_type = Vec<closed_sets::Channel>)]
     pub channels_in_use: Vec<ChannelKind>,
 }
 
-impl ChannelSwitches {
-    fn new(settings: &BTreeMap<ChannelKind, bool>) -> Self {
-        let setting_for = |channel| settings.get(&channel).copied();
-        Self {
-            email: setting_for(ChannelKind::Email),
-            apns: setting_for(ChannelKind::Apns),
-            fcm: setting_for(ChannelKind::Fcm),
-            web_push: setting_for(ChannelKind::WebPush),
-            expo: setting_for(ChannelKind::Expo),
-            sms: setting_for(ChannelKind::Sms),
-            webhook: setting_for(ChannelKind::Webhook),
-            chat: setting_for(ChannelKind::Chat),
-            inbox: setting_for(ChannelKind::Inbox),
-        }
-    }
-}
+named_schema!(ChannelSwitches = channel_switches_schema);
 
-impl Switches {
-    fn new(settings: &ChannelToggles) -> Self {
-        Self { all: settings.all, push: None, channels: ChannelSwitches::new(&settings.channels) }
-    }
+/// Returns the schema of [`Switches`] that set only individual channels.
+fn channel_switches_schema(components: &mut Components) -> Object {
+    let description = "On/off settings for individual channels.";
+    let mut switches = without(Switches::object_schema(components), &["all", "push"], description);
+    switches.additional_properties = None;
+    switches
 }
 
 impl EffectiveView {
@@ -177,7 +105,7 @@ impl EffectiveView {
             title: negotiated_title(titles, &effective.category, accept_language),
             category: effective.category,
             required: effective.required,
-            channels: ChannelSwitches::new(&effective.channels),
+            channels: Switches::new(None, &effective.channels),
             channels_in_use: effective.channels_in_use.into_iter().collect(),
         }
     }
@@ -200,11 +128,11 @@ impl PreferencesView {
         let to_view = |effective| EffectiveView::new(effective, &policy.links, accept_language);
         Ok(Self {
             recipient,
-            every: Switches::new(&preferences.every),
+            every: Switches::new(preferences.every.all, &preferences.every.channels),
             categories: preferences
                 .categories
                 .iter()
-                .map(|(name, switches)| (name.clone(), Switches::new(switches)))
+                .map(|(name, switches)| (name.clone(), Switches::new(switches.all, &switches.channels)))
                 .collect(),
             changed_at,
             changed_by,
@@ -238,7 +166,7 @@ impl PreferencesView {
     tag = "preferences",
     operation_id = "put_preferences",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient.")),
-    request_body = Preferences,
+    request_body = PreferencesRequest,
     responses(
         (status = 200, description = "The preferences were replaced.", body = PreferencesView),
         (status = 201, description = "The preferences were created.", body = PreferencesView),
@@ -266,7 +194,7 @@ pub async fn put(
     tag = "preferences",
     operation_id = "update_preferences",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient.")),
-    request_body = Preferences,
+    request_body = PreferencesRequest,
     responses((status = 200, description = "The preferences after the change.", body = PreferencesView), BodyProblems),
     security(("key" = []))
 )]
@@ -276,7 +204,7 @@ async fn update(
     RecipientPath(id): RecipientPath,
     request: Request,
 ) -> Result<Json<PreferencesView>, Problem> {
-    let (_, view) = save(&api, &auth, id, request, Settings::merged).await?;
+    let (_, view) = save(&api, &auth, id, request, Preferences::merged).await?;
     Ok(Json(view))
 }
 
@@ -287,7 +215,7 @@ async fn save(
     auth: &KeyOrToken<CanSend, OwnPreferences>,
     recipient_id: String,
     request: Request,
-    combine: fn(Settings, &Settings) -> Settings,
+    combine: fn(Preferences, &Preferences) -> Preferences,
 ) -> Result<(bool, PreferencesView), Problem> {
     let headers = request.headers().clone();
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
@@ -338,27 +266,13 @@ pub async fn read(
 }
 
 /// A link to a recipient's preferences page.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct PreferencesLink {
     /// Anyone with this URL can change what the recipient receives, without signing in. Give it only to the recipient.
     pub url: String,
     /// When the link expires.
     #[schema(format = DateTime)]
     pub until: String,
-}
-
-/// Options for a new preferences link.
-#[derive(ToSchema)]
-pub struct NewPreferencesLink {
-    /// The page's language, as a language tag. Defaults to the browser's preferred language.
-    #[schema(max_length = 35, required = false, nullable = false, examples("de-AT"))]
-    pub locale: Option<String>,
-    /// The id of the brand that the page shows. Defaults to the brand named `default`, if there is one.
-    #[schema(pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$", required = false, nullable = false)]
-    pub brand: Option<String>,
-    /// When the link expires: at most 180 days from now. Defaults to one day from now.
-    #[schema(format = DateTime, required = false, nullable = false)]
-    pub until: Option<String>,
 }
 
 /// Create a link to a recipient's preferences page
@@ -384,10 +298,7 @@ pub async fn link(
     let body = api.optional_json_body(request, MAX_BODY_BYTES).await?;
     let now = api.deps.clock.now();
     let owner = auth.caller.owner();
-    let link_options = match &body {
-        Some(body) => parse_link_request(&parse_json(&body.bytes)?, now).map_err(Problem::invalid)?,
-        None => LinkOptions::default(),
-    };
+    let link_options = body.parse(|request: NewPreferencesLink, problems| request.validate(now, problems))?;
     if let Some(brand) = &link_options.brand
         && api.call_store("brand", api.deps.intake.brands().read(&owner, brand)).await?.is_none()
     {

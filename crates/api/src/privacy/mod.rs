@@ -11,8 +11,9 @@ use axum::extract::{Request, State};
 use belfry_core::ports::topics::TopicPage;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::NotificationRecord;
-use belfry_service::privacy::{DataSubject, ExportedRecord, SubjectExport};
-use belfry_service::request::fields::{ObjectReader, Problems, read_text, single_line};
+use belfry_service::privacy::{DataSubject, ExportedRecord, SubjectExport, subject_addresses};
+use belfry_service::request::fields::Problems;
+use belfry_service::request::object::{Field, request};
 use belfry_workflows::WorkflowExport;
 use serde::Serialize;
 use serde_json::json;
@@ -24,6 +25,7 @@ use self::workflows::{ExportedWorkflowRun, ExportedWorkflowTrigger};
 use crate::inbox::InboxMessage;
 use crate::notifications::view::{DetailLevel, NotificationView, WaitContext};
 use crate::openapi::BodyProblems;
+use crate::paging::NextPage;
 use crate::problem::Problem;
 use crate::recipients::RecipientView;
 use crate::request::auth::{Authorized, CanAdmin};
@@ -62,19 +64,17 @@ pub fn to_archive_line(record: &NotificationRecord) -> String {
     .expect("plain data serializes to JSON")
 }
 
-/// The person to erase. Requires at least one of `recipient` and `addresses`.
-#[derive(ToSchema)]
-pub struct NewErasure {
-    /// The recipient's name as used in notifications. The recipient does not have to be stored.
-    #[schema(min_length = 1, max_length = 255, nullable = false)]
-    pub recipient: Option<String>,
-    /// Email addresses, phone numbers in E.164 format, or webhook or chat destinations. The addresses of a stored
-    /// recipient do not have to be listed.
-    #[schema(max_items = 10, nullable = false)]
-    pub addresses: Option<Vec<String>>,
-    /// The purposes whose login codes are erased. Defaults to `login`. Codes for other purposes expire on their own.
-    #[schema(max_items = 10, nullable = false)]
-    pub purposes: Option<Vec<String>>,
+request! {
+    /// The person to erase. Requires at least one of `recipient` and `addresses`.
+    struct NewErasure {
+        /// The recipient's name as used in notifications. The recipient does not have to be stored.
+        recipient: Field<String> = text(255),
+        /// Email addresses, phone numbers in E.164 format, or webhook or chat destinations. The addresses of a stored
+        /// recipient do not have to be listed.
+        addresses: Vec<Option<String>> = subject_addresses(),
+        /// The purposes whose login codes are erased. Defaults to `login`. Codes for other purposes expire on their own.
+        purposes: Option<Vec<String>> = list(10, text(255)),
+    }
 }
 
 /// The progress of an erasure, including earlier calls.
@@ -139,16 +139,10 @@ async fn erase(
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<Json<Erasure>, Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let items = object.list("purposes", 10, problems).into_iter();
-        let purposes: Vec<_> =
-            items.filter_map(|(pointer, node)| read_text(node, &pointer, single_line(255), problems)).collect();
-        Some((
-            DataSubject::parse(object, problems),
-            if object.has("purposes") { purposes } else { vec!["login".into()] },
-        ))
+    let validate = |NewErasure { recipient, addresses, purposes }, problems: &mut Problems| {
+        Some((DataSubject::new(recipient, addresses, problems), purposes.unwrap_or_else(|| vec!["login".into()])))
     };
-    let (subject, purposes) = api.parse_fields(request, &["recipient", "addresses", "purposes"], parse).await?;
+    let (subject, purposes) = api.parse_fields(request, validate).await?;
     let progress = api.call_store("erase", api.deps.privacy.erase(&auth.caller, &subject, &purposes)).await?;
     Ok(Json(Erasure {
         done: progress.is_done,
@@ -166,16 +160,14 @@ async fn erase(
     }))
 }
 
-/// The person to export. Requires at least one of `recipient` and `addresses`, as for an erasure.
-#[derive(ToSchema)]
-pub struct NewExport {
-    #[schema(min_length = 1, max_length = 255, nullable = false)]
-    pub recipient: Option<String>,
-    #[schema(max_items = 10, nullable = false)]
-    pub addresses: Option<Vec<String>>,
-    /// The `next_cursor` of the previous call.
-    #[schema(nullable = false)]
-    pub cursor: Option<String>,
+request! {
+    /// The person to export. Requires at least one of `recipient` and `addresses`, as for an erasure.
+    struct NewExport {
+        recipient: Field<String> = text(255),
+        addresses: Vec<Option<String>> = subject_addresses(),
+        /// The `next_cursor` of the previous call.
+        cursor: Option<ExportPosition> = line().parse(ExportPosition::parse),
+    }
 }
 
 #[derive(Serialize, ToSchema)]
@@ -205,12 +197,9 @@ pub struct ExportPage {
     pub suppressions: Vec<SuppressionView>,
     #[schema(max_items = 20)]
     pub notifications: Vec<ExportedNotification>,
-    pub has_more: bool,
-    /// Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty and still be followed by
-    /// more.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub next: NextPage,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -246,13 +235,10 @@ async fn export(
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<Json<ExportPage>, Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        Some((
-            DataSubject::parse(object, problems),
-            object.parse_text("cursor", problems, ExportPosition::parse).unwrap_or(ExportPosition::START),
-        ))
+    let validate = |NewExport { recipient, addresses, cursor }, problems: &mut Problems| {
+        Some((DataSubject::new(recipient, addresses, problems), cursor.unwrap_or(ExportPosition::START)))
     };
-    let (subject, position) = api.parse_fields(request, &["recipient", "addresses", "cursor"], parse).await?;
+    let (subject, position) = api.parse_fields(request, validate).await?;
     let (owner, view_context) = (auth.caller.owner(), wait_context(&api).await);
     let privacy = &api.deps.privacy;
     let records_page = match position.records {
@@ -297,7 +283,6 @@ async fn export(
             .map(|suppression| SuppressionView::new(&owner, suppression))
             .collect(),
         notifications: records_page.notifications.into_iter().map(to_view).collect(),
-        has_more: next_cursor.is_some(),
-        next_cursor,
+        next: NextPage::new(next_cursor),
     }))
 }

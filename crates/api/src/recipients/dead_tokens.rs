@@ -10,35 +10,28 @@ use belfry_service::request::instant::{self, rfc3339};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::notifications::schema;
 use crate::openapi::{ListProblems, closed_sets};
+use crate::paging::{Page, Pager, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};
 use crate::request::query::QueryParams;
 use crate::state::SharedApi;
 
 pub const LIST_PARAMETERS: &[&str] = &["since", "cursor", "limit"];
-/// Default page size.
-const DEFAULT_PAGE_SIZE: u16 = 100;
 const MAX_CURSOR_LEN: usize = 128;
 
-/// Device tokens that providers rejected, oldest first.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = DeadTokens)]
-pub struct DeadTokenPageView {
-    pub data: Vec<DeadTokenView>,
-    pub has_more: bool,
-    /// Send this as `cursor` to continue. Present if `has_more` is true.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
+type DeadTokenPager = Pager<String, 100, MAX_DEAD_TOKEN_PAGE_SIZE, MAX_CURSOR_LEN>;
+
+page!(
+    /// Device tokens that providers rejected, oldest first.
+    DeadTokens = Page<DeadTokenView>
+);
 
 /// A provider's report that a device token is invalid.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = DeadToken)]
 pub struct DeadTokenView {
-    #[schema(value_type = schema::DeviceKind)]
+    #[schema(value_type = closed_sets::DeviceKind)]
     pub kind: ChannelKind,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -108,39 +101,26 @@ impl DeadTokenView {
             format = DateTime,
             description = "Only return tokens reported at or after this time."
         ),
-        (
-            "cursor" = Option<String>,
-            Query,
-            min_length = 1,
-            max_length = 128,
-            description = "The `next_cursor` of the previous page."
-        ),
-        ("limit" = Option<u16>, Query, minimum = 1, maximum = 500, description = "Page size. Defaults to 100.")
+        DeadTokenPager
     ),
-    responses((status = 200, description = "A page of dead tokens.", body = DeadTokenPageView), ListProblems),
+    responses((status = 200, description = "A page of dead tokens.", body = DeadTokens), ListProblems),
     security(("key" = []))
 )]
 pub async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     uri: Uri,
-) -> Result<Json<DeadTokenPageView>, Problem> {
+) -> Result<Json<DeadTokens>, Problem> {
     let mut params = QueryParams::from_uri(&uri, LIST_PARAMETERS);
     let expected_format = "must be an RFC 3339 date-time with its offset, such as 2026-12-24T18:00:00Z";
     let since = params.parsed("since", expected_format, instant::parse).unwrap_or(UnixMs(0));
-    let after = params.bounded_text("cursor", MAX_CURSOR_LEN);
-    let limit = params
-        .parsed("limit", "must be a number from 1 to 500", |text| {
-            text.parse().ok().filter(|limit| (1..=MAX_DEAD_TOKEN_PAGE_SIZE).contains(limit))
-        })
-        .unwrap_or(DEFAULT_PAGE_SIZE);
+    let cursor_error = format!("must have 1 to {MAX_CURSOR_LEN} characters");
+    let Pager { after, limit } = DeadTokenPager::read(&mut params, &cursor_error, |text| {
+        (1..=MAX_CURSOR_LEN).contains(&text.chars().count()).then(|| text.to_owned())
+    });
     params.finish()?;
     let owner = auth.caller.owner();
     let page =
         api.call_store("dead", api.deps.recipients.list_dead_tokens(&owner, since, after.as_deref(), limit)).await?;
-    Ok(Json(DeadTokenPageView {
-        data: page.tokens.into_iter().map(DeadTokenView::new).collect(),
-        has_more: page.next_cursor.is_some(),
-        next_cursor: page.next_cursor,
-    }))
+    Ok(Json(Page::new(page.tokens.into_iter().map(DeadTokenView::new), page.next_cursor)))
 }

@@ -18,10 +18,10 @@ use belfry_service::recipients::{read_device, read_profile};
 use belfry_service::request::address;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
+use belfry_service::request::recipient::{DeviceRequest, ProfileRequest};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::notifications::schema;
 use crate::openapi::{BodyProblems, DeviceProblems, PathIdLookupProblems, PathIdProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
@@ -31,31 +31,6 @@ use crate::state::SharedApi;
 
 pub(super) fn routes() -> Routes {
     routes![put, read, remove, register, get_device, remove_device, dead_tokens::list, token::create_token]
-}
-
-/// A recipient's stored details, excluding devices.
-#[derive(ToSchema)]
-pub struct Profile {
-    /// `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
-    #[schema(max_length = 512, examples("ann@example.com"), nullable = false, required = false)]
-    pub email: Option<String>,
-    /// A phone number in E.164 format.
-    #[schema(pattern = "^\\+[1-9][0-9]{6,14}$", nullable = false, required = false)]
-    pub phone: Option<String>,
-    /// A language tag.
-    #[schema(
-        pattern = "^[A-Za-z0-9]{1,8}([-_][A-Za-z0-9]{1,8})*$",
-        max_length = 35,
-        nullable = false,
-        required = false
-    )]
-    pub locale: Option<String>,
-    /// An IANA time zone.
-    #[schema(max_length = 64, examples("Europe/Stockholm"), nullable = false, required = false)]
-    pub time_zone: Option<String>,
-    /// Custom string attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
-    #[schema(nullable = false, required = false)]
-    pub attributes: Option<BTreeMap<String, String>>,
 }
 
 /// A stored recipient.
@@ -90,7 +65,7 @@ pub struct RecipientView {
 #[schema(as = StoredDevice)]
 pub struct DeviceView {
     pub id: String,
-    #[schema(value_type = schema::DeviceKind)]
+    #[schema(value_type = closed_sets::DeviceKind)]
     pub kind: ChannelKind,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -100,8 +75,7 @@ pub struct DeviceView {
     pub environment: Option<String>,
     /// The masked token: its last characters, or the push service of a web push subscription.
     pub token: String,
-    #[schema(value_type = DeviceStanding)]
-    pub standing: &'static str,
+    pub standing: DeviceStanding,
     /// Why the device is quarantined.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = closed_sets::TokenFault, required = false, nullable = false)]
@@ -116,8 +90,8 @@ pub struct DeviceView {
 }
 
 /// A device's status, which decides whether messages are sent to it.
-#[derive(ToSchema)]
-#[schema(rename_all = "snake_case")]
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum DeviceStanding {
     Live,
     /// The provider reported that the token is no longer in use.
@@ -144,9 +118,9 @@ impl RecipientView {
 impl DeviceView {
     fn new(device: &Device) -> Self {
         let (standing, fault, since) = match device.status {
-            DeviceStatus::Live => ("live", None, None),
-            DeviceStatus::Dead { at } => ("dead", None, Some(at)),
-            DeviceStatus::Quarantined { rejection: fault, at } => ("quarantined", Some(fault), Some(at)),
+            DeviceStatus::Live => (DeviceStanding::Live, None, None),
+            DeviceStatus::Dead { at } => (DeviceStanding::Dead, None, Some(at)),
+            DeviceStatus::Quarantined { rejection: fault, at } => (DeviceStanding::Quarantined, Some(fault), Some(at)),
         };
         Self {
             id: device.id.clone(),
@@ -219,7 +193,7 @@ const fn upsert_status(is_new: bool) -> StatusCode {
     tag = "recipients",
     operation_id = "put_recipient",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient.")),
-    request_body = Profile,
+    request_body = ProfileRequest,
     responses(
         (status = 200, description = "The recipient was updated.", body = RecipientView),
         (status = 201, description = "The recipient was created.", body = RecipientView),
@@ -303,7 +277,7 @@ pub async fn remove(
         ),
         ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the device.")
     ),
-    request_body = schema::Device,
+    request_body = DeviceRequest,
     responses(
         (status = 200, description = "The existing device was registered again.", body = DeviceView),
         (status = 201, description = "A new device was registered.", body = DeviceView),

@@ -1,9 +1,14 @@
 //! The endpoint that issues recipient tokens.
 
+use std::time::Duration;
+
 use axum::Json;
 use axum::extract::{Request, State};
-use belfry_service::recipients::tokens::{TOKEN_REQUEST_MEMBERS, TokenGrant, TokenScope, read_lifetime, read_scopes};
+use belfry_core::text::duration::ConfigDuration;
+use belfry_service::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenGrant, TokenScope};
 use belfry_service::request::instant::rfc3339;
+use belfry_service::request::object::request;
+use belfry_service::request::rules::{self, Reader, Rule};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -13,14 +18,27 @@ use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::SharedApi;
 
-#[derive(ToSchema)]
-pub struct NewRecipientToken {
-    /// What the token may read and change.
-    #[schema(min_items = 1, max_items = 3)]
-    pub can: Vec<closed_sets::TokenScope>,
-    /// The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
-    #[schema(examples("15m"), required = false, nullable = false)]
-    pub lasts: Option<String>,
+request! {
+    struct NewRecipientToken {
+        /// What the token may read and change.
+        can: Vec<TokenScope> = scopes().doc_required().doc_as::<closed_sets::TokenScope>(),
+        /// The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
+        lasts: Option<Duration> = token_lifetime(),
+    }
+}
+
+fn scopes<'a>() -> Rule<impl Reader<'a, Vec<TokenScope>>> {
+    let parse = rules::one_of(&TokenScope::ALL, TokenScope::name, "must be inbox, preferences or topics");
+    let max_scopes = TokenScope::ALL.len();
+    rules::list(max_scopes, rules::identifier(parse)).doc_bounds(1..=max_scopes)
+}
+
+pub(crate) fn token_lifetime<'a>() -> Rule<impl Reader<'a, Duration>> {
+    rules::line().example("15m").parse(|text| {
+        let allowed = Duration::from_secs(1)..=Duration::from_secs(3_600);
+        let lifetime = text.parse::<ConfigDuration>().ok().map(|duration| duration.0);
+        lifetime.filter(|lifetime| allowed.contains(lifetime)).ok_or("must be from 1s to 1h, such as 15m")
+    })
 }
 
 #[derive(Serialize, ToSchema)]
@@ -57,8 +75,11 @@ pub(super) async fn create_token(
     request: Request,
 ) -> Result<Json<RecipientToken>, Problem> {
     let (scopes, lifetime) = api
-        .parse_fields(request, TOKEN_REQUEST_MEMBERS, |object, problems| {
-            Some((read_scopes(object, problems), read_lifetime(object, problems)))
+        .parse_fields(request, |NewRecipientToken { can, lasts }, problems| {
+            if can.is_empty() && !problems.permanent.iter().any(|problem| problem.pointer.starts_with("/can")) {
+                problems.add("/can", "must list at least one of inbox, preferences and topics");
+            }
+            Some((can.into_iter().collect(), lasts.unwrap_or(DEFAULT_TOKEN_LIFETIME)))
         })
         .await?;
     let grant = TokenGrant { owner: auth.caller.owner(), scopes, expires_at: api.deps.clock.now().plus(lifetime) };

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use axum::extract::Request;
 use axum::http::{HeaderMap, header};
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems};
+use belfry_service::request::fields::{FieldProblem, Problems};
 use belfry_service::request::json::{Node, ParseJsonError, parse, parse_lenient};
+use belfry_service::request::object::RequestObject;
 
 pub use super::receive::BodyBytes;
 use crate::problem::{Code, Problem};
@@ -28,6 +29,39 @@ pub struct BufferedBody {
     pub bytes: Arc<BodyBytes>,
 }
 
+impl BufferedBody {
+    /// Parses the body as the request `R`, and converts it with `validate`; see [`RequestObject::parse_with`].
+    ///
+    /// # Errors
+    /// 400, or 422 listing every invalid field.
+    pub fn parse<'a, R: RequestObject<'a>, T>(
+        &'a self,
+        validate: impl FnOnce(R, &mut Problems) -> Option<T>,
+    ) -> Result<T, Problem> {
+        R::parse_with(&parse_json(&self.bytes)?, validate).map_err(Problem::invalid)
+    }
+}
+
+/// A JSON body that may be missing, and then counts as an empty object.
+pub struct OptionalBody(Option<BufferedBody>);
+
+impl OptionalBody {
+    /// # Errors
+    /// 400.
+    pub fn json(&self) -> Result<Node<'_>, Problem> {
+        parse_json(self.0.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))
+    }
+
+    /// # Errors
+    /// As [`BufferedBody::parse`].
+    pub fn parse<'a, R: RequestObject<'a>, T>(
+        &'a self,
+        validate: impl FnOnce(R, &mut Problems) -> Option<T>,
+    ) -> Result<T, Problem> {
+        R::parse_with(&self.json()?, validate).map_err(Problem::invalid)
+    }
+}
+
 impl Api {
     /// Reads a JSON body of at most `max_bytes`.
     ///
@@ -43,19 +77,15 @@ impl Api {
         self.text_body(request, max_bytes).await
     }
 
-    /// Reads an optional JSON body. An empty body is `None`, whatever its content type.
+    /// Reads an optional JSON body. An empty body counts as an empty object, whatever its content type.
     ///
     /// # Errors
     /// 400, 408, 413, 415 or 503.
-    pub async fn optional_json_body(
-        &self,
-        request: Request,
-        max_bytes: usize,
-    ) -> Result<Option<BufferedBody>, Problem> {
+    pub async fn optional_json_body(&self, request: Request, max_bytes: usize) -> Result<OptionalBody, Problem> {
         let has_json_type = is_json(request.headers());
         let body = self.text_body(request, max_bytes).await?;
         if body.bytes.is_empty() {
-            return Ok(None);
+            return Ok(OptionalBody(None));
         }
         if !has_json_type {
             return Err(Problem::new(
@@ -63,26 +93,19 @@ impl Api {
                 "Send the body with `Content-Type: application/json`.",
             ));
         }
-        Ok(Some(body))
+        Ok(OptionalBody(Some(body)))
     }
 
-    /// Reads a small JSON object that may have only `known_members`, and converts it with `convert`. A missing body
-    /// counts as an empty object.
+    /// Reads a small request, and converts it with `validate`. A missing body counts as an empty object.
     ///
     /// # Errors
     /// 400, 408, 413, 415 or 503; or 422 listing every invalid field.
-    pub async fn parse_fields<T>(
+    pub async fn parse_fields<R: for<'a> RequestObject<'a>, T>(
         &self,
         request: Request,
-        known_members: &[&str],
-        convert: impl FnOnce(&ObjectReader<'_, '_>, &mut Problems) -> Option<T> + Send,
+        validate: impl FnOnce(R, &mut Problems) -> Option<T> + Send,
     ) -> Result<T, Problem> {
-        let body = self.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
-        let json = parse_json(body.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))?;
-        let mut problems = Problems::default();
-        let parsed = ObjectReader::open(&json, "", known_members, &mut problems)
-            .and_then(|object| convert(&object, &mut problems));
-        parsed.filter(|_| problems.is_empty()).ok_or_else(|| Problem::invalid(problems.into_sorted()))
+        self.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?.parse(validate)
     }
 
     /// Reads a body of any content type, of at most `max_bytes`.

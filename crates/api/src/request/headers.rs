@@ -2,11 +2,27 @@
 
 use axum::http::{HeaderMap, header};
 use belfry_service::accept::plan::{idempotency_key_error, parse_traceparent};
+use utoipa::IntoParams;
 
 use crate::problem::{Code, Problem};
 
 pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 pub const IDEMPOTENCY_REPLAYED: &str = "idempotency-replayed";
+
+/// The header by which duplicate requests are recognised.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+pub struct KeyHeader {
+    /// Use the same value for every retry of one notification or operation. 1 to 255 visible ASCII characters, bare or
+    /// as a quoted string (RFC 8941).
+    #[param(
+        rename = "Idempotency-Key",
+        min_length = 1,
+        max_length = 512,
+        pattern = r#"^([!#-~][!-~]{0,254}|"([!#-\[\]-~]|\\["\\]){1,255}")$"#
+    )]
+    pub idempotency_key: String,
+}
 
 /// Parses the Idempotency-Key header, given as a Structured Field String (RFC 8941) or as a bare value.
 ///

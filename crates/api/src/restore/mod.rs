@@ -10,17 +10,17 @@ use axum::http::Uri;
 use axum::response::{IntoResponse as _, Response};
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::{Delivery, UnixMs};
-use belfry_service::request::fields::{ObjectReader, Problems, read_text, single_line};
+use belfry_service::request::fields::Problems;
 use belfry_service::request::instant::rfc3339;
-use belfry_service::request::json::Node;
+use belfry_service::request::object::{RequestObject as _, request};
 use belfry_service::restore::{CancelHeldResult, HoldPreview, HoldRequest, ReleaseResult};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::notifications::mark_replayed;
-use crate::notifications::schema::{CancelHeld, ReleaseHeld};
 use crate::notifications::view::WaitContext;
 use crate::openapi::{ListProblems, RestoreHoldProblems, closed_sets};
+use crate::paging::{CURSOR_PARAMETER, NextPage};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -35,6 +35,26 @@ const MAX_CURSOR_CHARS: usize = 512;
 
 pub(super) fn routes() -> Routes {
     routes![preview, release, cancel]
+}
+
+request! {
+    struct ReleaseHeld {
+        /// The `restored_at` of the hold that you reviewed. The response is 409 if a different hold is in effect.
+        restored_at: Option<UnixMs> =
+            timestamp().required_with("is required: the `restored_at` of the hold that you reviewed"),
+    }
+
+    struct CancelHeld {
+        #[flatten]
+        hold: ReleaseHeld,
+        /// The classes to cancel. Defaults to all.
+        classes: Vec<String> =
+            non_empty_list(MAX_CLASSES, text(64), "must contain at least one class; omit it to select all"),
+        /// The reason, recorded in the timelines.
+        why: Option<String> = text(200),
+        /// The `next_cursor` of the previous response.
+        cursor: Option<String> = text(MAX_CURSOR_CHARS),
+    }
 }
 
 /// The deliveries held after a restore: the total, and details of those that this call examined.
@@ -60,11 +80,9 @@ pub struct HeldView {
     /// Up to 20 of the counted deliveries.
     #[schema(max_items = 20)]
     pub sample: Vec<HeldDelivery>,
-    pub has_more: bool,
-    /// Send as `cursor` to continue. Present when `has_more` is true.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub next: NextPage,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -108,11 +126,9 @@ pub struct CancelledView {
     pub cancelled: u64,
     /// Deliveries that are still held because their class was not among those named.
     pub left: u64,
-    pub has_more: bool,
-    /// Send as `cursor` to continue. Present when `has_more` is true.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub next: NextPage,
 }
 
 impl HeldView {
@@ -138,8 +154,7 @@ impl HeldView {
             oldest_due: preview.oldest_due_at.map(rfc3339),
             newest_due: preview.newest_due_at.map(rfc3339),
             sample: preview.sample.iter().map(to_sample).collect(),
-            has_more: preview.next_cursor.is_some(),
-            next_cursor: preview.next_cursor,
+            next: NextPage::new(preview.next_cursor),
         }
     }
 }
@@ -166,8 +181,7 @@ impl CancelledView {
             None => Ok(Self {
                 cancelled: outcome.cancelled_count,
                 left: outcome.still_held_count,
-                has_more: outcome.next_cursor.is_some(),
-                next_cursor: outcome.next_cursor,
+                next: NextPage::new(outcome.next_cursor),
             }),
         }
     }
@@ -254,7 +268,7 @@ pub async fn preview(
     uri: Uri,
 ) -> Result<Json<HeldView>, Problem> {
     require_operator(&auth)?;
-    let mut params = QueryParams::from_uri(&uri, &["cursor"]);
+    let mut params = QueryParams::from_uri(&uri, CURSOR_PARAMETER);
     let after = params.bounded_text("cursor", MAX_CURSOR_CHARS);
     params.finish()?;
     Ok(Json(HeldView::new(api.call_store("held_back", api.deps.restore_holds.preview(after)).await?)))
@@ -281,7 +295,12 @@ pub async fn release(
 ) -> Result<Response, Problem> {
     require_operator(&auth)?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let (hold_request, _, _) = parse_hold_request(auth.caller.key_id, &parse_json(&body.bytes)?, &["restored_at"])?;
+    let json = parse_json(&body.bytes)?;
+    // The fields of a cancellation are unknown here, and their values are checked as well.
+    let read =
+        |problems: &mut Problems| CancelHeld::read_known(&json, ReleaseHeld::field_names(), problems)?.hold.restored_at;
+    let restored_at = Problems::collect(read).map_err(Problem::invalid)?;
+    let hold_request = HoldRequest { requested_by: auth.caller.key_id, restored_at, note: String::new() };
     let release_result = api.call_store("release", api.deps.restore_holds.release(&hold_request)).await?;
     api.hold_cache.set(None);
     let mut response = Json(ReleasedView::new(hold_request.restored_at, release_result)?).into_response();
@@ -315,9 +334,10 @@ pub async fn cancel(
 ) -> Result<Json<CancelledView>, Problem> {
     require_operator(&auth)?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let known_fields = ["restored_at", "classes", "why", "cursor"];
-    let (hold_request, classes, after) =
-        parse_hold_request(auth.caller.key_id, &parse_json(&body.bytes)?, &known_fields)?;
+    let (hold_request, classes, after) = body.parse(|CancelHeld { hold, classes, why, cursor }, _| {
+        let note = why.unwrap_or_default();
+        Some((HoldRequest { requested_by: auth.caller.key_id, restored_at: hold.restored_at?, note }, classes, cursor))
+    })?;
     let outcome = api.call_store("apply", api.deps.restore_holds.cancel(&hold_request, &classes, after)).await?;
     Ok(Json(CancelledView::new(outcome)?))
 }
@@ -329,36 +349,4 @@ fn require_operator(auth: &Authorized<CanAdmin>) -> Result<(), Problem> {
     let detail = "A hold after a restore applies to the whole installation, so it requires an operator key: the first key, \
          or the one in BELFRY_BOOTSTRAP_KEY.";
     Err(Problem::new(Code::Forbidden, detail))
-}
-
-/// Parses a release or cancel body into `(request, class filter, cursor)`.
-fn parse_hold_request(
-    requester: String,
-    node: &Node<'_>,
-    known_fields: &[&str],
-) -> Result<(HoldRequest, Vec<String>, Option<String>), Problem> {
-    let mut problems = Problems::default();
-    let Some(object) = ObjectReader::open(node, "", known_fields, &mut problems) else {
-        return Err(Problem::invalid(problems.into_sorted()));
-    };
-    let restored_at = object.instant("restored_at", &mut problems);
-    if restored_at.is_none() && !object.has("restored_at") {
-        problems.add("/restored_at", "is required: the `restored_at` of the hold that you reviewed");
-    }
-    let class_nodes = object.list("classes", MAX_CLASSES, &mut problems);
-    if object.has("classes") && class_nodes.is_empty() {
-        problems.add("/classes", "must contain at least one class; omit it to select all");
-    }
-    let classes = class_nodes
-        .into_iter()
-        .filter_map(|(pointer, class_node)| read_text(class_node, &pointer, single_line(64), &mut problems))
-        .collect();
-    let reason = object.text("why", single_line(200), &mut problems).unwrap_or_default();
-    let cursor = object.text("cursor", single_line(MAX_CURSOR_CHARS), &mut problems);
-    match restored_at {
-        Some(restored_at) if problems.is_empty() => {
-            Ok((HoldRequest { requested_by: requester, restored_at, note: reason }, classes, cursor))
-        }
-        _ => Err(Problem::invalid(problems.into_sorted())),
-    }
 }

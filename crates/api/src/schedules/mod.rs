@@ -1,6 +1,6 @@
 //! Endpoints for schedules: recurring notifications, with their next runs and the outcome of the last run.
 
-mod view;
+pub mod view;
 
 use std::collections::BTreeSet;
 
@@ -15,9 +15,11 @@ use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients
 use belfry_service::accept::templates::find_template_name;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
+use belfry_service::schedules::request::NewSchedule;
 use belfry_service::schedules::{PutScheduleResult, ScheduleSpec, limit_reached_message};
 
 use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
+use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -25,12 +27,12 @@ use crate::request::query::QueryParams;
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
-pub use view::{NewSchedule, ScheduleList, ScheduleView};
+pub use view::{SchedulePage, ScheduleView};
 
-/// Query parameters for listing schedules.
-pub const LIST_PARAMS: &[&str] = &["cursor", "limit"];
 /// Query parameters for creating or updating a schedule.
 pub const PUT_PARAMS: &[&str] = &["dry_run"];
+
+type SchedulePager = Pager<String, MAX_SCHEDULE_PAGE_SIZE, MAX_SCHEDULE_PAGE_SIZE>;
 
 pub(super) fn routes() -> Routes {
     routes![list, put, read, remove, pause, resume]
@@ -166,37 +168,20 @@ fn view_or_not_found(stored_schedule: Option<Schedule>) -> Result<Json<ScheduleV
     path = "/v1/schedules",
     tag = "schedules",
     operation_id = "schedules",
-    params(
-        (
-            "cursor" = Option<String>,
-            Query,
-            min_length = 1,
-            max_length = 64,
-            description = "The `next_cursor` of the previous page."
-        ),
-        ("limit" = Option<u16>, Query, minimum = 1, maximum = 100, description = "Page size. Defaults to 100.")
-    ),
-    responses((status = 200, description = "A page of schedules.", body = ScheduleList), ListProblems),
+    params(SchedulePager),
+    responses((status = 200, description = "A page of schedules.", body = SchedulePage), ListProblems),
     security(("key" = []))
 )]
 pub async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     uri: Uri,
-) -> Result<Json<ScheduleList>, Problem> {
-    let mut params = QueryParams::from_uri(&uri, LIST_PARAMS);
-    let cursor_error = "must be a `next_cursor` returned by this endpoint";
-    let after = params.parsed("cursor", cursor_error, |text| is_valid_name(text).then(|| text.to_owned()));
-    let parse_limit = |text: &str| text.parse().ok().filter(|limit| (1..=MAX_SCHEDULE_PAGE_SIZE).contains(limit));
-    let limit = params.parsed("limit", "must be a number from 1 to 100", parse_limit).unwrap_or(MAX_SCHEDULE_PAGE_SIZE);
-    params.finish()?;
+) -> Result<Json<SchedulePage>, Problem> {
+    let Pager { after, limit } =
+        SchedulePager::from_uri(&uri, NOT_FROM_ENDPOINT, |text| is_valid_name(text).then(|| text.to_owned()))?;
     let owner = auth.caller.owner();
     let page = api.call_store("schedules", api.deps.schedules.list(&owner, after.as_deref(), limit)).await?;
-    Ok(Json(ScheduleList {
-        data: page.schedules.into_iter().map(ScheduleView::new).collect(),
-        has_more: page.next_cursor.is_some(),
-        next_cursor: page.next_cursor,
-    }))
+    Ok(Json(Page::new(page.schedules.into_iter().map(ScheduleView::new), page.next_cursor)))
 }
 
 /// Pause a schedule

@@ -1,78 +1,26 @@
-//! Request and response types for schedules.
+//! Response types for schedules.
 
 use belfry_core::ports::schedules::{Schedule, ScheduleRun, ScheduleRunOutcome};
-use belfry_domain::schedule::MissedSlotPolicy;
 use belfry_domain::{NotificationId, UnixMs};
 use belfry_service::request::instant::rfc3339;
 use belfry_service::schedules::next_runs;
+use belfry_service::schedules::request::MissedRuns;
 use belfry_service::schedules::trigger::ScheduledTrigger;
 use belfry_service::workflows::TriggerTarget;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::openapi::ScheduledNotification;
+use crate::openapi::closed_sets::json_name;
+use crate::paging::{Page, page};
 use crate::problem::ErrorBody;
 
-/// The definition of a recurring notification.
-#[derive(ToSchema)]
-pub struct NewSchedule {
-    /// Minute, hour, day of the month, month and day of the week, as in a crontab: numbers, names (`mon-fri`), lists,
-    /// ranges and steps; or `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`.
-    #[schema(min_length = 1, max_length = 200, examples("0 9 * * mon-fri"))]
-    pub cron: String,
-    /// The IANA time zone of the cron times. A local time skipped by a clock change runs at the moment of the change;
-    /// one that occurs twice runs at its first occurrence.
-    #[schema(min_length = 1, max_length = 64, examples("Europe/Stockholm"))]
-    pub time_zone: String,
-    /// How to handle runs missed while no node was running. By default they are skipped.
-    #[schema(nullable = false, required = false)]
-    pub missed: Option<MissedRuns>,
-    /// The last moment at which the schedule may run.
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub until: Option<String>,
-    /// `false` pauses the schedule, as `/pause` does. If absent, an existing schedule keeps its state and a new one is
-    /// active.
-    #[schema(nullable = false, required = false)]
-    pub enabled: Option<bool>,
-    /// What each run sends. Required unless `workflow` is set.
-    #[schema(nullable = false, required = false)]
-    pub notification: Option<ScheduledNotification>,
-    /// Sends `notification`, which then has no `to`, to those who subscribe to this topic at each run.
-    #[schema(pattern = "^[A-Za-z0-9._~:@-]{1,255}$", nullable = false, required = false)]
-    pub topic: Option<String>,
-    /// Triggers this workflow at each run.
-    #[schema(min_length = 1, max_length = 64, nullable = false, required = false)]
-    pub workflow: Option<String>,
-    /// With `workflow`: the trigger, as `POST /v1/workflows/{name}/trigger` accepts it.
-    #[schema(value_type = Object, required = false)]
-    pub trigger: Option<serde_json::Value>,
-}
-
-/// How to handle runs missed while no node was running.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct MissedRuns {
-    pub policy: MissedPolicy,
-    /// With `catch_up`: the maximum number of most recent missed runs to send. Runs older than 7 days are never sent.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1, maximum = 100, nullable = false, required = false)]
-    pub most: Option<u16>,
-}
-
-/// `skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again.
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(rename_all = "snake_case")]
-pub enum MissedPolicy {
-    Skip,
-    CatchUp,
-}
-
 /// A schedule and its current state.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Schedule)]
 pub struct ScheduleView {
     pub name: String,
-    pub state: ScheduleState,
+    #[schema(value_type = ScheduleState)]
+    pub state: String,
     pub cron: String,
     pub time_zone: String,
     pub missed: MissedRuns,
@@ -115,7 +63,7 @@ pub enum ScheduleState {
 }
 
 /// A summary of the scheduled notification, without addresses or content.
-#[derive(Debug, Default, Serialize, ToSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ScheduledSummary {
     /// Empty if the schedule triggers a workflow.
     pub class: String,
@@ -149,7 +97,7 @@ pub struct ScheduledSummary {
     pub group: Option<String>,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct NextRun {
     #[schema(format = DateTime)]
     pub at: String,
@@ -158,7 +106,7 @@ pub struct NextRun {
     pub local: String,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct LastRun {
     /// When the run was due.
     #[schema(format = DateTime)]
@@ -166,7 +114,8 @@ pub struct LastRun {
     /// When a node processed the run.
     #[schema(format = DateTime)]
     pub at: String,
-    pub outcome: RunOutcome,
+    #[schema(value_type = RunOutcome)]
+    pub outcome: String,
     /// The notification, if it was accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -177,7 +126,7 @@ pub struct LastRun {
     pub trigger: Option<String>,
     /// Why the run was rejected: validation errors with pointers into the schedule, as they would be reported if it
     /// were submitted now.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub errors: Vec<ErrorBody>,
 }
@@ -192,7 +141,7 @@ pub enum RunOutcome {
     Refused,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RunNotification {
     #[schema(pattern = "^ntf_[0-9a-f]{24}$")]
     pub id: String,
@@ -200,25 +149,7 @@ pub struct RunNotification {
     pub url: String,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = SchedulePage)]
-pub struct ScheduleList {
-    #[schema(max_items = 100)]
-    pub data: Vec<ScheduleView>,
-    pub has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
-
-impl MissedRuns {
-    const fn new(missed: MissedSlotPolicy) -> Self {
-        match missed {
-            MissedSlotPolicy::Skip => Self { policy: MissedPolicy::Skip, most: None },
-            MissedSlotPolicy::CatchUp { max_slots } => Self { policy: MissedPolicy::CatchUp, most: Some(max_slots) },
-        }
-    }
-}
+page!(SchedulePage = Page<ScheduleView>);
 
 impl ScheduledSummary {
     fn new(stored_json: &str, trigger: Option<&ScheduledTrigger>) -> Self {
@@ -270,7 +201,7 @@ impl LastRun {
                 (RunOutcome::Refused, None, errors.into_iter().map(to_error_body).collect())
             }
         };
-        Self { due_at: rfc3339(slot), at: rfc3339(at), outcome, notification, trigger, errors }
+        Self { due_at: rfc3339(slot), at: rfc3339(at), outcome: json_name(outcome), notification, trigger, errors }
     }
 }
 
@@ -290,7 +221,7 @@ impl ScheduleView {
         let (paused_since, paused_by) =
             schedule.paused.as_ref().map(|pause| (rfc3339(pause.since), pause.paused_by.clone())).unzip();
         Self {
-            state,
+            state: json_name(state),
             next_runs: next_runs(&schedule).into_iter().map(to_next_run).collect(),
             missed: MissedRuns::new(schedule.missed_slot_policy),
             until: schedule.until.map(rfc3339),

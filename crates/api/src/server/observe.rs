@@ -12,13 +12,14 @@ use futures::FutureExt as _;
 
 use super::cors::Cors;
 use crate::notifications::lists;
+use crate::paging::{CURSOR_PARAMETER, PAGE_PARAMETERS};
 use crate::problem::{Code, Problem};
 use crate::recipients::dead_tokens;
 use crate::request::headers::accepts_json;
 use crate::request::query::QueryParams;
 use crate::request::rate_limit::RateLimitHeaders;
 use crate::state::SharedApi;
-use crate::{inbox, outbox, schedules, suppressions, webhook_endpoints};
+use crate::{inbox, outbox, schedules};
 
 /// The receipt route. Its query string is chosen and signed by the provider, so it is not validated.
 const RECEIPTS_ROUTE: &str = "/v1/receipts/{provider}";
@@ -229,31 +230,31 @@ fn check_headers(request: &Request, responds_with_json: bool) -> Option<Problem>
 /// against the OpenAPI document.
 pub const QUERY_PARAMETERS: &[(Method, &str, &[&str])] = &[
     (Method::GET, "/v1/notifications", lists::LIST_PARAMETERS),
-    (Method::GET, "/v1/templates", crate::templates::LIST_PARAMS),
+    (Method::GET, "/v1/templates", PAGE_PARAMETERS),
     (Method::GET, "/v1/templates/{name}", crate::templates::READ_PARAMS),
     (Method::DELETE, "/v1/templates/{name}", crate::templates::DELETE_PARAMS),
-    (Method::GET, "/v1/keys", crate::api_keys::LIST_PARAMETERS),
+    (Method::GET, "/v1/keys", PAGE_PARAMETERS),
     (Method::PUT, "/v1/broadcasts/{id}/audience", crate::broadcasts::UPLOAD_PARAMETERS),
     (Method::GET, "/v1/devices/dead", dead_tokens::LIST_PARAMETERS),
-    (Method::GET, "/v1/topics", crate::topics::request::LIST_PARAMETERS),
-    (Method::GET, "/v1/topics/{topic}/subscribers", crate::topics::request::LIST_PARAMETERS),
-    (Method::GET, "/v1/recipients/{id}/topics", crate::topics::request::LIST_PARAMETERS),
-    (Method::GET, "/v1/suppressions", suppressions::LIST_PARAMS),
+    (Method::GET, "/v1/topics", PAGE_PARAMETERS),
+    (Method::GET, "/v1/topics/{topic}/subscribers", PAGE_PARAMETERS),
+    (Method::GET, "/v1/recipients/{id}/topics", PAGE_PARAMETERS),
+    (Method::GET, "/v1/suppressions", PAGE_PARAMETERS),
     (Method::POST, "/notify", crate::integrations::PARAMETERS),
     (Method::POST, "/notify/{target}", crate::integrations::PARAMETERS),
-    (Method::GET, "/v1/brands", crate::brands::LIST_PARAMETERS),
-    (Method::GET, "/v1/endpoints", webhook_endpoints::PAGING_PARAMETERS),
+    (Method::GET, "/v1/brands", CURSOR_PARAMETER),
+    (Method::GET, "/v1/endpoints", CURSOR_PARAMETER),
     (Method::GET, inbox::LIST_ROUTE, inbox::FILTERS),
     (Method::GET, "/v1/dead-letters", crate::dead_letters::PARAMETERS),
     (Method::GET, "/v1/outbox", outbox::LIST_PARAMETERS),
     (Method::DELETE, "/v1/outbox", outbox::CLEAR_PARAMETERS),
     (Method::GET, "/readyz", &["verbose"]),
-    (Method::GET, "/v1/restore", &["cursor"]),
-    (Method::GET, "/v1/schedules", schedules::LIST_PARAMS),
+    (Method::GET, "/v1/restore", CURSOR_PARAMETER),
+    (Method::GET, "/v1/schedules", PAGE_PARAMETERS),
     (Method::PUT, "/v1/schedules/{name}", schedules::PUT_PARAMS),
     (Method::PUT, "/v1/workflows/{name}", crate::workflows::definitions::PUT_PARAMS),
     (Method::GET, "/v1/workflows/{name}", crate::workflows::definitions::READ_PARAMS),
-    (Method::GET, "/v1/workflows/{name}/triggers", crate::workflows::request::TRIGGER_LIST_PARAMETERS),
+    (Method::GET, "/v1/workflows/{name}/triggers", PAGE_PARAMETERS),
     (Method::GET, "/v1/triggers/{id}/runs", crate::workflows::request::RUN_LIST_PARAMETERS),
     (Method::GET, "/v1/recipients/{id}/runs", crate::workflows::request::RUN_LIST_PARAMETERS),
     (Method::GET, "/v1/failed-runs", crate::workflows::request::RUN_LIST_PARAMETERS),

@@ -60,8 +60,8 @@ async fn readyz(State(deps): State<Arc<StartupDeps>>) -> Response {
         Some(wait) => format!("waiting for the store since {}: {}", rfc3339(wait.since), wait.reason),
         None => "the store is being opened".into(),
     };
-    let check = Check { name: "store", ok: false, detail: detail.into(), took_ms: 0 };
-    let roles = Some(deps.roles.clone());
+    let check = Check { name: "store".into(), ok: false, detail: detail.into(), took_ms: 0 };
+    let roles = Some(deps.roles.iter().map(ToString::to_string).collect());
     let readiness = Readiness { ready: false, checks: Some(vec![check]), durability: None, roles };
     (StatusCode::SERVICE_UNAVAILABLE, Json(readiness)).into_response()
 }

@@ -7,79 +7,39 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{MAX_SUPPRESSIONS_PER_PAGE, SuppressionEntry, SuppressionId, is_cursor};
-use belfry_domain::ChannelKind;
-use belfry_domain::suppression::SuppressionKind;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
-use belfry_service::suppressions::{limit_reached_message, parse_lookup_request};
-use serde::Serialize;
+use belfry_service::suppressions::{SuppressionQuery, SuppressionRequest, limit_reached_message, parse_lookup_request};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::openapi::{BodyProblems, ListProblems, PathIdProblems, SuppressionProblems, closed_sets};
+use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::request::query::QueryParams;
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub const LIST_PARAMS: &[&str] = &["cursor", "limit"];
-/// Page size when the request gives no `limit`.
-const DEFAULT_PAGE_SIZE: u16 = 100;
+type SuppressionPager = Pager<String, 100, MAX_SUPPRESSIONS_PER_PAGE, 128>;
 
 pub(super) fn routes() -> Routes {
     routes![put, list, check, remove]
 }
 
-/// Blocks all messages, or those of one category, to an address.
-#[derive(ToSchema)]
-pub struct NewSuppression {
-    #[schema(value_type = closed_sets::SuppressedChannel)]
-    pub channel: ChannelKind,
-    /// An email address without a display name, a phone number in E.164 format, a webhook address, or a chat
-    /// identifier.
-    #[schema(min_length = 1, max_length = 2048, examples("ann@example.com"))]
-    pub address: String,
-    /// Defaults to `manual`. `manual` and `hard_bounce` block every class; `complaint` and `unsubscribe` block all
-    /// except the classes that cannot be turned off.
-    #[schema(value_type = closed_sets::SuppressionAsked, required = false, nullable = false)]
-    pub kind: SuppressionKind,
-    /// A class name: only messages of this class are blocked. Not allowed with `hard_bounce`.
-    #[schema(min_length = 1, max_length = 64, nullable = false, required = false, examples("marketing"))]
-    pub category: Option<String>,
-    /// When the suppression expires.
-    #[schema(format = DateTime, nullable = false, required = false)]
-    pub until: Option<String>,
-    /// A free-text note.
-    #[schema(min_length = 1, max_length = 255, nullable = false, required = false)]
-    pub note: Option<String>,
-    /// If true, an existing suppression that lasts longer stays unchanged, so that requests may arrive in any order.
-    #[schema(nullable = false, required = false)]
-    pub keep_longer: Option<bool>,
-}
-
-/// The address to look up.
-#[derive(ToSchema)]
-pub struct SuppressionQuery {
-    #[schema(value_type = closed_sets::SuppressedChannel)]
-    pub channel: ChannelKind,
-    #[schema(min_length = 1, max_length = 2048, examples("ann@example.com"))]
-    pub address: String,
-}
-
 /// A stored suppression.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Suppression)]
 pub struct SuppressionView {
     /// Derived from the address, kind and category, so the same suppression always has the same id.
     #[schema(pattern = "^sup_[0-9a-f]{48}$")]
     pub id: String,
     #[schema(value_type = closed_sets::Channel)]
-    pub channel: ChannelKind,
+    pub channel: String,
     /// The address, masked.
     pub address: String,
     #[schema(value_type = closed_sets::SuppressionKind)]
-    pub kind: SuppressionKind,
+    pub kind: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub category: Option<String>,
@@ -100,17 +60,10 @@ pub struct SuppressionView {
     pub note: Option<String>,
 }
 
-/// Suppressions, newest first.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = Suppressions)]
-pub struct SuppressionPage {
-    pub data: Vec<SuppressionView>,
-    pub has_more: bool,
-    /// Send as `cursor` to continue. Present when `has_more` is true.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(
+    /// Suppressions, newest first.
+    Suppressions = Page<SuppressionView>
+);
 
 /// The active suppressions of one address.
 #[derive(Debug, Serialize, ToSchema)]
@@ -125,9 +78,9 @@ impl SuppressionView {
     pub fn new(owner: &Owner, suppression: SuppressionEntry) -> Self {
         Self {
             id: suppression.id(owner).to_string(),
-            channel: suppression.channel,
+            channel: suppression.channel.name().into(),
             address: suppression.address_mask,
-            kind: suppression.kind,
+            kind: suppression.kind.name().into(),
             category: suppression.category,
             sender: suppression.sender,
             since: rfc3339(suppression.since),
@@ -161,7 +114,7 @@ impl FromRequestParts<SharedApi> for SuppressionPath {
     path = "/v1/suppressions",
     tag = "suppressions",
     operation_id = "suppress",
-    request_body = NewSuppression,
+    request_body = SuppressionRequest,
     responses(
         (status = 200, description = "The suppression already existed and was updated.", body = SuppressionView),
         (status = 201, description = "The suppression was created.", body = SuppressionView),
@@ -221,40 +174,21 @@ pub async fn check(
     path = "/v1/suppressions",
     tag = "suppressions",
     operation_id = "suppressions",
-    params(
-        (
-            "cursor" = Option<String>,
-            Query,
-            min_length = 1,
-            max_length = 128,
-            description = "The `next_cursor` of the previous page."
-        ),
-        ("limit" = Option<u16>, Query, minimum = 1, maximum = 500, description = "Page size. Defaults to 100.")
-    ),
-    responses((status = 200, description = "A page of suppressions.", body = SuppressionPage), ListProblems),
+    params(SuppressionPager),
+    responses((status = 200, description = "A page of suppressions.", body = Suppressions), ListProblems),
     security(("key" = []))
 )]
 pub async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     uri: Uri,
-) -> Result<Json<SuppressionPage>, Problem> {
-    let mut params = QueryParams::from_uri(&uri, LIST_PARAMS);
-    let cursor_error = "must be a `next_cursor` returned by this endpoint";
-    let after = params.parsed("cursor", cursor_error, |text| is_cursor(text).then(|| text.to_owned()));
-    let limit = params
-        .parsed("limit", "must be a number from 1 to 500", |text| {
-            text.parse().ok().filter(|limit| (1..=MAX_SUPPRESSIONS_PER_PAGE).contains(limit))
-        })
-        .unwrap_or(DEFAULT_PAGE_SIZE);
-    params.finish()?;
+) -> Result<Json<Suppressions>, Problem> {
+    let Pager { after, limit } =
+        SuppressionPager::from_uri(&uri, NOT_FROM_ENDPOINT, |text| is_cursor(text).then(|| text.to_owned()))?;
     let owner = auth.caller.owner();
     let page = api.call_store("suppressions", api.deps.suppressions.list(&owner, after.as_deref(), limit)).await?;
-    Ok(Json(SuppressionPage {
-        data: page.entries.into_iter().map(|suppression| SuppressionView::new(&owner, suppression)).collect(),
-        has_more: page.next_cursor.is_some(),
-        next_cursor: page.next_cursor,
-    }))
+    let views = page.entries.into_iter().map(|suppression| SuppressionView::new(&owner, suppression));
+    Ok(Json(Page::new(views, page.next_cursor)))
 }
 
 /// Lift a suppression

@@ -2,36 +2,37 @@
 
 mod preview;
 mod request;
-mod view;
+pub mod view;
 
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
-use belfry_service::request::fields::single_line;
 use belfry_templates::stored::{Change, ListCursor, TemplateRecord, WriteError, publish_warnings};
 
-use self::request::{ExpectedVersion, TemplateName, authoring_problem, find_version, read_record, write_problem};
+use self::request::{
+    ExpectedVersion, NewPublication, NewTemplate, TemplateName, authoring_problem, find_version, read_record,
+    write_problem,
+};
 use self::view::{
     PublishedTemplate, SavedTemplate, TemplateHistory, TemplateList, TemplateSummary, TemplateView, TemplateWarning,
     lint_view,
 };
 use crate::key_audit::KeyAudit;
 use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, TemplateProblems};
+use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates};
 use crate::request::query::QueryParams;
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
-pub use view::{NewPublication, NewTemplate, NewTemplatePreview, NewTemplateTest};
-
-pub const LIST_PARAMS: &[&str] = &["cursor", "limit"];
 pub const READ_PARAMS: &[&str] = &["version"];
 pub const DELETE_PARAMS: &[&str] = &["purge"];
 /// Maximum size of a body with a template's files, which leaves room for JSON escapes and preview data.
 pub const MAX_TEMPLATE_BODY_BYTES: usize = 4 * 1024 * 1024;
-const MAX_PAGE_SIZE: u16 = 200;
+
+type TemplatePager = Pager<ListCursor, 100, 200, 0>;
 
 pub(super) fn routes() -> Routes {
     routes![list, put, read, remove, versions, publish].merge(preview::routes())
@@ -46,10 +47,7 @@ pub(super) fn routes() -> Routes {
     path = "/v1/templates",
     tag = "templates",
     operation_id = "list_templates",
-    params(
-        ("cursor" = Option<String>, Query, description = "The `next_cursor` of the previous page."),
-        ("limit" = Option<u16>, Query, minimum = 1, maximum = 200, description = "Page size. Defaults to 100.")
-    ),
+    params(TemplatePager),
     responses((status = 200, description = "One page of templates.", body = TemplateList), ListProblems),
     security(("key" = []))
 )]
@@ -58,22 +56,12 @@ pub async fn list(
     auth: Authorized<CanReadTemplates>,
     uri: Uri,
 ) -> Result<Json<TemplateList>, Problem> {
-    let mut params = QueryParams::from_uri(&uri, LIST_PARAMS);
-    let cursor: Option<ListCursor> =
-        params.parsed("cursor", "must be a `next_cursor` returned by this endpoint", |text| text.parse().ok());
-    let limit = params.parsed("limit", "must be a number from 1 to 200", |text| {
-        text.parse::<u16>().ok().filter(|limit| (1..=MAX_PAGE_SIZE).contains(limit))
-    });
-    params.finish()?;
+    let Pager { after, limit } = TemplatePager::from_uri(&uri, NOT_FROM_ENDPOINT, |text| text.parse().ok())?;
     let (templates, owner) = (&api.deps.templates, auth.caller.owner());
-    let (entries, next_page_start) =
-        api.call_store("template", templates.list(&owner, cursor.as_ref(), limit.unwrap_or(100))).await?;
+    let (entries, next_page_start) = api.call_store("template", templates.list(&owner, after.as_ref(), limit)).await?;
     let folder = templates.folder();
-    Ok(Json(TemplateList {
-        data: entries.iter().map(|entry| TemplateSummary::new(&entry.name, entry.record.as_ref(), &folder)).collect(),
-        has_more: next_page_start.is_some(),
-        next_cursor: next_page_start.map(|cursor| cursor.to_string()),
-    }))
+    let summaries = entries.iter().map(|entry| TemplateSummary::new(&entry.name, entry.record.as_ref(), &folder));
+    Ok(Json(Page::new(summaries, next_page_start.map(|cursor| cursor.to_string()))))
 }
 
 /// Get a template's source
@@ -116,7 +104,7 @@ pub async fn read(
     Ok(Json(TemplateView {
         summary: TemplateSummary::new(&name, record.as_ref(), &api.deps.templates.folder()),
         version: draft.version.version,
-        source,
+        source: source.into(),
         files: draft.version.sources,
         locales: draft.version.locales,
         class: draft.version.class,
@@ -147,14 +135,10 @@ pub async fn put(
     TemplateName(name): TemplateName,
     request: Request,
 ) -> Result<Json<SavedTemplate>, Problem> {
-    let (files, expected_version) = request::parse_body(&api, request, &["files", "expected"], |object, problems| {
-        if !object.has("files") {
-            problems.add("/files", "is required");
-        }
-        let expected_version = ExpectedVersion::read(object, problems);
-        Some((request::read_files(object, problems)?, expected_version))
-    })
-    .await?;
+    let (files, expected_version) = api
+        .optional_json_body(request, MAX_TEMPLATE_BODY_BYTES)
+        .await?
+        .parse(|NewTemplate { files, expected }, problems| files.zip(Some(ExpectedVersion::new(expected, problems))))?;
     let owner = auth.caller.owner();
     let version = request::compile(&api, &owner, &name, files).await?.version;
     let change = Change { author: audit.author(&auth.key), expected: expected_version.as_condition() };
@@ -189,11 +173,9 @@ pub async fn publish(
     request: Request,
 ) -> Result<Json<PublishedTemplate>, Problem> {
     let (version, expected, dry_run) = api
-        .parse_fields(request, &["version", "expected", "dry_run"], |object, problems| {
-            let dry_run = object.get("dry_run").map_or("false", |node| node.raw).parse::<bool>();
-            let dry_run = dry_run.map_err(|_| problems.add("/dry_run", "must be true or false")).ok();
-            let expected = ExpectedVersion::read(object, problems);
-            Some((object.required_text("version", single_line(64), problems)?, expected, dry_run?))
+        .parse_fields(request, |NewPublication { version, expected, dry_run }, problems| {
+            let expected = ExpectedVersion::new(expected, problems);
+            Some((version?, expected, dry_run.unwrap_or(false)))
         })
         .await?;
     let owner = auth.caller.owner();

@@ -9,38 +9,76 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::ChannelKind;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::zone::Zone;
 use belfry_service::accept::plan::Arrival;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::brands::{BRAND_MEMBERS, parse_brand};
+use belfry_service::brands::NewBrand;
 use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
+use belfry_service::request::fields::{FieldProblem, Problems};
+use belfry_service::request::json::Node;
+use belfry_service::request::object::{Field, RequestObject as _, request};
+use belfry_service::request::rules::{Reader, Rule};
+use belfry_service::request::schema::Kind;
+use belfry_service::request::{closed_sets, rules};
+use belfry_templates::FilesByPath;
 use belfry_templates::preview::{PreviewOptions, render_channels};
 use belfry_templates::stored::Draft;
 use serde_json::json;
 use serde_json::value::RawValue;
 
-use super::request::{Source, TemplateName, authoring_problem, parse_body};
-use super::view::{NewTemplatePreview, NewTemplateTest, PreviewedMessage, TemplatePreview, TemplateTest, lint_view};
+use super::MAX_TEMPLATE_BODY_BYTES;
+use super::request::{Source, TemplateName, authoring_problem, files, version};
+use super::view::{PreviewedMessage, TemplatePreview, TemplateTest, lint_view};
 use crate::key_audit::KeyAudit;
-use crate::notifications::schema::KeyHeader;
 use crate::openapi::{TemplateProblems, TemplateTestProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates, Permission as _};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::request::headers::idempotency_key;
+use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
-const PREVIEW_MEMBERS: &[&str] = &["version", "files", "channel", "locale", "time_zone", "data", "brand"];
-const TEST_MEMBERS: &[&str] = &["to", "version", "files", "locale", "data", "brand"];
 /// The class used for a test email if its template specifies no class, or one that is not configured.
 const DEFAULT_TEST_CLASS: &str = "transactional";
 
 pub(super) fn routes() -> Routes {
     routes![preview, send_test]
+}
+
+request! {
+    /// What to preview. Without `version` and `files`, the template as it is sent now.
+    struct NewTemplatePreview {
+        /// `live`, `latest`, `base` or a version id.
+        version: Option<String> = version(),
+        /// Unsaved files, instead of `version`.
+        files: Field<FilesByPath> = files(),
+        /// Defaults to all of the template's channels.
+        channel: Option<ChannelKind> = line()
+            .parse(one_of(ChannelKind::ALL, ChannelKind::name, "must be a channel such as email, sms or apns"))
+            .doc_as::<closed_sets::Channel>(),
+        locale: Option<String> = line().ensure(is_language_tag, INVALID_TAG_MESSAGE),
+        time_zone: Option<String> = preview_zone(),
+        /// Defaults to the template's `sample.json`.
+        data: Option<Box<RawValue>> = custom(Kind::Object, read_data),
+        /// A brand's id, or the fields of an unsaved brand. Defaults to the `default` brand.
+        brand: Option<BrandChoice> = custom(Kind::Any, BrandChoice::read),
+    }
+
+    /// A test email.
+    struct NewTemplateTest {
+        /// The email address. A dashboard user omits it, and gets the email at their user name.
+        to: Field<String> = text(320).doc_bounds(..),
+        /// `live`, `latest`, `base` or a version id.
+        version: Option<String> = version(),
+        /// Unsaved files, instead of `version`.
+        files: Field<FilesByPath> = files(),
+        locale: Option<String> = line().ensure(is_language_tag, INVALID_TAG_MESSAGE),
+        /// Defaults to the template's `sample.json`.
+        data: Option<Box<RawValue>> = custom(Kind::Object, read_data),
+        /// A brand's id.
+        brand: Option<String> = line().parse(brand::parse_id),
+    }
 }
 
 enum BrandChoice {
@@ -50,14 +88,11 @@ enum BrandChoice {
 }
 
 impl BrandChoice {
-    fn read(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<Self> {
-        match object.get("brand") {
-            Some(node) if node.text().is_none() => {
-                let fields = ObjectReader::open(node, "/brand", BRAND_MEMBERS, problems)?;
-                Some(Self::Unsaved(Box::new(parse_brand("preview", &fields, problems))))
-            }
-            _ => Some(Self::Stored(object.parse_text("brand", problems, brand::parse_id))),
-        }
+    fn read(node: &Node<'_>, problems: &mut Problems) -> Option<Self> {
+        Some(match node.text() {
+            Some(_) => Self::Stored(rules::brand_id().read(node, problems)),
+            None => Self::Unsaved(Box::new(NewBrand::read_object(node, problems)?.into_brand("preview"))),
+        })
     }
 
     async fn load(self, api: &Api, owner: &Owner) -> Result<Option<Box<Brand>>, Problem> {
@@ -73,17 +108,15 @@ impl BrandChoice {
     }
 }
 
-fn read_preview_options(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> PreviewOptions {
-    let locale = object
-        .parse_text("locale", problems, |tag| is_language_tag(tag).then(|| tag.to_owned()).ok_or(INVALID_TAG_MESSAGE));
-    let time_zone = object.parse_text("time_zone", problems, |zone| {
-        zone.parse::<Zone>().map(|_| zone.to_owned()).map_err(|_| "must be an IANA time zone such as Europe/Stockholm")
-    });
-    let data = object.get("data").map(|node| node.raw);
-    if data.is_some_and(|data| !data.starts_with('{') || data.len() > MAX_BODY_BYTES) {
-        problems.add("/data", "must be an object of at most 1 MiB");
+fn preview_zone<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::line().ensure(rules::is_time_zone, rules::INVALID_ZONE_MESSAGE)
+}
+
+fn read_data(node: &Node<'_>, problems: &mut Problems) -> Option<Box<RawValue>> {
+    if !node.raw.starts_with('{') || node.raw.len() > MAX_BODY_BYTES {
+        problems.add("", "must be an object of at most 1 MiB");
     }
-    PreviewOptions { locale, time_zone, data: data.and_then(|data| RawValue::from_string(data.to_owned()).ok()) }
+    RawValue::from_string(node.raw.to_owned()).ok()
 }
 
 /// If the request has no data, uses the version's sample data for the locale that will be rendered.
@@ -116,19 +149,13 @@ pub async fn preview(
     TemplateName(name): TemplateName,
     request: Request,
 ) -> Result<Json<TemplatePreview>, Problem> {
-    let (source, options, channel, brand) = parse_body(&api, request, PREVIEW_MEMBERS, |object, problems| {
-        let channel = object.parse_text("channel", problems, |text| {
-            let channel = ChannelKind::ALL.iter().copied().find(|channel| channel.name() == text);
-            channel.ok_or("must be a channel such as email, sms or apns")
-        });
-        Some((
-            Source::read(object, problems),
-            read_preview_options(object, problems),
-            channel,
-            BrandChoice::read(object, problems)?,
-        ))
-    })
-    .await?;
+    let validate = |request, problems: &mut Problems| {
+        let NewTemplatePreview { version, files, channel, locale, time_zone, data, brand } = request;
+        let brand = brand.unwrap_or(BrandChoice::Stored(None));
+        Some((Source::new(version, files, problems), PreviewOptions { locale, time_zone, data }, channel, brand))
+    };
+    let (source, options, channel, brand) =
+        api.optional_json_body(request, MAX_TEMPLATE_BODY_BYTES).await?.parse(validate)?;
     if matches!(source, Source::Files(_)) && !CanEditTemplates::is_granted(&auth.key) {
         return Err(Problem::new(Code::Forbidden, "Previewing unsaved files requires the `templates` permission."));
     }
@@ -176,15 +203,23 @@ pub async fn send_test(
         return Err(Problem::new(Code::Forbidden, "The API key lacks the `send` permission."));
     }
     let key = format!("test send {}", idempotency_key(request.headers())?);
-    let (source, options, brand, to) = parse_body(&api, request, TEST_MEMBERS, |object, problems| {
-        if audit.user.is_some() && object.has("to") {
-            problems.add("/to", "must be omitted: a dashboard user can send a test only to themselves");
-        }
-        let to = audit.user.clone().or_else(|| object.required_text("to", single_line(320), problems));
-        let brand = object.parse_text("brand", problems, brand::parse_id);
-        Some((Source::read(object, problems), read_preview_options(object, problems), brand, to?))
-    })
-    .await?;
+    let (source, options, brand, to) = {
+        let body = api.optional_json_body(request, MAX_TEMPLATE_BODY_BYTES).await?;
+        let json = body.json()?;
+        NewTemplateTest::parse_with(
+            &json,
+            |NewTemplateTest { mut to, version, files, locale, data, brand }, problems| {
+                if audit.user.is_some() && to.is_present() {
+                    problems.add("/to", "must be omitted: a dashboard user can send a test only to themselves");
+                }
+                let to = audit.user.clone().or_else(|| to.take_required(problems));
+                // A preview's `time_zone` is unknown here, and its value is checked as well.
+                let time_zone = Field::read(&json, "time_zone", &preview_zone()).take(problems);
+                Some((Source::new(version, files, problems), PreviewOptions { locale, time_zone, data }, brand, to?))
+            },
+        )
+        .map_err(Problem::invalid)?
+    };
     let draft = source.load(&api, &auth.caller.owner(), &name).await?;
     let PreviewOptions { locale, data, .. } = with_sample_data(options, &draft, &name);
     let policy = (api.deps.policy)();

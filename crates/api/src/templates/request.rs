@@ -1,20 +1,19 @@
 //! Parses template requests, and finds or compiles the version that a request refers to.
 
-use axum::extract::{FromRequestParts, Path, Request};
+use axum::extract::{FromRequestParts, Path};
 use axum::http::request::Parts;
 use belfry_core::ports::deliveries::Owner;
-use belfry_service::request::fields::{
-    FieldProblem, FilePosition, MAX_REPORTED_PROBLEMS, ObjectReader, Problems, single_line,
-};
+use belfry_service::request::fields::{FieldProblem, FilePosition, MAX_REPORTED_PROBLEMS, Problems};
 use belfry_service::request::json::child_pointer;
+use belfry_service::request::object::{Field, members, request, require_object};
+use belfry_service::request::rules::{self, Reader, Rule};
+use belfry_service::request::schema::Kind;
 use belfry_templates::lint::UnsubscribeByClass;
 use belfry_templates::stored::{AuthoringError, Draft, MAX_TEMPLATES, TemplateRecord, WriteError};
 use belfry_templates::{FilesByPath, NAME_RULE, TemplateError, is_valid_template_name};
 
-use super::MAX_TEMPLATE_BODY_BYTES;
 use super::view::STORED_ORIGIN;
 use crate::problem::{Code, Problem};
-use crate::request::body::parse_json;
 use crate::state::{Api, SharedApi};
 
 /// Extracts and validates the template name in the path.
@@ -30,31 +29,39 @@ impl FromRequestParts<SharedApi> for TemplateName {
     }
 }
 
-/// Like [`Api::parse_fields`], for a body that can hold a template's files.
-pub(super) async fn parse_body<T>(
-    api: &Api,
-    request: Request,
-    known_members: &[&str],
-    convert: impl FnOnce(&ObjectReader<'_, '_>, &mut Problems) -> Option<T> + Send,
-) -> Result<T, Problem> {
-    let body = api.optional_json_body(request, MAX_TEMPLATE_BODY_BYTES).await?;
-    let json = parse_json(body.as_ref().map_or(b"{}".as_slice(), |body| &body.bytes[..]))?;
-    let mut problems = Problems::default();
-    let parsed =
-        ObjectReader::open(&json, "", known_members, &mut problems).and_then(|object| convert(&object, &mut problems));
-    parsed.filter(|_| problems.is_empty()).ok_or_else(|| Problem::invalid(problems.into_sorted()))
+request! {
+    /// A draft to save.
+    pub(super) struct NewTemplate {
+        /// The files of a template folder by path, such as `meta.toml`, `de/text.txt` or `_shared/footer.html`. Files under
+        /// `attachments/` are base64.
+        pub files: Option<FilesByPath> = files().required(),
+        /// The `latest` version that the author started from, or null if there was none. Omit it to save regardless.
+        pub expected: Field<String> = version().doc_kind(Kind::NullableString),
+    }
+
+    /// A version to make live.
+    pub(super) struct NewPublication {
+        pub version: Option<String> = version().required(),
+        /// The `live` version that the author saw, or null if there was none. Omit it to publish regardless.
+        pub expected: Field<String> = version().doc_kind(Kind::NullableString),
+        /// If true, returns the warnings without publishing.
+        pub dry_run: Option<bool> = boolean(),
+    }
 }
 
-pub(super) fn read_files(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<FilesByPath> {
-    let members = ObjectReader::open_any(object.get("files")?, "/files", problems)?;
-    let mut files = FilesByPath::new();
-    for (path, content) in members.members() {
-        match content.text() {
-            Some(text) => drop(files.insert(path.to_owned(), text.to_owned())),
-            None => problems.add(members.pointer_to(path), "must be a string"),
-        }
-    }
-    Some(files)
+pub(super) fn version<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::text(64).doc_bounds(..)
+}
+
+pub(super) fn files<'a>() -> Rule<impl Reader<'a, FilesByPath>> {
+    rules::custom(Kind::StringMap, |node, problems| {
+        require_object(node, problems)?;
+        let files = members(node).filter_map(|(path, content)| {
+            let text = problems.within(path, |problems| rules::require_string(content, problems))?;
+            Some((path.to_owned(), text.to_owned()))
+        });
+        Some(files.collect())
+    })
 }
 
 /// The `expected` member: the version that the caller believes is current, for optimistic locking. `null` means that
@@ -65,9 +72,8 @@ pub(super) enum ExpectedVersion {
 }
 
 impl ExpectedVersion {
-    pub fn read(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Self {
-        let is_present = object.members_with_nulls().any(|(name, _)| name == "expected");
-        if is_present { Self::Version(object.text("expected", single_line(64), problems)) } else { Self::Any }
+    pub fn new(mut field: Field<String>, problems: &mut Problems) -> Self {
+        if field.is_present() || field.is_null() { Self::Version(field.take(problems)) } else { Self::Any }
     }
 
     /// Returns `None` if any version is acceptable, and `Some(None)` if no version may exist.
@@ -87,13 +93,11 @@ pub(super) enum Source {
 }
 
 impl Source {
-    pub fn read(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Self {
-        let version = object.text("version", single_line(64), problems);
-        if version.is_some() && object.has("files") {
+    pub fn new(version: Option<String>, mut files: Field<FilesByPath>, problems: &mut Problems) -> Self {
+        if version.is_some() && files.is_present() {
             problems.add("/version", "must be omitted when files are given");
         }
-        read_files(object, problems)
-            .map_or_else(|| Self::Version(version.unwrap_or_else(|| "live".into())), Self::Files)
+        files.take(problems).map_or_else(|| Self::Version(version.unwrap_or_else(|| "live".into())), Self::Files)
     }
 
     pub async fn load(self, api: &Api, owner: &Owner, name: &str) -> Result<Draft, Problem> {

@@ -1,4 +1,4 @@
-//! The request and response bodies of the template endpoints.
+//! The response bodies of the template endpoints.
 
 use std::collections::BTreeMap;
 
@@ -9,83 +9,15 @@ use belfry_service::request::instant::rfc3339;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::preview::ChannelPreview;
 use belfry_templates::stored::{Finding, PublishWarning, TemplateRecord};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::openapi::closed_sets;
 use crate::outbox::MessageView;
+use crate::paging::{Page, page};
 
 /// The `origin` of a version that was saved through the API.
 pub(super) const STORED_ORIGIN: &str = "stored";
-
-/// A draft to save.
-#[derive(ToSchema)]
-pub struct NewTemplate {
-    /// The files of a template folder by path, such as `meta.toml`, `de/text.txt` or `_shared/footer.html`. Files under
-    /// `attachments/` are base64.
-    pub files: BTreeMap<String, String>,
-    /// The `latest` version that the author started from, or null if there was none. Omit it to save regardless.
-    #[schema(required = false)]
-    pub expected: Option<String>,
-}
-
-/// A version to make live.
-#[derive(ToSchema)]
-pub struct NewPublication {
-    pub version: String,
-    /// The `live` version that the author saw, or null if there was none. Omit it to publish regardless.
-    #[schema(required = false)]
-    pub expected: Option<String>,
-    /// If true, returns the warnings without publishing.
-    #[schema(nullable = false, required = false)]
-    pub dry_run: Option<bool>,
-}
-
-/// What to preview. Without `version` and `files`, the template as it is sent now.
-#[derive(ToSchema)]
-pub struct NewTemplatePreview {
-    /// `live`, `latest`, `base` or a version id.
-    #[schema(nullable = false)]
-    pub version: Option<String>,
-    /// Unsaved files, instead of `version`.
-    #[schema(nullable = false)]
-    pub files: Option<BTreeMap<String, String>>,
-    /// Defaults to all of the template's channels.
-    #[schema(value_type = Option<closed_sets::Channel>, nullable = false)]
-    pub channel: Option<ChannelKind>,
-    #[schema(nullable = false)]
-    pub locale: Option<String>,
-    #[schema(nullable = false)]
-    pub time_zone: Option<String>,
-    /// Defaults to the template's `sample.json`.
-    #[schema(value_type = Option<Object>, nullable = false)]
-    pub data: Option<serde_json::Value>,
-    /// A brand's id, or the fields of an unsaved brand. Defaults to the `default` brand.
-    #[schema(value_type = Option<Value>)]
-    pub brand: Option<serde_json::Value>,
-}
-
-/// A test email.
-#[derive(ToSchema)]
-pub struct NewTemplateTest {
-    /// The email address. A dashboard user omits it, and gets the email at their user name.
-    #[schema(nullable = false)]
-    pub to: Option<String>,
-    /// `live`, `latest`, `base` or a version id.
-    #[schema(nullable = false)]
-    pub version: Option<String>,
-    /// Unsaved files, instead of `version`.
-    #[schema(nullable = false)]
-    pub files: Option<BTreeMap<String, String>>,
-    #[schema(nullable = false)]
-    pub locale: Option<String>,
-    /// Defaults to the template's `sample.json`.
-    #[schema(value_type = Option<Object>, nullable = false)]
-    pub data: Option<serde_json::Value>,
-    /// A brand's id.
-    #[schema(nullable = false)]
-    pub brand: Option<String>,
-}
 
 #[derive(Serialize, ToSchema)]
 pub struct TemplateTest {
@@ -93,19 +25,19 @@ pub struct TemplateTest {
     pub id: String,
 }
 
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub struct TemplateSummary {
     pub name: String,
     /// Where the version that is sent now comes from: `stored`, `folder`, `override` (a folder template with a built-in
     /// one's name) or `built-in`. Absent if there are only drafts.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub origin: Option<&'static str>,
+    pub origin: Option<String>,
     /// The origin of the template that applies when none is published. Absent if there is none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub base_origin: Option<&'static str>,
+    pub base_origin: Option<String>,
     pub description: String,
     #[schema(value_type = Vec<closed_sets::Channel>)]
-    pub channels: Vec<ChannelKind>,
+    pub channels: Vec<String>,
     /// The published version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub live: Option<String>,
@@ -122,7 +54,7 @@ pub struct TemplateSummary {
 
 impl TemplateSummary {
     pub(super) fn new(name: &str, record: Option<&TemplateRecord>, folder: &TemplateCatalog) -> Self {
-        let base_origin = folder.origin(name).map(|origin| origin.name());
+        let base_origin = folder.origin(name).map(|origin| origin.name().to_owned());
         let live = record.and_then(TemplateRecord::live_version).map(str::to_owned);
         let latest = record.and_then(|record| record.versions.first());
         let (description, channels) = match (record, folder.meta(name)) {
@@ -132,10 +64,10 @@ impl TemplateSummary {
         };
         Self {
             name: name.to_owned(),
-            origin: if live.is_some() { Some(STORED_ORIGIN) } else { base_origin },
+            origin: if live.is_some() { Some(STORED_ORIGIN.into()) } else { base_origin.clone() },
             base_origin,
             description,
-            channels,
+            channels: channels.iter().map(|channel| channel.name().into()).collect(),
             live,
             latest: latest.map(|entry| entry.version.clone()),
             updated_at: latest.map(|entry| rfc3339(entry.created_at)),
@@ -144,24 +76,17 @@ impl TemplateSummary {
     }
 }
 
-#[derive(Serialize, ToSchema)]
-pub struct TemplateList {
-    pub data: Vec<TemplateSummary>,
-    pub has_more: bool,
-    /// Send as `cursor` to continue. Present when `has_more` is true.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub next_cursor: Option<String>,
-}
+page!(TemplateList = Page<TemplateSummary>);
 
 /// A template with the source of one version.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[schema(as = TemplateDetail)]
 pub struct TemplateView {
     #[serde(flatten)]
     pub summary: TemplateSummary,
     pub version: String,
     /// Where this version comes from; the values are those of `origin`.
-    pub source: &'static str,
+    pub source: String,
     pub files: BTreeMap<String, String>,
     /// The available locales, starting with the default.
     pub locales: Vec<String>,
@@ -172,7 +97,7 @@ pub struct TemplateView {
     pub lint: Vec<LintFinding>,
 }
 
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub struct LintFinding {
     /// `info`, `warning` or `error`.
     pub level: String,

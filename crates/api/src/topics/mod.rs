@@ -6,13 +6,12 @@ pub mod view;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
-use belfry_workflows::topics::{has_topic, read_subscriber_changes};
+use belfry_workflows::topics::{SubscriberChangesRequest, has_topic, read_subscriber_changes};
 
-use self::request::{PageRequest, RecipientTopicPath, TopicPath};
-use self::view::{
-    RecipientTopicList, SubscriberChanges, SubscriberList, SubscribersChanged, TopicList, TopicView, split_page,
-};
+use self::request::{RecipientTopicPath, TopicPager, TopicPath, decode_name_cursor};
+use self::view::{RecipientTopicList, SubscriberList, SubscribersChanged, TopicList, TopicView};
 use crate::openapi::{BodyProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::paging::{NOT_FROM_RESPONSE, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
@@ -45,7 +44,7 @@ pub(super) fn routes() -> Routes {
     tag = "topics",
     operation_id = "update_subscribers",
     params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")),
-    request_body = SubscriberChanges,
+    request_body = SubscriberChangesRequest,
     responses((status = 200, description = "The changes were stored.", body = SubscribersChanged), BodyProblems),
     security(("key" = []))
 )]
@@ -72,16 +71,7 @@ async fn update_subscribers(
     path = "/v1/topics",
     tag = "topics",
     operation_id = "list_topics",
-    params(
-        (
-            "cursor" = Option<String>,
-            Query,
-            min_length = 1,
-            max_length = 340,
-            description = "The `next_cursor` of the previous page."
-        ),
-        ("limit" = Option<u16>, Query, minimum = 1, maximum = 1000, description = "Page size. Defaults to 100.")
-    ),
+    params(TopicPager),
     responses((status = 200, description = "A page of topics.", body = TopicList), ListProblems),
     security(("key" = []))
 )]
@@ -90,10 +80,10 @@ async fn list_topics(
     auth: Authorized<CanReadOrSend>,
     uri: Uri,
 ) -> Result<Json<TopicList>, Problem> {
-    let (owner, PageRequest { after, limit }) = (auth.caller.owner(), PageRequest::from_uri(&uri)?);
+    let owner = auth.caller.owner();
+    let Pager { after, limit } = TopicPager::from_uri(&uri, NOT_FROM_RESPONSE, decode_name_cursor)?;
     let list_future = api.deps.topics.list_topics(&owner, after.as_deref(), limit);
-    let (data, next_cursor) = split_page(api.call_store("list_topics", list_future).await?);
-    Ok(Json(TopicList { data, has_more: next_cursor.is_some(), next_cursor }))
+    Ok(Json(api.call_store("list_topics", list_future).await?.into()))
 }
 
 /// Get a topic
@@ -154,14 +144,7 @@ async fn delete_topic(
     operation_id = "list_subscribers",
     params(
         ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name."),
-        (
-            "cursor" = Option<String>,
-            Query,
-            min_length = 1,
-            max_length = 340,
-            description = "The `next_cursor` of the previous page."
-        ),
-        ("limit" = Option<u16>, Query, minimum = 1, maximum = 1000, description = "Page size. Defaults to 100.")
+        TopicPager
     ),
     responses((status = 200, description = "A page of subscribers.", body = SubscriberList), PathIdProblems),
     security(("key" = []))
@@ -172,10 +155,10 @@ async fn list_subscribers(
     TopicPath(topic): TopicPath,
     uri: Uri,
 ) -> Result<Json<SubscriberList>, Problem> {
-    let (owner, PageRequest { after, limit }) = (auth.caller.owner(), PageRequest::from_uri(&uri)?);
+    let owner = auth.caller.owner();
+    let Pager { after, limit } = TopicPager::from_uri(&uri, NOT_FROM_RESPONSE, decode_name_cursor)?;
     let list_future = api.deps.topics.list_subscribers(&owner, &topic, after.as_deref(), limit);
-    let (data, next_cursor) = split_page(api.call_store("list_subscribers", list_future).await?);
-    Ok(Json(SubscriberList { data, has_more: next_cursor.is_some(), next_cursor }))
+    Ok(Json(api.call_store("list_subscribers", list_future).await?.into()))
 }
 
 /// List a recipient's topics
@@ -189,14 +172,7 @@ async fn list_subscribers(
     operation_id = "list_recipient_topics",
     params(
         ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
-        (
-            "cursor" = Option<String>,
-            Query,
-            min_length = 1,
-            max_length = 340,
-            description = "The `next_cursor` of the previous page."
-        ),
-        ("limit" = Option<u16>, Query, minimum = 1, maximum = 1000, description = "Page size. Defaults to 100.")
+        TopicPager
     ),
     responses((status = 200, description = "A page of topics.", body = RecipientTopicList), PathIdProblems),
     security(("key" = []))
@@ -207,10 +183,10 @@ async fn list_recipient_topics(
     RecipientPath(recipient_id): RecipientPath,
     uri: Uri,
 ) -> Result<Json<RecipientTopicList>, Problem> {
-    let (owner, PageRequest { after, limit }) = (auth.owner, PageRequest::from_uri(&uri)?);
+    let owner = auth.owner;
+    let Pager { after, limit } = TopicPager::from_uri(&uri, NOT_FROM_RESPONSE, decode_name_cursor)?;
     let list_future = api.deps.topics.list_recipient_topics(&owner, &recipient_id, after.as_deref(), limit);
-    let (data, next_cursor) = split_page(api.call_store("list_recipient_topics", list_future).await?);
-    Ok(Json(RecipientTopicList { data, has_more: next_cursor.is_some(), next_cursor }))
+    Ok(Json(api.call_store("list_recipient_topics", list_future).await?.into()))
 }
 
 /// Mute a topic

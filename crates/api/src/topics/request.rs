@@ -1,20 +1,16 @@
 //! The path and query parameters of the topic endpoints.
 
 use axum::extract::{FromRequestParts, Path};
-use axum::http::Uri;
 use axum::http::request::Parts;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
 use belfry_core::text::recipient_id::is_valid_id;
 
+use crate::paging::Pager;
 use crate::problem::Problem;
 use crate::recipients::invalid_path_problem;
-use crate::request::query::QueryParams;
 use crate::state::SharedApi;
-
-pub const LIST_PARAMETERS: &[&str] = &["cursor", "limit"];
-const DEFAULT_PAGE_SIZE: u16 = 100;
 
 /// Extracts and validates the topic name in the path.
 pub struct TopicPath(pub String);
@@ -51,26 +47,8 @@ impl FromRequestParts<SharedApi> for RecipientTopicPath {
     }
 }
 
-/// The requested page of a list.
-pub struct PageRequest {
-    /// The topic name or recipient id after which the page starts.
-    pub after: Option<String>,
-    pub limit: u16,
-}
-
-impl PageRequest {
-    /// # Errors
-    /// 400, listing every invalid parameter.
-    pub fn from_uri(uri: &Uri) -> Result<Self, Problem> {
-        let mut params = QueryParams::from_uri(uri, LIST_PARAMETERS);
-        let after = params.parsed("cursor", "must be the next_cursor of the previous response", decode_name_cursor);
-        let limit = params.parsed("limit", &format!("must be a number from 1 to {MAX_TOPIC_PAGE_SIZE}"), |text| {
-            text.parse::<u16>().ok().filter(|limit| (1..=MAX_TOPIC_PAGE_SIZE).contains(limit))
-        });
-        params.finish()?;
-        Ok(Self { after, limit: limit.unwrap_or(DEFAULT_PAGE_SIZE) })
-    }
-}
+/// A page that starts after a topic name or recipient id.
+pub(super) type TopicPager = Pager<String, 100, MAX_TOPIC_PAGE_SIZE, 340>;
 
 /// Encodes a topic name or recipient id as a cursor that needs no escaping in a URL.
 #[must_use]

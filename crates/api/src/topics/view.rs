@@ -1,22 +1,11 @@
-//! The request and response bodies of the topic endpoints.
+//! The response bodies of the topic endpoints.
 
 use belfry_core::ports::topics::{RecipientTopic, Subscriber, TopicPage, TopicSummary};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::request::encode_name_cursor;
-
-/// Recipient IDs to subscribe and to unsubscribe, at most 1,000 in total. Requires at least one of the two lists, and
-/// no ID can be in both.
-#[derive(ToSchema)]
-pub struct SubscriberChanges {
-    /// The recipients to subscribe. They do not have to be stored yet.
-    #[schema(max_items = 1000, nullable = false)]
-    pub add: Option<Vec<String>>,
-    /// The recipients to unsubscribe.
-    #[schema(max_items = 1000, nullable = false)]
-    pub remove: Option<Vec<String>>,
-}
+use crate::paging::{Page, page};
 
 /// What this request changed. A repeated request changes nothing and reports zero.
 #[derive(Debug, Serialize, ToSchema)]
@@ -71,40 +60,23 @@ impl From<RecipientTopic> for RecipientTopicView {
     }
 }
 
-/// Topics, ordered by name.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct TopicList {
-    pub data: Vec<TopicView>,
-    pub has_more: bool,
-    /// Send this as `cursor` to continue. Present if `has_more` is true.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(
+    /// Topics, ordered by name.
+    TopicList = Page<TopicView>
+);
 
-/// A topic's subscribers, ordered by ID.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct SubscriberList {
-    pub data: Vec<SubscriberView>,
-    pub has_more: bool,
-    /// Send this as `cursor` to continue. Present if `has_more` is true, which it can be after a short page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(
+    /// A topic's subscribers, ordered by ID.
+    SubscriberList = Page<SubscriberView>
+);
 
-/// A recipient's topics, ordered by name.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct RecipientTopicList {
-    pub data: Vec<RecipientTopicView>,
-    pub has_more: bool,
-    /// Send this as `cursor` to continue. Present if `has_more` is true, which it can be after a short or empty page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(
+    /// A recipient's topics, ordered by name.
+    RecipientTopicList = Page<RecipientTopicView>
+);
 
-/// Converts a page into the `data` and `next_cursor` of a list.
-pub(super) fn split_page<T, View: From<T>>(page: TopicPage<T>) -> (Vec<View>, Option<String>) {
-    (page.items.into_iter().map(View::from).collect(), page.next_cursor.as_deref().map(encode_name_cursor))
+impl<T, View: From<T>> From<TopicPage<T>> for Page<View> {
+    fn from(page: TopicPage<T>) -> Self {
+        Self::new(page.items.into_iter().map(View::from), page.next_cursor.as_deref().map(encode_name_cursor))
+    }
 }

@@ -3,68 +3,74 @@
 use std::collections::BTreeMap;
 
 use belfry_core::message::webhook_headers::{MAX_HEADERS, MAX_VALUE_LEN, parse_name, validate_value};
-use belfry_domain::endpoint::{CredentialsError, CredentialsUpdate, EndpointAuth};
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, read_text, single_line};
-use belfry_service::request::json::Node;
+use belfry_domain::endpoint::{CredentialsError, EndpointAuth};
+use belfry_service::request::fields::{FieldProblem, Problems};
+use belfry_service::request::json::{Node, child_pointer};
+use belfry_service::request::object::{Field, RequestObject as _, check_fields, members, request, require_object};
+use belfry_service::request::schema::Kind;
+use belfry_service::request::{closed_sets, rules};
 
 /// Maximum characters in a user name or password.
 const MAX_CREDENTIAL_CHARS: usize = 512;
 
-pub(super) fn parse(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> CredentialsUpdate {
-    CredentialsUpdate {
-        auth: request.get("auth").and_then(|node| parse_auth(node, problems)),
-        headers: request.get("headers").and_then(|node| parse_headers(node, problems)),
+request! {
+    /// How Belfry authenticates to the receiver. The values are never returned.
+    pub(super) struct NewEndpointAuth {
+        pub kind: Option<String> = text(16).required().doc_as::<closed_sets::EndpointAuthKind>(),
+        /// Required for `basic`.
+        pub username: Field<String> = text(MAX_CREDENTIAL_CHARS)
+            .ensure(|name| !name.contains(':'), "must not contain a colon")
+            .doc_bounds(..=MAX_CREDENTIAL_CHARS),
+        /// Optional for `basic`.
+        pub password: Field<String> = custom(Kind::String, read_password).doc_bounds(..=MAX_CREDENTIAL_CHARS),
+        /// Required for `bearer`.
+        pub token: Field<String> = text(MAX_VALUE_LEN)
+            .ensure(is_visible_ascii, "must contain only visible ASCII characters; omit the word Bearer")
+            .doc_bounds(..=MAX_VALUE_LEN),
     }
 }
 
-fn parse_auth(node: &Node<'_>, problems: &mut Problems) -> Option<EndpointAuth> {
-    let kind = ObjectReader::open_any(node, "/auth", problems)?.required_text("kind", single_line(16), problems)?;
-    match kind.as_str() {
-        "none" => ObjectReader::open(node, "/auth", &["kind"], problems).map(|_| EndpointAuth::None),
+/// Reads `auth`, whose `kind` decides which other fields it has.
+pub(super) fn read_auth(node: &Node<'_>, problems: &mut Problems) -> Option<EndpointAuth> {
+    require_object(node, problems)?;
+    let mut auth = NewEndpointAuth::read_fields(node, problems);
+    match auth.kind?.as_str() {
+        "none" => check_fields(node, &["kind"], problems).map(|()| EndpointAuth::None),
         "basic" => {
-            parse_basic(&ObjectReader::open(node, "/auth", &["kind", "username", "password"], problems)?, problems)
+            check_fields(node, &["kind", "username", "password"], problems)?;
+            let password = auth.password.take(problems).unwrap_or_default();
+            Some(EndpointAuth::Basic { username: auth.username.take_required(problems)?, password })
         }
-        "bearer" => parse_bearer(&ObjectReader::open(node, "/auth", &["kind", "token"], problems)?, problems),
-        _ => {
-            problems.add("/auth/kind", "must be basic, bearer or none");
-            None
+        "bearer" => {
+            check_fields(node, &["kind", "token"], problems)?;
+            Some(EndpointAuth::Bearer { token: auth.token.take_required(problems)? })
         }
+        _ => problems.check("/kind", Err("must be basic, bearer or none")),
     }
 }
 
-/// Parses Basic credentials. The password may be empty or absent, because some receivers take an API key as the user
-/// name.
-fn parse_basic(auth: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<EndpointAuth> {
-    let username = auth.required_text("username", single_line(MAX_CREDENTIAL_CHARS), problems);
-    if username.as_ref().is_some_and(|name| name.contains(':')) {
-        problems.add("/auth/username", "must not contain a colon");
-    }
-    let password = match auth.get("password").filter(|node| node.text() != Some("")) {
-        Some(node) => read_text(node, "/auth/password", single_line(MAX_CREDENTIAL_CHARS), problems)?,
-        None => String::new(),
-    };
-    Some(EndpointAuth::Basic { username: username?, password })
+/// The password may be empty or absent, because some receivers take an API key as the user name.
+fn read_password(node: &Node<'_>, problems: &mut Problems) -> Option<String> {
+    if node.text() == Some("") { Some(String::new()) } else { rules::text(MAX_CREDENTIAL_CHARS).read(node, problems) }
 }
 
-fn parse_bearer(auth: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<EndpointAuth> {
-    let token = auth.required_text("token", single_line(MAX_VALUE_LEN), problems)?;
-    if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        problems.add("/auth/token", "must contain only visible ASCII characters; omit the word Bearer");
-    }
-    Some(EndpointAuth::Bearer { token })
+fn is_visible_ascii(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
-fn parse_headers(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, String>> {
-    let object = ObjectReader::open_any(node, "/headers", problems)?;
-    let header_count = object.members().count();
+pub(super) fn read_headers(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, String>> {
+    require_object(node, problems)?;
+    let header_count = members(node).count();
     if header_count > MAX_HEADERS {
-        problems.add("/headers", format!("must contain at most {MAX_HEADERS} headers, got {header_count}"));
+        problems.add("", format!("must contain at most {MAX_HEADERS} headers, got {header_count}"));
         return None;
     }
     let mut headers = BTreeMap::new();
-    for (name, node) in object.members() {
-        let pointer = object.pointer_to(name);
-        let Some(value) = read_text(node, &pointer, single_line(MAX_VALUE_LEN), problems) else { continue };
+    for (name, node) in members(node) {
+        let pointer = child_pointer("", name);
+        let Some(value) = problems.within(name, |problems| rules::text(MAX_VALUE_LEN).read(node, problems)) else {
+            continue;
+        };
         match validate_value(&value).and_then(|()| parse_name(name)) {
             Ok(name) if headers.contains_key(&name) => {
                 problems.add(pointer, "is given twice; header names are case-insensitive");

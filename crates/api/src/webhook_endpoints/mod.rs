@@ -1,60 +1,37 @@
 //! API for registered webhook endpoints.
 
 mod credentials;
+mod request;
 pub mod view;
-
-use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
-use belfry_core::crypto::webhook_signing::{ED25519_PREFIX, HMAC_PREFIX, SigningKey};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::endpoints::EndpointStore;
-use belfry_core::text::duration::ConfigDuration;
-use belfry_domain::UnixMs;
 use belfry_domain::endpoint::{Endpoint, EndpointHealth};
-use belfry_service::request::address;
+use belfry_domain::{Key, UnixMs};
 use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use belfry_service::webhook_endpoints::{
-    EndpointSpec, LastFailure, PutEndpointResult, RotateKeyResult, SigningKeySpec,
-};
+use belfry_service::request::fields::FieldProblem;
+use belfry_service::webhook_endpoints::{LastFailure, PutEndpointResult, RotateKeyResult, SigningKeySpec};
 
-use self::view::{EndpointPage, EndpointSecret, EndpointView, NewEndpoint, Replay, Replayed, Rotation};
-use crate::notifications::schema::KeyHeader;
+use self::request::{NewEndpoint, Replay, Rotation};
+use self::view::{EndpointPage, EndpointSecret, EndpointView, Replayed};
 use crate::openapi::{BodyProblems, EndpointProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::paging::{NOT_FROM_RESPONSE, NextPage, Page, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
-use crate::request::headers::idempotency_key;
-use crate::request::query::{self, QueryParams};
+use crate::request::headers::{KeyHeader, idempotency_key};
+use crate::request::query;
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
-pub(super) const PAGING_PARAMETERS: &[&str] = &["cursor"];
-const DAY: Duration = Duration::from_secs(24 * 3_600);
-const INVALID_CURSOR: &str = "must be the next_cursor of the previous response";
+/// The page size is fixed: the route does not accept `limit`.
+type EndpointPager = Pager<Key, 100, 100>;
 
 pub(super) fn routes() -> Routes {
     routes![list, put, read, remove, read_secret, rotate, enable, disable, replay]
-}
-
-fn parse_signing_key(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> SigningKeySpec {
-    let key_prefix = object.parse_text("signing", problems, |name| match name {
-        "hmac" => Ok(HMAC_PREFIX),
-        "ed25519" => Ok(ED25519_PREFIX),
-        _ => Err("must be hmac or ed25519"),
-    });
-    let provided_secret = object.parse_text("secret", problems, |text| {
-        let matches_algorithm = key_prefix.is_none_or(|prefix| text.starts_with(prefix));
-        text.parse::<SigningKey>()
-            .and(matches_algorithm.then(|| text.to_owned()).ok_or("must match the algorithm given in `signing`"))
-    });
-    provided_secret
-        .map(SigningKeySpec::Provided)
-        .or(key_prefix.map(SigningKeySpec::Kind))
-        .unwrap_or(SigningKeySpec::Any)
 }
 
 /// Loads the endpoint, or fails with 404.
@@ -89,23 +66,7 @@ async fn put(
     RecipientPath(id): RecipientPath,
     request: Request,
 ) -> Result<(StatusCode, Json<EndpointSecret>), Problem> {
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        let (key, owner_email) =
-            (parse_signing_key(object, problems), object.parse_text("owner_email", problems, address::parse_email));
-        let credentials = credentials::parse(object, problems);
-        let url_text = object.required_text("url", single_line(2048), problems)?;
-        if url_text.split(['/', '?', '#']).nth(2).is_some_and(|authority| authority.contains('@')) {
-            problems.add("/url", "must not contain a user name or password; put them in `auth`");
-            return None;
-        }
-        let url = object.parse_text("url", problems, address::parse_webhook_url)?;
-        if let Some(reason) = api.services.webhook_endpoints.block_reason(&url) {
-            problems.add("/url", format!("is blocked by policy: {reason}"));
-        }
-        Some(EndpointSpec { url, owner_email, key, credentials })
-    };
-    let spec =
-        api.parse_fields(request, &["url", "owner_email", "signing", "secret", "auth", "headers"], parse).await?;
+    let spec = api.parse_fields(request, |endpoint: NewEndpoint, problems| endpoint.validate(&api, problems)).await?;
     let (status, endpoint) =
         match api.call_store("endpoint", api.services.webhook_endpoints.put(&auth.caller.owner(), &id, &spec)).await? {
             PutEndpointResult::Created(endpoint) => (StatusCode::CREATED, endpoint),
@@ -170,17 +131,11 @@ async fn list(
     auth: Authorized<CanReadOrSend>,
     uri: Uri,
 ) -> Result<Json<EndpointPage>, Problem> {
-    let mut params = QueryParams::from_uri(&uri, PAGING_PARAMETERS);
-    let after = params.parsed("cursor", INVALID_CURSOR, |text| text.parse().ok());
-    params.finish()?;
+    let Pager { after, limit } = EndpointPager::from_uri(&uri, NOT_FROM_RESPONSE, |text| text.parse().ok())?;
     let (endpoints, next_page_start) =
-        api.call_store("endpoint", api.services.webhook_endpoints.list(&auth.caller.owner(), after, 100)).await?;
-    let data = endpoints.iter().map(|endpoint| EndpointView::new(endpoint, api.deps.clock.now())).collect();
-    Ok(Json(EndpointPage {
-        data,
-        has_more: next_page_start.is_some(),
-        next_cursor: next_page_start.map(|key| key.to_string()),
-    }))
+        api.call_store("endpoint", api.services.webhook_endpoints.list(&auth.caller.owner(), after, limit)).await?;
+    let views = endpoints.iter().map(|endpoint| EndpointView::new(endpoint, api.deps.clock.now()));
+    Ok(Json(Page::new(views, next_page_start.map(|key| key.to_string()))))
 }
 
 /// Remove an endpoint
@@ -251,19 +206,7 @@ async fn rotate(
     request: Request,
 ) -> Result<Json<EndpointSecret>, Problem> {
     let request_key = idempotency_key(request.headers())?;
-    let parse_overlap = |text: &str| {
-        text.parse::<ConfigDuration>()
-            .ok()
-            .filter(|duration| duration.0 <= 30 * DAY)
-            .ok_or("must be from 0s to 30d, such as 24h")
-    };
-    let parse = |object: &ObjectReader<'_, '_>, problems: &mut Problems| {
-        Some((
-            parse_signing_key(object, problems),
-            object.parse_text("overlap", problems, parse_overlap).map_or(DAY, |duration| duration.0),
-        ))
-    };
-    let (new_key, overlap) = api.parse_fields(request, &["signing", "secret", "overlap"], parse).await?;
+    let (new_key, overlap) = api.parse_fields(request, Rotation::validate).await?;
     match api
         .call_store(
             "endpoint",
@@ -362,11 +305,7 @@ async fn replay(
     request: Request,
 ) -> Result<Json<Replayed>, Problem> {
     let request_key = idempotency_key(request.headers())?;
-    let after = api
-        .parse_fields(request, PAGING_PARAMETERS, |object, problems| {
-            Some(object.parse_text("cursor", problems, |text| query::decode_cursor(text).ok_or(INVALID_CURSOR)))
-        })
-        .await?;
+    let after = api.parse_fields(request, |Replay { cursor }, _| Some(cursor)).await?;
     let endpoint = require_endpoint(&api, &auth.caller, &id).await?;
     if endpoint.health.disabled.is_some() {
         return Err(Problem::new(Code::InvalidState, "The endpoint is disabled: enable it first."));
@@ -376,7 +315,6 @@ async fn replay(
         .await?;
     Ok(Json(Replayed {
         replayed: result.delivery_count,
-        has_more: result.next_cursor.is_some(),
-        next_cursor: result.next_cursor.map(query::encode_cursor),
+        next: NextPage::new(result.next_cursor.map(query::encode_cursor)),
     }))
 }

@@ -1,6 +1,4 @@
-//! Request and response types of the webhook endpoint API.
-
-use std::collections::BTreeMap;
+//! Response types of the webhook endpoint API.
 
 use belfry_core::crypto::webhook_signing::{ED25519_PREFIX, SigningKey};
 use belfry_core::message::Address;
@@ -13,71 +11,15 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::openapi::closed_sets;
-
-#[derive(ToSchema)]
-pub struct NewEndpoint {
-    #[schema(pattern = "^https?://", max_length = 2048, examples("https://example.com/hooks"))]
-    pub url: String,
-    /// Receives an email when the endpoint is disabled because of its responses.
-    #[schema(required = false, nullable = false)]
-    pub owner_email: Option<String>,
-    /// The algorithm of the key that Belfry generates. If absent, it is unchanged; a new endpoint uses `hmac`.
-    #[schema(required = false, nullable = false)]
-    pub signing: Option<closed_sets::Signing>,
-    /// Your own key, instead of a generated one: `whsec_…` or `whsk_…`.
-    #[schema(required = false, nullable = false)]
-    pub secret: Option<String>,
-    #[schema(required = false, nullable = false)]
-    pub auth: Option<NewEndpointAuth>,
-    /// At most 20 headers to send with every request, by name. They replace the current ones, and their values are
-    /// never returned. `webhook-*`, `Content-*` and headers that control the connection are not allowed.
-    #[schema(required = false, nullable = false)]
-    pub headers: Option<BTreeMap<String, String>>,
-}
-
-/// How Belfry authenticates to the receiver. The values are never returned.
-#[derive(ToSchema)]
-pub struct NewEndpointAuth {
-    pub kind: closed_sets::EndpointAuthKind,
-    /// Required for `basic`.
-    #[schema(max_length = 512, required = false, nullable = false)]
-    pub username: Option<String>,
-    /// Optional for `basic`.
-    #[schema(max_length = 512, required = false, nullable = false)]
-    pub password: Option<String>,
-    /// Required for `bearer`.
-    #[schema(max_length = 4096, required = false, nullable = false)]
-    pub token: Option<String>,
-}
-
-#[derive(ToSchema)]
-pub struct Rotation {
-    /// The algorithm of the key that Belfry generates. If absent, it is unchanged; a new endpoint uses `hmac`.
-    #[schema(required = false, nullable = false)]
-    pub signing: Option<closed_sets::Signing>,
-    /// Your own key, instead of a generated one: `whsec_…` or `whsk_…`.
-    #[schema(required = false, nullable = false)]
-    pub secret: Option<String>,
-    /// How long the previous keys also sign: `0s` to `30d`. Defaults to `24h`.
-    #[schema(examples("24h"), required = false, nullable = false)]
-    pub overlap: Option<String>,
-}
-
-#[derive(ToSchema)]
-pub struct Replay {
-    /// The `next_cursor` of the previous call.
-    #[schema(required = false, nullable = false)]
-    pub cursor: Option<String>,
-}
+use crate::paging::{NextPage, Page, page};
 
 #[derive(Serialize, ToSchema)]
 pub struct Replayed {
     /// Number of deliveries that this call requeued.
     pub replayed: usize,
-    pub has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
-    pub next_cursor: Option<String>,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub next: NextPage,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -145,14 +87,7 @@ pub struct EndpointSecret {
     pub key: String,
 }
 
-#[derive(Serialize, ToSchema)]
-pub struct EndpointPage {
-    pub data: Vec<EndpointView>,
-    pub has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(required = false, nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(EndpointPage = Page<EndpointView>);
 
 impl EndpointView {
     pub(super) fn new(endpoint: &Endpoint, now: UnixMs) -> Self {

@@ -6,7 +6,7 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_domain::Key;
-use belfry_domain::workflow::{SendStep, Workflow, check_workflow_name};
+use belfry_domain::workflow::{Definition, SendStep, Workflow, check_workflow_name};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_workflows::definitions::{
@@ -14,7 +14,7 @@ use belfry_workflows::definitions::{
     missing_content_problem, parse_workflow,
 };
 
-use super::definition_view::{WorkflowDefinition, WorkflowList, WorkflowOrigin, WorkflowView};
+use super::definition_view::{WorkflowList, WorkflowOrigin, WorkflowView};
 use crate::key_audit::KeyAudit;
 use crate::openapi::{DeleteWorkflowProblems, ListProblems, PathIdLookupProblems, WorkflowProblems};
 use crate::problem::{Code, Problem};
@@ -100,7 +100,7 @@ async fn parse_and_validate_workflow(
         ("name" = String, Path, pattern = "^[a-z0-9][a-z0-9._-]{0,63}$"),
         ("dry_run" = Option<bool>, Query, description = "If true, validates the definition without storing it.")
     ),
-    request_body = WorkflowDefinition,
+    request_body = Definition,
     responses(
         (status = 200, description = "Replaced or unchanged, or a dry run.", body = WorkflowView),
         (status = 201, description = "The workflow was created.", body = WorkflowView),

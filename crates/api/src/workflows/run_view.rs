@@ -7,10 +7,11 @@ use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::workflow::{RunEnd, RunStatus, StepExplanation, StepOutcome, Workflow};
 use belfry_domain::zone::Zone;
 use belfry_service::request::instant::rfc3339;
-use belfry_workflows::Page;
 use belfry_workflows::runs::{RunView, StepCounts};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::paging::{Page, page};
 
 /// One recipient's run of a workflow, step by step.
 #[derive(Debug, Serialize, ToSchema)]
@@ -95,17 +96,10 @@ pub struct RunStep {
     pub failed_at: Option<String>,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-pub struct WorkflowRunList {
-    pub data: Vec<WorkflowRun>,
-    pub has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(WorkflowRunList = Page<WorkflowRun>);
 
 /// The workflow step that created a notification.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SendingStep {
     /// The workflow's name, or `@topic` for a topic notification.
     pub name: String,
@@ -208,12 +202,9 @@ impl RunStep {
 }
 
 impl WorkflowRunList {
-    pub(super) fn new(page: &Page<RunView>, zone: Option<&Zone>) -> Self {
-        Self {
-            data: page.items.iter().map(|run| WorkflowRun::new(run, zone)).collect(),
-            has_more: page.next_cursor.is_some(),
-            next_cursor: page.next_cursor.map(|cursor| cursor.to_string()),
-        }
+    pub(super) fn from_runs(page: &belfry_workflows::Page<RunView>, zone: Option<&Zone>) -> Self {
+        let runs = page.items.iter().map(|run| WorkflowRun::new(run, zone));
+        Self::new(runs, page.next_cursor.map(|cursor| cursor.to_string()))
     }
 }
 

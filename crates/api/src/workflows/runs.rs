@@ -7,7 +7,7 @@ use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_workflows::runs::FailedRunOutcome;
 
 use super::request::{
-    PageParameters, RUN_LIST_PARAMETERS, RUN_PARAMETERS, ReadOptions, TimeZoneParameter, TriggeredWorkflowName,
+    RUN_LIST_PARAMETERS, RUN_PARAMETERS, ReadOptions, TimeZoneParameter, TriggeredWorkflowName, WorkflowPager,
 };
 use super::run_view::{StepCountsList, WorkflowRun, WorkflowRunList};
 use crate::notifications::Id;
@@ -54,7 +54,7 @@ async fn read(
     path = "/v1/triggers/{id}/runs",
     tag = "workflows",
     operation_id = "list_trigger_runs",
-    params(("id" = String, Path, pattern = "^trg_[0-9a-f]{24}$"), PageParameters, TimeZoneParameter),
+    params(("id" = String, Path, pattern = "^trg_[0-9a-f]{24}$"), WorkflowPager, TimeZoneParameter),
     responses((status = 200, description = "A page of runs.", body = WorkflowRunList), ReadProblems),
     security(("key" = []))
 )]
@@ -67,7 +67,7 @@ async fn list_for_trigger(
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
     let list_future = api.deps.workflows.list_trigger_runs(&owner, id, options.after, options.limit);
     let page = api.call_store("list_runs", list_future).await?.ok_or_else(Problem::not_found)?;
-    Ok(Json(WorkflowRunList::new(&page, options.time_zone.as_ref())))
+    Ok(Json(WorkflowRunList::from_runs(&page, options.time_zone.as_ref())))
 }
 
 /// List a recipient's runs
@@ -80,7 +80,7 @@ async fn list_for_trigger(
     operation_id = "list_recipient_runs",
     params(
         ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
-        PageParameters,
+        WorkflowPager,
         TimeZoneParameter
     ),
     responses((status = 200, description = "A page of runs.", body = WorkflowRunList), PathIdProblems),
@@ -95,7 +95,7 @@ pub async fn list_for_recipient(
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
     let list_future = api.deps.workflows.list_recipient_runs(&owner, &recipient, options.after, options.limit);
     let page = api.call_store("list_runs", list_future).await?;
-    Ok(Json(WorkflowRunList::new(&page, options.time_zone.as_ref())))
+    Ok(Json(WorkflowRunList::from_runs(&page, options.time_zone.as_ref())))
 }
 
 /// Count a workflow's runs per step
@@ -136,7 +136,7 @@ async fn count_by_step(
     path = "/v1/failed-runs",
     tag = "workflows",
     operation_id = "list_failed_runs",
-    params(PageParameters, TimeZoneParameter),
+    params(WorkflowPager, TimeZoneParameter),
     responses((status = 200, description = "A page of runs.", body = WorkflowRunList), ListProblems),
     security(("key" = []))
 )]
@@ -148,7 +148,7 @@ async fn list_failed(
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
     let list_future = api.deps.workflows.list_failed_runs(&owner, options.after, options.limit);
     let page = api.call_store("list_runs", list_future).await?;
-    Ok(Json(WorkflowRunList::new(&page, options.time_zone.as_ref())))
+    Ok(Json(WorkflowRunList::from_runs(&page, options.time_zone.as_ref())))
 }
 
 /// Redrive a failed run

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use belfry_service::request::instant::rfc3339;
-use belfry_workflows::Page;
 use belfry_workflows::triggers::{CancelCounts, SkippedRecipients, TriggerReceipt, TriggerStatus};
 use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
+
+use crate::paging::{Page, page};
 
 /// A trigger that is stored durably.
 #[derive(Debug, Serialize, ToSchema)]
@@ -23,14 +24,7 @@ pub struct TriggerReceiptView {
     pub created_at: String,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-pub struct TriggerList {
-    pub data: Vec<TriggerReceiptView>,
-    pub has_more: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub next_cursor: Option<String>,
-}
+page!(TriggerList = Page<TriggerReceiptView>);
 
 /// A trigger and its progress.
 #[derive(Debug, Serialize, ToSchema)]
@@ -111,16 +105,6 @@ pub struct WorkflowCancellation {
 impl From<TriggerReceipt> for TriggerReceiptView {
     fn from(TriggerReceipt { id, workflow, version, created_at }: TriggerReceipt) -> Self {
         Self { id: id.to_string(), workflow, version: version.to_string(), created_at: rfc3339(created_at) }
-    }
-}
-
-impl From<Page<TriggerReceipt>> for TriggerList {
-    fn from(Page { items, next_cursor }: Page<TriggerReceipt>) -> Self {
-        Self {
-            data: items.into_iter().map(TriggerReceiptView::from).collect(),
-            has_more: next_cursor.is_some(),
-            next_cursor: next_cursor.map(|cursor| cursor.to_string()),
-        }
     }
 }
 

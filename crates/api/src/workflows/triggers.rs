@@ -8,23 +8,21 @@ use belfry_domain::workflow::TriggerId;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_workflows::triggers::{
-    CancelOutcome, CancelRequest, TriggerArrival, TriggerOutcome, TriggerReceipt, TriggerTarget,
+    CancelOutcome, CancelRequest, NewTopicNotification, NewTrigger, NewWorkflowCancellation, TriggerArrival,
+    TriggerOutcome, TriggerReceipt, TriggerTarget,
 };
 use serde_json::value::RawValue;
 
 use super::definitions::WorkflowName;
-use super::request::{
-    NewTopicNotification, NewTrigger, NewWorkflowCancellation, PageParameters, ReadOptions, TRIGGER_LIST_PARAMETERS,
-    TriggeredWorkflowName,
-};
+use super::request::{ReadOptions, TriggeredWorkflowName, WorkflowPager};
 use super::trigger_view::{TriggerData, TriggerList, TriggerReceiptView, TriggerView, WorkflowCancellation};
-use crate::notifications::schema::KeyHeader;
 use crate::notifications::{Id, mark_replayed};
 use crate::openapi::{BodyProblems, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems};
+use crate::paging::{PAGE_PARAMETERS, Page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::request::headers::{idempotency_key, traceparent};
+use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 use crate::topics::request::TopicPath;
@@ -199,7 +197,7 @@ async fn cancel(
             pattern = "^([a-z0-9][a-z0-9._-]{0,63}|@topic)$",
             description = "The workflow's name, or `@topic` for topic notifications."
         ),
-        PageParameters
+        WorkflowPager
     ),
     responses((status = 200, description = "A page of triggers.", body = TriggerList), PathIdProblems),
     security(("key" = []))
@@ -210,9 +208,10 @@ async fn list(
     TriggeredWorkflowName(name): TriggeredWorkflowName,
     uri: Uri,
 ) -> Result<Json<TriggerList>, Problem> {
-    let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, TRIGGER_LIST_PARAMETERS)?);
+    let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, PAGE_PARAMETERS)?);
     let list_future = api.deps.workflows.list_triggers(&owner, &name, options.after, options.limit);
-    Ok(Json(api.call_store("list_triggers", list_future).await?.into()))
+    let page = api.call_store("list_triggers", list_future).await?;
+    Ok(Json(Page::new(page.items.into_iter().map(Into::into), page.next_cursor.map(|cursor| cursor.to_string()))))
 }
 
 /// Get a trigger

@@ -6,9 +6,10 @@ use std::time::Duration;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::broadcasts::MAX_BROADCASTS;
 use belfry_core::system::SystemTasks;
+use belfry_core::worker::Supervisor;
 use belfry_domain::BroadcastId;
 use belfry_domain::zone::{LocalTime, Zone};
-use belfry_service::broadcasts::fan_out::{self, FanOutWorker};
+use belfry_service::broadcasts::fan_out;
 use belfry_service::broadcasts::row_service::RowService;
 use belfry_test_support::policy::policy;
 use reqwest::Method;
@@ -54,19 +55,21 @@ pub(super) async fn get_broadcast(app: &TestApp, path: &str) -> Value {
     response.json()
 }
 
-pub(super) fn start_fan_out(app: &TestApp, tasks: &Arc<SystemTasks>) -> FanOutWorker {
+pub(super) fn start_fan_out(app: &TestApp, tasks: &Arc<SystemTasks>) -> Supervisor {
     let policy = Arc::new(policy());
-    FanOutWorker::start(fan_out::FanOutDeps {
+    let deps = fan_out::FanOutDeps {
         broadcasts: app.store.clone(),
         deliveries: app.store.clone(),
         holds: app.store.clone(),
         rows: RowService::new(&app.intake),
         clock: app.clock.clone(),
-        tasks: tasks.clone(),
         telemetry: app.telemetry.clone(),
         policy: Arc::new(move || policy.clone()),
         node: "node-1".into(),
-    })
+    };
+    let supervisor = Supervisor::new(tasks.clone(), app.clock.clone(), app.telemetry.clone());
+    supervisor.spawn("walker", deps, fan_out::run);
+    supervisor
 }
 
 /// Polls until the broadcast is in the given state.

@@ -4,16 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_admin::Admin;
+use belfry_core::observe::NoopTelemetry;
 use belfry_core::observe::counters::Counters;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::digests::JoinSlotRequest;
+use belfry_core::system::{SystemClock, SystemTasks};
+use belfry_core::worker::Supervisor;
 use belfry_domain::digest::DigestRules;
 use belfry_domain::{DeliveryId, KeyKind, derive_key};
 use belfry_store_contract::fixture::acme;
 use belfry_store_contract::harness::{Harness, START, in_memory};
 use belfry_test_support::clock::ShiftedClock;
 use serde_json::json;
-use tokio::task::JoinSet;
 
 use crate::test_app::TEST_TIMEOUT;
 
@@ -24,8 +26,11 @@ fn admin_node(harness: &Harness, name: &str, open_circuit_count: usize) -> Arc<A
 #[tokio::test]
 async fn the_overview_lists_every_node_and_every_open_circuit() {
     let harness = in_memory();
-    let start_node = |n| admin_node(&harness, &format!("n{n}"), if n == 0 { 60 } else { 0 }).run_heartbeats();
-    let _heartbeats: JoinSet<()> = (0..130).map(start_node).collect();
+    let supervisor = Supervisor::new(Arc::new(SystemTasks::default()), Arc::new(SystemClock), Arc::new(NoopTelemetry));
+    for n in 0..130 {
+        let node = admin_node(&harness, &format!("n{n}"), if n == 0 { 60 } else { 0 });
+        supervisor.spawn("heartbeat", node, Admin::run_heartbeats);
+    }
     let wait_for_all_nodes = async {
         loop {
             tokio::task::yield_now().await;

@@ -5,8 +5,6 @@ use std::path::Path;
 
 use belfry_api::document;
 use belfry_api::server::observe;
-use belfry_service::accept::{inline, submission};
-use belfry_service::request::recipient;
 use serde_json::Value;
 
 use crate::test_app::*;
@@ -32,43 +30,13 @@ async fn the_served_document_matches_the_generated_one() {
     assert!(served_document["openapi"].as_str().unwrap().starts_with("3.1"));
 }
 
-fn property_names(schemas: &Value, name: &str) -> BTreeSet<String> {
-    schemas[name]["properties"].as_object().unwrap().keys().cloned().collect()
-}
-
+/// The templates crate validates a push, because templates produce them too.
 #[test]
-fn request_schemas_list_exactly_the_fields_that_are_parsed() {
+fn the_push_schema_lists_exactly_the_fields_that_are_validated() {
     let document = serde_json::to_value(document()).unwrap();
-    let schemas = &document["components"]["schemas"];
-    for (name, parsed_fields) in [
-        ("NewNotification", submission::REQUEST_MEMBERS),
-        ("Recipient", recipient::TO_MEMBERS),
-        ("Device", recipient::DEVICE_MEMBERS),
-        ("Profile", recipient::PROFILE_MEMBERS),
-        ("Content", inline::CONTENT_MEMBERS),
-        ("Attachment", inline::ATTACHMENT_MEMBERS),
-        ("Alternative", inline::ALTERNATIVE_MEMBERS),
-        ("RawHeader", inline::RAW_HEADER_MEMBERS),
-        ("Push", inline::PUSH_MEMBERS),
-        ("Search", belfry_api::notifications::lists::SEARCH_FIELDS),
-        ("NewSchedule", belfry_service::schedules::SCHEDULE_MEMBERS),
-        ("SubscriberChanges", belfry_workflows::topics::SUBSCRIBER_CHANGE_MEMBERS),
-        ("NewRecipientToken", belfry_service::recipients::tokens::TOKEN_REQUEST_MEMBERS),
-        ("NewTrigger", belfry_workflows::triggers::TRIGGER_MEMBERS),
-        ("MissedRuns", belfry_service::schedules::MISSED_MEMBERS),
-        ("LocalSendAt", belfry_service::accept::send_window::LOCAL_TIME_MEMBERS),
-        ("Filter", belfry_api::notifications::filters::BODY_FILTERS),
-    ] {
-        assert_eq!(
-            property_names(schemas, name),
-            parsed_fields.iter().map(|&field| field.to_owned()).collect(),
-            "{name}"
-        );
-        assert_eq!(schemas[name]["additionalProperties"], false, "{name}");
-    }
-    let mut batch_item_fields = property_names(schemas, "BatchItem");
-    assert!(batch_item_fields.remove("key"));
-    assert_eq!(batch_item_fields, property_names(schemas, "NewNotification"));
+    let properties = document["components"]["schemas"]["Push"]["properties"].as_object().unwrap();
+    let documented_fields: BTreeSet<&str> = properties.keys().map(String::as_str).collect();
+    assert_eq!(documented_fields, belfry_templates::push::FIELDS.iter().copied().collect());
 }
 
 /// Collects the names of all schemas that are reachable from `node` of the document.

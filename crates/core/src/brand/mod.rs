@@ -24,6 +24,7 @@ pub const MAX_DATA_BYTES: usize = 4_096;
 
 /// A brand's values. A notification keeps a copy of them as they were when it was accepted.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Brand {
     pub id: String,
     pub name: String,

@@ -76,6 +76,6 @@ impl BrandStore {
 
     /// Deletes a brand, if it exists.
     pub async fn remove(&self, owner: &Owner, id: &str) -> Result<()> {
-        self.0.update(owner, id, |stored| *stored = None).await
+        self.0.remove(owner, id).await.map(drop)
     }
 }

@@ -117,7 +117,7 @@ impl SealingKey {
     /// Returns the key id, the nonce, then the ciphertext. The first 16 bytes differ for different plaintexts, so they
     /// can serve as a document's version stamp in a compare-and-swap.
     #[expect(clippy::expect_used, reason = "encryption fails only for gigabytes of input")]
-    pub(super) fn seal_bytes(&self, mut buffer: Vec<u8>) -> Vec<u8> {
+    pub fn seal_bytes(&self, mut buffer: Vec<u8>) -> Vec<u8> {
         let nonce = self.derive_nonce(&buffer);
         let aad = Aad::from(self.id);
         self.encryption_key
@@ -133,7 +133,7 @@ impl SealingKey {
     }
 
     /// Decrypts the output of `seal_bytes`. `None` if another key sealed it or it was altered.
-    pub(super) fn open_bytes(&self, token: &[u8]) -> Option<Vec<u8>> {
+    pub fn open_bytes(&self, token: &[u8]) -> Option<Vec<u8>> {
         let after_key_id = token.strip_prefix(&self.id)?;
         let (nonce, ciphertext) = after_key_id.split_at_checked(NONCE_LEN)?;
         let nonce: [u8; NONCE_LEN] = nonce.try_into().ok()?;

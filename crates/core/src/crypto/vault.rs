@@ -10,6 +10,7 @@ use belfry_domain::login_code::LoginCodeState;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 
 use super::links::SealingKey;
@@ -18,6 +19,7 @@ use crate::ports::StoreError;
 use crate::ports::clock::Clock;
 use crate::ports::deliveries::Owner;
 use crate::ports::documents::{DocumentKey, DocumentPart, DocumentStore, version_stamp};
+use crate::stored;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -28,6 +30,11 @@ pub(crate) const MAX_SWAP_ATTEMPTS: usize = 32;
 pub trait Document: Serialize + DeserializeOwned + Send {
     /// When the document may be deleted. `None` means never.
     fn retain_until(&self) -> Option<UnixMs>;
+
+    /// Decodes the decrypted document and the key that it was stored under.
+    fn decode(json: &[u8]) -> Result<(Key, Self)> {
+        stored::decode("a document", json)
+    }
 }
 
 impl Document for LoginCodeState {
@@ -91,9 +98,9 @@ impl Vault {
         self.keys[0].seal_bytes(serde_json::to_vec(&(key, value)).expect("plain data serializes to JSON"))
     }
 
-    fn open<T: DeserializeOwned>(sealing_keys: &[SealingKey], key: Key, sealed: &[u8]) -> Result<Option<T>> {
-        let plaintext = sealing_keys.iter().find_map(|sealing_key| sealing_key.open_bytes(sealed));
-        match plaintext.and_then(|plaintext| serde_json::from_slice::<(Key, T)>(&plaintext).ok()) {
+    fn open<T: Document>(&self, key: Key, sealed: &[u8]) -> Result<Option<T>> {
+        let plaintext = self.keys.iter().find_map(|sealing_key| sealing_key.open_bytes(sealed));
+        match plaintext.map(|plaintext| T::decode(&plaintext)).transpose()? {
             Some((stored_key, value)) if stored_key == key => Ok(Some(value)),
             _ if sealed.is_empty() => Ok(None),
             _ => Err(StoreError::Corrupt("a document cannot be decrypted with any key in encryption.keys_file".into())),
@@ -120,12 +127,22 @@ impl Vault {
         URL_SAFE_NO_PAD.encode(self.seal(key, value))
     }
 
-    /// Decrypts the result of [`Self::seal_token`]. `None` if the token is invalid.
-    pub fn open_token<T: DeserializeOwned>(&self, key: Key, token: &str) -> Option<T> {
+    /// Decrypts the result of [`Self::seal_token`]. `None` if the token is invalid or from a newer version.
+    pub fn open_token<T: Serialize + DeserializeOwned>(&self, key: Key, token: &str) -> Option<T> {
+        self.try_open_token(key, token).ok()?
+    }
+
+    /// Like [`Self::open_token`], but fails if the token is authentic and its claims cannot be decoded.
+    pub fn try_open_token<T: Serialize + DeserializeOwned>(&self, key: Key, token: &str) -> Result<Option<T>> {
         // If keys are configured, do not trust the installation's stored secret: anyone with a backup could forge
         // tokens with it.
         let trusted_keys = &self.keys[..(self.keys.len() - 1).max(1)];
-        Self::open(trusted_keys, key, &URL_SAFE_NO_PAD.decode(token).ok()?).ok()?
+        let sealed = URL_SAFE_NO_PAD.decode(token).unwrap_or_default();
+        let plaintext = trusted_keys.iter().find_map(|sealing_key| sealing_key.open_bytes(&sealed)).unwrap_or_default();
+        match serde_json::from_slice::<(Key, &RawValue)>(&plaintext) {
+            Ok((token_key, claims)) if token_key == key => stored::decode("a token", claims.get().as_bytes()).map(Some),
+            _ => Ok(None),
+        }
     }
 
     async fn read_sealed(&self, key: Key, part: DocumentPart) -> Result<Vec<u8>> {
@@ -133,13 +150,13 @@ impl Vault {
     }
 
     pub async fn get<T: Document>(&self, key: Key) -> Result<Option<T>> {
-        Self::open(&self.keys, key, &self.read_sealed(key, DocumentPart::Whole).await?)
+        self.open(key, &self.read_sealed(key, DocumentPart::Whole).await?)
     }
 
     /// Returns the documents in the order of `keys`.
     pub async fn get_all<T: Document>(&self, keys: Vec<Key>) -> Result<Vec<Option<T>>> {
         let sealed_documents = self.documents.get_documents(keys.clone(), DocumentPart::Whole).await;
-        keys.into_iter().zip(sealed_documents).map(|(key, sealed)| Self::open(&self.keys, key, &sealed?)).collect()
+        keys.into_iter().zip(sealed_documents).map(|(key, sealed)| self.open(key, &sealed?)).collect()
     }
 
     /// Returns one page of a list's documents and the cursor for the next page.
@@ -167,7 +184,7 @@ impl Vault {
         let _permit = self.update_lock(document_key.key).acquire_owned().await;
         for _ in 0..MAX_SWAP_ATTEMPTS {
             let stored_bytes = self.read_sealed(document_key.key, DocumentPart::Whole).await?;
-            let mut document = Self::open(&self.keys, document_key.key, &stored_bytes)?;
+            let mut document = self.open(document_key.key, &stored_bytes)?;
             let result = modify(&mut document);
             let ttl = document.as_ref().and_then(T::retain_until).map(|until| until.since(self.clock.now()));
             let new_bytes = document.map(|document| self.seal(document_key.key, &document)).unwrap_or_default();

@@ -88,6 +88,7 @@ impl<T: Document + Sync> DocumentCache<T> {
             None => read.await?.map(Arc::new),
             Some(value) => match select(read, self.clock.sleep_until(self.clock.monotonic() + SLOW_READ)).await {
                 Either::Left((Ok(document), _)) => document.map(Arc::new),
+                Either::Left((Err(error @ StoreError::Newer(_)), _)) => return Err(error),
                 _ => value,
             },
         };
@@ -137,6 +138,19 @@ impl<T: Document + Sync> DocumentCache<T> {
         let result = self.vault.update(self.document_key(owner, name), modify).await?;
         self.changes.record_change(owner).await?;
         Ok(result)
+    }
+
+    /// Deletes a document and returns whether it existed. One that a newer version wrote is deleted too, so that it can
+    /// be replaced after a rollback.
+    pub async fn remove(&self, owner: &Owner, name: &str) -> Result<bool> {
+        match self.update(owner, name, |stored| stored.take().is_some()).await {
+            Err(StoreError::Newer(_)) => {
+                self.vault.remove(self.document_key(owner, name)).await?;
+                self.changes.record_change(owner).await?;
+                Ok(true)
+            }
+            result => result,
+        }
     }
 
     /// Returns a document's storage key. Writing to that key directly does not invalidate the nodes' caches.

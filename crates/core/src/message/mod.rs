@@ -28,6 +28,7 @@ impl fmt::Debug for Address {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Mailbox {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
@@ -35,6 +36,7 @@ pub struct Mailbox {
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Attachment {
     pub filename: String,
     pub content_type: String,
@@ -53,6 +55,7 @@ impl fmt::Debug for Attachment {
 
 /// Another form of an email's body, beside the text and the HTML: a calendar invitation or AMP, for example.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct AlternativeBody {
     /// A `text/…` type with its parameters, such as `text/calendar; method=REQUEST`.
     pub content_type: String,

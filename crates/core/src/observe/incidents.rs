@@ -22,10 +22,11 @@ pub enum IncidentKind {
     CertificateExpiring,
     #[serde(rename = "flow_troubled")]
     FlowFailing,
+    WorkerStalled,
 }
 
 impl IncidentKind {
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::StoreUnavailable,
         Self::StoreLostWrites,
         Self::HeldAfterRestore,
@@ -37,6 +38,7 @@ impl IncidentKind {
         Self::SetupRefused,
         Self::CertificateExpiring,
         Self::FlowFailing,
+        Self::WorkerStalled,
     ];
 
     #[must_use]
@@ -53,13 +55,17 @@ impl IncidentKind {
             Self::SetupRefused => "setup_refused",
             Self::CertificateExpiring => "certificate_ends",
             Self::FlowFailing => "flow_troubled",
+            Self::WorkerStalled => "worker_stalled",
         }
     }
 
     /// Whether messages are not being sent, or are being lost.
     #[must_use]
     pub const fn is_critical(self) -> bool {
-        matches!(self, Self::StoreUnavailable | Self::StoreLostWrites | Self::CircuitOpen | Self::LaneStuck)
+        matches!(
+            self,
+            Self::StoreUnavailable | Self::StoreLostWrites | Self::CircuitOpen | Self::LaneStuck | Self::WorkerStalled
+        )
     }
 
     /// Whether this is a one-off event rather than an ongoing condition. Events are reported immediately and never

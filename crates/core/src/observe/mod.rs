@@ -34,6 +34,7 @@ use crate::observe::store_health::StoreHealthEvent;
 use crate::ports::StoreError;
 use crate::ports::deliveries::QueueDepths;
 use crate::ports::provider::UpstreamService;
+use crate::worker::WorkerRegistry;
 
 pub use self::events::*;
 pub use self::history::HistoryEvent;
@@ -280,8 +281,20 @@ pub trait TelemetrySink: Send + Sync + 'static {
         None
     }
 
+    /// Returns the registry behind the workers' metric and alert, or `None` if there are no metrics.
+    fn workers(&self) -> Option<&WorkerRegistry> {
+        None
+    }
+
     /// Returns the tracer, or `None` if tracing is disabled.
     fn tracer(&self) -> Option<&dyn Tracer> {
         None
     }
+}
+
+/// A sink that discards all events.
+pub struct NoopTelemetry;
+
+impl TelemetrySink for NoopTelemetry {
+    fn record(&self, _event: &TelemetryEvent) {}
 }

@@ -1,5 +1,7 @@
 //! Health events that a store reports to operators.
 
+use std::sync::Arc;
+
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +30,11 @@ pub enum StoreHealthEvent {
 /// Receives store health events. Must not block.
 pub trait StoreHealthListener: Send + Sync + 'static {
     fn report(&self, event: StoreHealthEvent);
+
+    /// Returns the sink to which the store's background workers report.
+    fn telemetry(&self) -> Arc<dyn super::TelemetrySink> {
+        Arc::new(super::NoopTelemetry)
+    }
 }
 
 /// A listener that discards all events.

@@ -109,6 +109,8 @@ pub struct ClaimBatch {
     pub claims: Vec<Claim>,
     /// When the next delivery in the requested lanes comes due, if none is left that is due now.
     pub next_due: Option<UnixMs>,
+    /// Whether any due delivery was returned to its lane, with a delay, because a newer version wrote it.
+    pub has_postponed_newer: bool,
 }
 
 /// A write under a claim. If `next` is no longer `sending`, the write ends the claim.

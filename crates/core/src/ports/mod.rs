@@ -43,4 +43,8 @@ pub enum StoreError {
     /// Stored bytes cannot be decoded; an operator must investigate.
     #[error("the store contains unreadable data: {0}")]
     Corrupt(String),
+    /// A record, of the kind named, has a field or variant that this version does not know. It must be left unchanged,
+    /// and whatever depends on it waits for an upgraded node. HTTP responds with 503.
+    #[error("{0} was written by a newer version of Belfry")]
+    Newer(&'static str),
 }

@@ -29,6 +29,15 @@ pub struct PauseRecord {
 }
 
 impl PauseRecord {
+    /// Decodes a stored pause. Unknown fields are ignored: applying a pause too widely only makes deliveries wait,
+    /// whereas a node that cannot read the list keeps sending by the last list that it read.
+    ///
+    /// # Errors
+    /// As [`crate::stored::decode`].
+    pub fn from_stored(json: &[u8]) -> Result<Self, StoreError> {
+        crate::stored::decode_known_fields("a pause", json)
+    }
+
     /// Returns the id, derived from the target and the tenant (if any), so a later pause of the same target replaces
     /// the earlier one.
     #[must_use]

@@ -55,6 +55,9 @@ pub trait PreferenceStore: Send + Sync + 'static {
         updated: Option<&PreferenceRecord>,
     ) -> Result<bool, StoreError>;
 
+    /// Deletes the record without reading it. Durable on return.
+    async fn remove_preferences(&self, recipient: &RecipientRef) -> Result<(), StoreError>;
+
     /// Returns one result per recipient, in order. Sees all writes acknowledged before the call. An unavailable shard
     /// fails only its own recipients.
     async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup>;

@@ -14,6 +14,7 @@ use belfry_domain::timeline::ReceiptKind;
 use belfry_domain::{DeliveryId, Outcome, Reason, ReasonCode, UnixMs};
 use http::HeaderMap;
 
+use super::StoreError;
 use super::callback::{Callback, CallbackEvent, UnverifiedCallbackError};
 use super::mail_receipts::MailReceiptSource;
 use crate::message::{Address, OutgoingMessage, RenderedContent};
@@ -37,6 +38,9 @@ pub struct CallContext {
     /// The body of a webhook receiver's error response, for the endpoint's owner. It may quote the message, so it never
     /// goes into a timeline.
     pub response_body: OnceLock<String>,
+    /// Set to a [`StoreError::Newer`] by a provider that delivers to Belfry's own store and therefore delivered nothing.
+    /// The delivery then waits, and the call is not counted as an attempt.
+    pub newer_record: OnceLock<StoreError>,
     /// Sent to a webhook's receiver: this call's trace context if it is traced, otherwise the caller's.
     pub traceparent: Option<String>,
     /// The authentication and custom headers of the registered endpoint that a webhook is sent to.
@@ -50,6 +54,7 @@ impl CallContext {
             gate,
             committed: Arc::new(AtomicBool::new(false)),
             response_body: OnceLock::new(),
+            newer_record: OnceLock::new(),
             traceparent: None,
             endpoint_headers: HeaderMap::new(),
         }

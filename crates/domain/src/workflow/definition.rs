@@ -1,105 +1,151 @@
-//! A workflow as users write it, in JSON or TOML. [`Workflow::new`](super::Workflow::new) validates it.
+//! A workflow as users write it, in JSON or TOML. [`Workflow::new`](super::Workflow::new) validates it. The doc
+//! comments of these types are their descriptions in the OpenAPI document.
 
 use std::fmt;
 
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
+use utoipa::ToSchema;
 
 use crate::key::{Key, KeyKind, derive_key};
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// A list of steps that runs once for each recipient of a trigger.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = WorkflowDefinition)]
 pub struct Definition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(max_length = 500, nullable = false)]
     pub description: Option<String>,
-    /// The default class for `send` steps.
+    /// The class of every `send` step that names none.
+    #[schema(min_length = 1, max_length = 64, examples("transactional"))]
     pub class: String,
-    /// The time zone of recipients whose own is unknown. Defaults to UTC.
+    /// The IANA time zone of recipients whose own is unknown. Defaults to UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub zone: Option<String>,
+    #[schema(min_items = 1, max_items = 20)]
     pub steps: Vec<StepDefinition>,
 }
 
 /// A step has exactly one of `send`, `delay`, `batch`, `throttle` and `stop_if`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = WorkflowStep)]
 pub struct StepDefinition {
+    /// Unique within the workflow.
+    #[schema(pattern = "^[a-z][a-z0-9_]{0,63}$", examples("mail"))]
     pub name: String,
     /// The step is skipped unless this condition holds.
     #[serde(rename = "if", default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 1000, nullable = false)]
     pub condition: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub send: Option<SendDefinition>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub delay: Option<DelayDefinition>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub batch: Option<BatchDefinition>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub throttle: Option<ThrottleDefinition>,
+    /// The run ends if this condition holds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 1000, nullable = false)]
     pub stop_if: Option<String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Sends a notification. The template gets the trigger's data or, after a batch, `items` and `count`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = WorkflowSend)]
 pub struct SendDefinition {
+    #[schema(min_length = 1, max_length = 128)]
     pub template: String,
-    /// Channel names, as in a notification. Without them, the class's channels apply.
+    /// As in a notification. Defaults to the first of the class's channels for which the recipient has an address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_items = 1, max_items = 9, nullable = false)]
     pub channels: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 64, nullable = false)]
     pub class: Option<String>,
 }
 
-/// A delay: either a duration such as `"10m"`, or an object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+/// A duration such as `10m`, or an object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(untagged)]
+#[schema(as = WorkflowDelay)]
 pub enum DelayDefinition {
     Duration(String),
     Fields(DelayFields),
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Has `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = WorkflowDelayFields)]
 pub struct DelayFields {
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub duration: Option<String>,
-    /// The next time of day (`09:00`) or cron match in the recipient's zone, after `duration` if there is one.
+    /// A time of day such as `09:00`, or a cron expression, in the recipient's time zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub local_time: Option<String>,
     /// A template that gives a time, such as `{{ data.starts_at }}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub until: Option<String>,
-    /// How long before `until` the delay ends.
+    // How long before `until` the delay ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub before: Option<String>,
-    /// How long after `until` the delay ends.
+    // How long after `until` the delay ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     pub after: Option<String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Merges a recipient's runs that have the same key.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = WorkflowBatch)]
 pub struct BatchDefinition {
-    /// A duration, or a time of day or cron expression in the recipient's zone.
+    /// A duration, or a time of day or cron expression in the recipient's time zone.
+    #[schema(examples("10m", "0 8 * * mon"))]
     pub window: String,
+    /// A template such as `{{ data.document }}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(max_length = 1000, nullable = false)]
     pub key: Option<String>,
+    /// The batch closes as soon as it has this many items. Defaults to 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, maximum = 1000, nullable = false)]
     pub max_items: Option<u32>,
+    /// Items for which this condition holds when the batch closes are left out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(max_length = 1000, nullable = false)]
     pub drop_if: Option<String>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Lets at most `limit` runs per recipient and key pass in any `window`, and ends the others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = WorkflowThrottle)]
 pub struct ThrottleDefinition {
     /// Defaults to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1, maximum = 10000, nullable = false)]
     pub limit: Option<u32>,
+    #[schema(examples("1h"))]
     pub window: String,
+    /// A template such as `{{ data.document }}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(max_length = 1000, nullable = false)]
     pub key: Option<String>,
 }
 

@@ -205,7 +205,7 @@ impl Reader<'_> {
     }
 
     fn read_progress(&mut self) -> Option<SendProgress> {
-        let presence_bits = self.read_byte()?;
+        let presence_bits = self.read_byte().filter(|bits| bits >> SendFact::ALL.len() == 0)?;
         let mut times = [None; 4];
         for (bit, time) in times.iter_mut().enumerate() {
             if presence_bits & (1 << bit) != 0 {

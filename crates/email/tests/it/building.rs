@@ -9,7 +9,7 @@ use belfry_email::smtp::SmtpProvider;
 use belfry_email::smtp::config::{DkimConfig, SmtpConfig};
 use belfry_templates::TemplateCatalog;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
-use belfry_test_support::mail::check::{can_verify_dkim, check_emails, expected_fields};
+use belfry_test_support::mail::check::{check_emails, expected_fields};
 use belfry_test_support::mail::generate_key_pair;
 use mail_parser::{MessageParser, MimeHeaders as _};
 use serde_json::value::RawValue;
@@ -283,10 +283,6 @@ fn signing_providers() -> Vec<(&'static str, SmtpProvider, String)> {
 
 #[test]
 fn signatures_verify_with_dkimpy() {
-    if !can_verify_dkim() {
-        eprintln!("skipped: dkimpy is not installed for python3; set BELFRY_TEST_PYTHON to an interpreter that has it");
-        return;
-    }
     for (_, provider, dns_record) in signing_providers() {
         let folder = tempfile::tempdir().unwrap();
         let mut expectations = Vec::new();

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use belfry_core::message::mail::header_name_error;
 use belfry_core::message::{Address, Attachment, EmailMessage, Mailbox};
 use belfry_email::smtp::SmtpProvider;
+use belfry_test_support::size::sized;
 use proptest::prelude::*;
 
 use crate::{outgoing_with_key, plain_email, smtp_config};
@@ -144,7 +145,7 @@ const BUILT_IN_HEADERS: [&str; 10] = [
 ];
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 3_000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: sized(600, 3_000), ..ProptestConfig::default() })]
 
     #[test]
     fn no_value_escapes_its_field(

@@ -7,8 +7,9 @@ use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::{Outcome, ReasonCode};
 use belfry_email::smtp::SmtpProvider;
 use belfry_email::smtp::config::SmtpConfig;
-use belfry_test_support::mail::check::{can_verify_dkim, check_emails, expected_fields};
+use belfry_test_support::mail::check::{check_emails, expected_fields};
 use belfry_test_support::mail_server::{MailServer, PASSWORD};
+use belfry_test_support::size::sized;
 use futures::StreamExt as _;
 
 use crate::building::{generate_dkim_config, sample_mails};
@@ -33,7 +34,8 @@ async fn the_corpus_round_trips_through_postfix_and_dovecot() {
     let (dkim, dns_records) = generate_dkim_config();
     let config = SmtpConfig { connections: 4, dkim: Some(dkim), ..smtp_config(&server.url()) };
     let provider = Arc::new(SmtpProvider::new(&config).unwrap());
-    let subjects = corpus::subjects().into_iter().enumerate();
+    // `building` checks every subject without a server.
+    let subjects = corpus::subjects().into_iter().enumerate().step_by(sized(11, 1));
     let subjects = subjects.map(|(index, subject)| (format!("s{index}"), EmailMessage { subject, ..plain_email() }));
     let structure_mails = sample_mails().into_iter().map(|(name, mail)| (name.to_owned(), mail));
     let mut expectations = Vec::new();
@@ -46,10 +48,7 @@ async fn the_corpus_round_trips_through_postfix_and_dovecot() {
     assert_all_accepted(&provider, messages).await;
     std::fs::write(folder.path().join("dkim.json"), dns_records.to_string()).unwrap();
     let imap_address = server.imap_address();
-    let mut arguments = vec!["--imap", imap_address.as_str(), "ann@example.com", PASSWORD];
-    if can_verify_dkim() {
-        arguments.push("--dkim");
-    }
+    let arguments = ["--imap", imap_address.as_str(), "ann@example.com", PASSWORD, "--dkim"];
     check_emails(folder.path(), &expectations, &arguments);
 }
 

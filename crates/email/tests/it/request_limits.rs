@@ -7,10 +7,12 @@ use belfry_domain::ChannelKind;
 use belfry_email::smtp::SmtpProvider;
 use belfry_service::accept::inline;
 use belfry_service::request::fields::Problems;
+use belfry_service::request::object::RequestObject as _;
 use belfry_service::request::{address, json};
 use belfry_templates::TemplateCatalog;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 use belfry_test_support::mail::check::{check_emails, expected_fields};
+use belfry_test_support::size::sized;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -27,7 +29,9 @@ fn validate_and_build(to: &str, content: &Value) -> Result<(), Vec<String>> {
     let content_json = content.to_string();
     let content_node = json::parse(content_json.as_bytes()).unwrap();
     let mut problems = Problems::default();
-    let parsed_content = inline::read_content(&content_node, &mut problems);
+    let parsed_content = problems
+        .within("content", |problems| inline::Content::read_object(&content_node, problems)?.validate(problems))
+        .unwrap_or_default();
     if !problems.is_empty() {
         return Err(problems.into_sorted().into_iter().map(|field_problem| field_problem.pointer).collect());
     }
@@ -153,7 +157,7 @@ fn address_strategy() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 3_000, max_global_rejects: 1_000_000, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: sized(600, 3_000), max_global_rejects: 1_000_000, ..ProptestConfig::default() })]
 
     #[test]
     fn every_accepted_mail_can_be_built(

@@ -7,6 +7,7 @@ use belfry_core::history_status::HistoryFault;
 use belfry_core::history_usage::PairedDatabase;
 use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::StoreError;
+use belfry_core::worker::WorkerContext;
 use futures::FutureExt as _;
 
 use super::CombinedStore;
@@ -27,7 +28,7 @@ impl CombinedStore {
             }
             call.await.map_err(|error| match error {
                 StoreError::Unavailable(reason) => HistoryFault::Outage.error(&reason),
-                error @ StoreError::Corrupt(_) => error,
+                StoreError::Corrupt(_) | StoreError::Newer(_) => error,
             })
         };
         self.breaker.call(call_kind, guarded_call).await
@@ -49,7 +50,7 @@ impl CombinedStore {
     }
 
     /// Prepares the history store, then detects the start and the end of each outage. Never returns.
-    pub async fn monitor(self: Arc<Self>) {
+    pub async fn monitor(self: Arc<Self>, context: WorkerContext) {
         loop {
             let result = self.probe_history().await;
             match result.as_ref().map_err(HistoryFault::from_error) {
@@ -61,7 +62,7 @@ impl CombinedStore {
                 // The live store is unavailable, which other components report.
                 Err(None) => {}
             }
-            self.breaker.wait_for_next_probe(result.is_err()).await;
+            context.idle(self.breaker.wait_for_next_probe(result.is_err())).await;
         }
     }
 }

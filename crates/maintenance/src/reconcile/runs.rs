@@ -9,6 +9,7 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Document;
 use belfry_core::observe::{MaintenanceEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -109,18 +110,17 @@ pub struct Reconciler {
 }
 
 impl Reconciler {
-    pub async fn run(self) {
-        let (clock, poll_interval) =
-            (&self.store.clock, self.interval.map_or(POLL_INTERVAL, |interval| POLL_INTERVAL.min(interval / 2)));
+    pub async fn run(self: Arc<Self>, context: WorkerContext) {
+        let poll_interval = self.interval.map_or(POLL_INTERVAL, |interval| POLL_INTERVAL.min(interval / 2));
         loop {
-            clock.sleep_until(clock.monotonic() + poll_interval).await;
-            if let Err(error) = self.poll().await {
+            context.sleep(poll_interval).await;
+            if let Err(error) = self.poll(&context).await {
                 self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "reconcile", error });
             }
         }
     }
 
-    async fn poll(&self) -> Result<(), StoreError> {
+    async fn poll(&self, context: &WorkerContext) -> Result<(), StoreError> {
         let now = self.store.clock.now();
         // Check read-only first: usually there is nothing to do, and nothing is written.
         if self.claim_run(&mut self.store.load_runs().await?, now).is_none() {
@@ -129,7 +129,7 @@ impl Reconciler {
         let Some(run) = self.store.update_runs(|runs| self.claim_run(runs, now)).await? else { return Ok(()) };
         let empty_report = ReconcileReport::empty(run.range, run.requested_at, &run.requested_by);
         let result = tokio::select! {
-            result = self.compare(empty_report.clone()) => result,
+            result = self.compare(empty_report.clone(), context) => result,
             () = self.renew_lease_until_lost(&run) => return Ok(()),
         };
         let report = result.unwrap_or_else(|error| ReconcileReport { error: Some(error), ..empty_report });
@@ -197,19 +197,28 @@ impl Reconciler {
         }
     }
 
-    async fn compare(&self, report: ReconcileReport) -> Result<ReconcileReport, String> {
+    async fn compare(&self, report: ReconcileReport, context: &WorkerContext) -> Result<ReconcileReport, String> {
         let (logs, since, now) =
             (self.logs.clone(), report.range.start().minus(self.look_back), self.store.clock.now());
         let (sender, receiver) = oneshot::channel();
+        let reader_context = context.clone();
         // Read on a detached thread, so that an unresponsive disk cannot block the node's shutdown.
         let read_logs = move || {
-            let effects = logs.read(since, now, &mut |_, _| !sender.is_closed());
+            let effects = logs.read(since, now, &mut |_, _| {
+                let is_wanted = !sender.is_closed();
+                if is_wanted {
+                    reader_context.report_progress();
+                }
+                is_wanted
+            });
             drop(sender.send(effects));
         };
         std::thread::Builder::new().name("reconcile".into()).spawn(read_logs).map_err(|error| error.to_string())?;
         let effects = receiver.await.map_err(|_| "the log reader stopped unexpectedly")??;
         let scope = self.store.scope().await.map_err(|cause| cause.to_string())?;
-        let result = Comparison::new(report, effects).run(&self.store, &scope, self.look_back, &mut |_| {}).await;
+        let result = Comparison::new(report, effects)
+            .run(&self.store, &scope, self.look_back, &mut |_| context.report_progress())
+            .await;
         result.map_err(|cause| cause.to_string())
     }
 }

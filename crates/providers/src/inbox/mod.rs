@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::inbox::InboxMessageContent;
 use belfry_core::message::{OutgoingMessage, RenderedContent};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
@@ -87,11 +88,17 @@ impl Provider for InboxProvider {
             created_at: now,
             expires_at: now.plus(self.retention),
         };
+        let note_newer_record = |error: &StoreError| {
+            if matches!(error, StoreError::Newer(_)) {
+                call.newer_record.get_or_init(|| error.clone());
+            }
+        };
         // Store the content first. The recipient cannot see it until their inbox references it.
         let Ok(expires_at) = self
             .vault
             .update(message_id.into(), |stored| stored.get_or_insert_with(|| message.clone()).expires_at)
             .await
+            .inspect_err(note_newer_record)
         else {
             return not_accepted(ReasonCode::Unreachable);
         };
@@ -103,7 +110,9 @@ impl Provider for InboxProvider {
         let add_to_inbox = |inbox: &mut Option<Inbox>| {
             inbox.get_or_insert_default().add(message_id, outgoing.delivery, expires_at, now)
         };
-        let Ok(evicted) = self.vault.update(recipient.inbox_key().into(), add_to_inbox).await else {
+        let Ok(evicted) =
+            self.vault.update(recipient.inbox_key().into(), add_to_inbox).await.inspect_err(note_newer_record)
+        else {
             return Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::CutAfter) };
         };
         if let Some(evicted_id) = evicted {

@@ -6,15 +6,38 @@ use std::collections::BTreeSet;
 use belfry_domain::timeline::EntryPoint;
 
 use super::plan::{Arrival, idempotency_key_error};
+use super::request::NewNotification;
 use super::stored_recipients::{RequestContext, find_recipient_id};
 use super::{Candidate, Intake};
-use crate::request::fields::{FieldProblem, ObjectReader, Problems};
+use crate::request::fields::FieldProblem;
 use crate::request::json::{Node, RawJson, parse_lenient};
+use crate::request::object::{RequestObject as _, request};
+use crate::request::rules;
+use crate::request::schema::{Components, Kind, Object, named_schema};
 
 /// Maximum number of items in one batch.
 pub const MAX_BATCH_ITEMS: usize = 1000;
 /// The JSON member that holds an item's idempotency key.
 pub const KEY_MEMBER: &str = "key";
+
+request! {
+    /// Up to 1,000 items, each a notification with its own `key`.
+    pub struct NewBatch<'a> {
+        pub items: Vec<RawJson<'a>> =
+            list(MAX_BATCH_ITEMS, raw(Kind::of::<BatchItem>())).required().doc_bounds(1..=MAX_BATCH_ITEMS),
+    }
+}
+
+named_schema!(impl for BatchItem, "BatchItem", item_schema);
+
+/// Returns the schema of a notification with its own idempotency key.
+fn item_schema(components: &mut Components) -> Object {
+    let mut object = NewNotification::object_schema(components);
+    let description = "The item's idempotency key, equivalent to a single request's `Idempotency-Key`.";
+    let key = rules::text(255).required().doc_pattern("^[!-~]+$");
+    key.schema.add_to(&mut object, KEY_MEMBER, &[description], components);
+    object
+}
 
 /// One item, ready to be accepted.
 #[derive(Debug)]
@@ -34,27 +57,14 @@ pub fn prepare(
     node: &Node<'_>,
     traceparent: Option<&str>,
 ) -> Result<Vec<BatchItem>, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let items = match ObjectReader::open(node, "", &["items"], &mut problems) {
-        Some(object) => {
-            if !object.has("items") {
-                problems.add("/items", "is required");
-            }
-            object.list("items", MAX_BATCH_ITEMS, &mut problems)
+    let items = NewBatch::parse_with(node, |NewBatch { items }, problems| {
+        if items.is_empty() && problems.is_empty() {
+            problems.add("/items", "must contain at least one item");
         }
-        None => Vec::new(),
-    };
-    if items.is_empty() && problems.is_empty() {
-        problems.add("/items", "must contain at least one item");
-    }
-    if !problems.is_empty() {
-        return Err(problems.into_sorted());
-    }
+        Some(items)
+    })?;
     // Parse each item separately, so that only one item's members are held in memory at a time.
-    Ok(items
-        .into_iter()
-        .map(|(_, item)| prepare_item(intake, context, &Node::from(item.source()), traceparent))
-        .collect())
+    Ok(items.into_iter().map(|item| prepare_item(intake, context, &Node::from(item), traceparent)).collect())
 }
 
 /// Returns the ids of the stored recipients that the items refer to.

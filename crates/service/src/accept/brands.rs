@@ -12,10 +12,11 @@ use belfry_domain::ChannelKind;
 use futures::{StreamExt as _, stream};
 
 use super::Intake;
+use super::request::NewNotification;
 use super::submission::{AddressSlot, ValidationContext};
 use crate::brands::UNKNOWN_BRAND;
 use crate::request::caller::Caller;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems};
+use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::RawJson;
 
 /// Number of brands read concurrently.
@@ -76,13 +77,13 @@ impl Intake {
 /// depend on stored brands or on the configuration are marked transient, so that a retry of an accepted request is
 /// still answered as a duplicate.
 pub(super) fn read_brand(
-    request: &ObjectReader<'_, '_>,
+    request: &mut NewNotification<'_>,
     context: ValidationContext<'_>,
     slots: &[AddressSlot],
     problems: &mut Problems,
 ) -> Option<Box<Brand>> {
-    let id = match request.has("brand") {
-        true => Some(request.parse_text("brand", problems, brand::parse_id)?),
+    let id = match request.brand.is_present() {
+        true => Some(request.brand.take(problems)?),
         false => None,
     };
     let Some(brand) = context.request_context.brands.get(id.as_deref()) else {

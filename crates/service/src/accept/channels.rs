@@ -6,8 +6,10 @@ use belfry_domain::escalation::Escalation;
 use belfry_domain::{ChannelKind, Class};
 use belfry_templates::inputs::Destinations;
 
-use crate::request::fields::{FieldProblem, ObjectReader, Problems};
-use crate::request::json::{Node, Value};
+use super::request::NewNotification;
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::rules::{Reader, Rule};
+use crate::request::{closed_sets, rules};
 
 /// The value in `channels` that selects every device, whatever its kind.
 pub const ALL_PUSH_CHANNELS: &str = "push";
@@ -30,14 +32,14 @@ pub struct ChannelSelection {
 
 /// Selects the channels that the request names, else those of the escalation, else the class's first with an address.
 pub fn select_channels(
-    request: &ObjectReader<'_, '_>,
+    request: &mut NewNotification<'_>,
     class: Option<&Class>,
     (escalation, policy): (Option<&Escalation>, &Policy),
     to: &Destinations,
     problems: &mut Problems,
 ) -> ChannelSelection {
     match (escalation, class) {
-        _ if request.has("channels") => select_named_channels(request, to, problems),
+        _ if request.channels.is_present() => select_named_channels(request, to, problems),
         (Some(escalation), _) => {
             let considered: Vec<_> = escalation.channels().collect();
             ChannelSelection {
@@ -79,27 +81,24 @@ fn channels_with_address(
 }
 
 fn select_named_channels(
-    request: &ObjectReader<'_, '_>,
+    request: &mut NewNotification<'_>,
     to: &Destinations,
     problems: &mut Problems,
 ) -> ChannelSelection {
-    let items = request.list("channels", ChannelKind::ALL.len() + 1, problems);
-    if items.is_empty() && matches!(request.get("channels").map(|node| &node.value), Some(Value::List(_))) {
-        problems.add("/channels", "must name at least one channel, or be omitted");
-    }
+    let items = request.channels.take(problems).unwrap_or_default();
     let ChannelSelection { mut channels, mut considered } = ChannelSelection::default();
-    for (pointer, node) in items {
-        let Some(requested_channels) = parse_channel(node, &pointer, problems) else { continue };
+    for (index, requested_channels) in rules::valid_items(items) {
+        let pointer = || format!("/channels/{index}");
         let addressable_channels: Vec<_> =
             requested_channels.iter().copied().filter(|channel| !to.slots(*channel).is_empty()).collect();
         if addressable_channels.is_empty()
             && problems.permanent.iter().all(|problem| !problem.pointer.starts_with("/to"))
         {
-            report_missing_address(pointer, to, problems);
+            report_missing_address(pointer(), to, problems);
             // Select the channel anyway, so that its content is still validated.
             channels.extend(requested_channels.first());
         } else if addressable_channels.iter().any(|channel| channels.contains(channel)) {
-            problems.add(pointer, "names a channel twice");
+            problems.add(pointer(), "names a channel twice");
         } else {
             channels.extend(addressable_channels);
         }
@@ -119,15 +118,29 @@ fn report_missing_address(pointer: String, to: &Destinations, problems: &mut Pro
     }
 }
 
-/// Parses one entry of `channels`. Returns a list because `push` expands to every push channel.
-fn parse_channel(node: &Node<'_>, pointer: &str, problems: &mut Problems) -> Option<Vec<ChannelKind>> {
-    match node.text().map(|name| (name, name.parse())) {
-        Some((ALL_PUSH_CHANNELS, _)) => Some(ChannelKind::PUSH.to_vec()),
-        Some((_, Ok(channel))) => Some(vec![channel]),
-        _ => {
-            let names: Vec<_> = ChannelKind::ALL.iter().map(|channel| channel.name()).collect();
-            problems.add(pointer, format!("must be one of {} or {ALL_PUSH_CHANNELS}", names.join(", ")));
-            None
+/// A request's `channels`, with `item` as the rule for each.
+pub fn channel_list<'a, T>(item: Rule<impl Reader<'a, T>>) -> Rule<impl Reader<'a, Vec<Option<T>>>> {
+    rules::sparse_list(ChannelKind::ALL.len() + 1, item).then(|items, problems| {
+        if items.is_empty() {
+            problems.add("", "must name at least one channel, or be omitted");
         }
+        Some(items)
+    })
+}
+
+pub(super) fn named_channels<'a>() -> Rule<impl Reader<'a, Vec<Option<Vec<ChannelKind>>>>> {
+    channel_list(rules::identifier(parse_channel))
+        .doc_as::<closed_sets::ChannelAsked>()
+        .doc_bounds(1..=ChannelKind::ALL.len())
+}
+
+/// Parses one entry of `channels`. Returns a list because `push` expands to every push channel.
+pub(crate) fn parse_channel(name: &str) -> Result<Vec<ChannelKind>, String> {
+    if name == ALL_PUSH_CHANNELS {
+        return Ok(ChannelKind::PUSH.to_vec());
     }
+    name.parse().map(|channel| vec![channel]).map_err(|_| {
+        let names: Vec<_> = ChannelKind::ALL.iter().map(|channel| channel.name()).collect();
+        format!("must be one of {} or {ALL_PUSH_CHANNELS}", names.join(", "))
+    })
 }

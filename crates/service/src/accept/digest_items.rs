@@ -17,42 +17,43 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::Intake;
-use super::submission::MAX_NAME_CHARS;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
+use crate::request::fields::{FieldProblem, Problems};
 use crate::request::instant::rfc3339;
+use crate::request::json::Node;
 
 /// Maximum size of one item's data, since a digest holds the data of many.
 pub const MAX_ITEM_BYTES: usize = 64 * 1024;
 
 /// Reads the digest key and checks the other rules that differ for a digest class.
 pub(super) fn read_digest_key(
-    request: &ObjectReader<'_, '_>,
+    request: &mut super::request::NewNotification<'_>,
+    node: &Node<'_>,
     class: Option<&Class>,
     is_digest_class: bool,
     problems: &mut Problems,
 ) -> Option<String> {
-    let key = request.text("digest", single_line(MAX_NAME_CHARS), problems);
+    let key = request.digest.take(problems);
     let Some(class) = class else { return key };
     if !is_digest_class {
-        if request.has("digest") {
+        if request.digest.is_present() {
             problems.add("/digest", format!("is allowed only in a digest class; {} is not one", class.name));
         }
         return None;
     }
     let class_name = &class.name;
-    if request.has("content") {
+    if request.content.is_present() {
         problems.add(
             "/content",
             format!("is not allowed: {class_name} is a digest class, and a digest requires a template"),
         );
     }
-    if request.has("collapse") {
+    if request.collapse.is_present() {
         problems.add(
             "/collapse",
             format!("is not allowed: {class_name} is a digest class, and digest items cannot replace each other"),
         );
     }
-    let data_size = request.get("data").map_or(0, |node| node.raw.len());
+    let data_size = node.member("data").map_or(0, |node| node.raw.len());
     if data_size > MAX_ITEM_BYTES {
         let detail = format!("must be at most {MAX_ITEM_BYTES} bytes in a digest class, got {data_size}");
         problems.add("/data", detail);

@@ -16,33 +16,17 @@ use belfry_templates::push::{PushFormat, check_inline, has_too_many_values};
 use belfry_templates::stored_attachments::InputAttachment;
 use serde_json::value::RawValue;
 
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, multi_line, single_line};
-use crate::request::json::Node;
-use crate::request::recipient::read_mailbox;
+use super::push_schema::Push;
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::{Node, child_pointer};
+use crate::request::object::{Field, RequestObject as _, members, request, require_object};
+use crate::request::recipient::mailbox;
+use crate::request::rules::{self, Reader, Rule};
+use crate::request::schema::Kind;
 
-pub const CONTENT_MEMBERS: &[&str] = &[
-    "from",
-    "reply_to",
-    "cc",
-    "bcc",
-    "subject",
-    "text",
-    "html",
-    "headers",
-    "attachments",
-    "alternatives",
-    "raw_headers",
-    "sms",
-    "push",
-    "webhook",
-];
 /// The content members that are allowed alongside a template.
 const ENVELOPE_MEMBERS: &[&str] =
     &["from", "reply_to", "cc", "bcc", "headers", "attachments", "alternatives", "raw_headers"];
-pub const ATTACHMENT_MEMBERS: &[&str] = &["filename", "content_type", "base64", "cid"];
-pub const ALTERNATIVE_MEMBERS: &[&str] = &["content_type", "text"];
-pub const RAW_HEADER_MEMBERS: &[&str] = &["name", "value"];
-pub const PUSH_MEMBERS: &[&str] = belfry_templates::push::FIELDS;
 
 /// Limit on each of Cc and Bcc, so that together with To they stay within the delivery limit of one notification.
 pub const MAX_COPIES: usize = 50;
@@ -58,41 +42,91 @@ pub struct ParsedContent {
     pub bcc: Vec<Mailbox>,
 }
 
-pub fn read_content(node: &Node<'_>, problems: &mut Problems) -> ParsedContent {
-    let Some(object) = ObjectReader::open(node, "/content", CONTENT_MEMBERS, problems) else {
-        return ParsedContent::default();
-    };
-    let headers = read_headers(&object, problems);
-    let inline = InlineMessage {
-        from: object.get("from").and_then(|node| read_mailbox(node, "/content/from", problems)),
-        reply_to: read_mailboxes(&object, "reply_to", 10, problems),
-        subject: object.text("subject", single_line(MAX_LINE_CHARS), problems),
-        text: object.text("text", multi_line(MAX_BODY_CHARS), problems),
-        html: object.text("html", multi_line(MAX_BODY_CHARS), problems),
-        raw_headers: read_raw_headers(&object, &headers, problems),
-        headers,
-        alternatives: read_alternatives(&object, problems),
-        attachments: read_attachments(&object, problems).into_iter().map(InputAttachment::Whole).collect(),
-        sms: object.text("sms", multi_line(1600), problems),
-        push: object.get("push").and_then(|node| read_push(node, problems)),
-        webhook: object.get("webhook").and_then(to_raw_value),
-    };
-    ParsedContent {
-        inline,
-        cc: read_mailboxes(&object, "cc", MAX_COPIES, problems),
-        bcc: read_mailboxes(&object, "bcc", MAX_COPIES, problems),
+request! {
+    /// Message content given directly in the request. Each channel needs its own fields: email needs `subject` and `text`
+    /// or `html`, SMS needs `sms`, devices need `push`, and webhooks need `webhook`.
+    pub struct Content {
+        /// The sender. Defaults to the provider's configured sender.
+        pub from: Option<Mailbox> = mailbox(),
+        pub reply_to: Vec<Mailbox> = list(10, mailbox()),
+        /// Each copy is a separate delivery.
+        pub cc: Vec<Mailbox> = list(MAX_COPIES, mailbox()),
+        pub bcc: Vec<Mailbox> = list(MAX_COPIES, mailbox()),
+        pub subject: Option<String> = text(MAX_LINE_CHARS),
+        pub text: Option<String> = multiline_text(MAX_BODY_CHARS),
+        pub html: Option<String> = multiline_text(MAX_BODY_CHARS),
+        /// At most 50 headers, by name. Headers that Belfry sets itself (From, To, Subject, Date, Message-ID, Content-* and
+        /// the like) are not allowed.
+        pub headers: Vec<(String, String)> = custom(Kind::StringMap, read_headers),
+        /// At most 10 MiB in total after decoding.
+        pub attachments: Vec<InputAttachment> = sparse_list(MAX_ATTACHMENTS, nested()).then(validate_attachments),
+        /// Further forms of the email's body beside `text` and `html`, such as a calendar invitation or AMP.
+        pub alternatives: Vec<AlternativeBody> = list(MAX_ALTERNATIVES, nested().then(validate_alternative)),
+        /// Email headers that are written after `headers`, in this order. A name may repeat, and an ASCII value is written
+        /// as given, so it may contain RFC 2047 encoded words.
+        pub raw_headers: Vec<Option<RawHeader>> = sparse_list(MAX_RAW_HEADERS, nested::<RawHeader>()),
+        pub sms: Option<String> = multiline_text(1600),
+        pub push: Option<Box<RawValue>> = custom(Kind::of::<Push>(), read_push),
+        /// Any JSON; sent byte for byte as written here.
+        pub webhook: Option<Box<RawValue>> = custom(Kind::Any, |node, _| to_raw_value(node)),
     }
+
+    struct AttachmentRequest as Attachment {
+        filename: Option<String> = text(MAX_FILENAME_LEN).required(),
+        content_type: Option<String> = content_type().example("application/pdf"),
+        /// Standard base64 with padding.
+        base64: Option<Base64> = string(parse_base64).required().doc_kind(Kind::Base64).doc_bounds(1..),
+        /// Content-ID of an inline image: visible ASCII characters, without angle brackets, quotes or backslashes.
+        cid: Option<String> = text(MAX_CID_LEN),
+    }
+
+    struct Alternative {
+        /// A `text/*` type other than `text/plain` and `text/html`. The text is sent in UTF-8.
+        content_type: Option<String> = content_type().example("text/calendar; method=REQUEST"),
+        text: Option<String> = multiline_text(MAX_BODY_CHARS).required(),
+    }
+
+    pub struct RawHeader {
+        /// Headers that Belfry sets itself are not allowed.
+        pub name: Option<String> =
+            text(MAX_LINE_CHARS).required().doc_bounds(1..=76).doc_pattern("^[A-Za-z0-9_-]+$").example("X-Mailgun-Tag"),
+        pub value: Option<String> = text(MAX_HEADER_VALUE_LEN).required(),
+    }
+}
+
+impl Content {
+    pub fn validate(self, problems: &mut Problems) -> Option<ParsedContent> {
+        let inline = InlineMessage {
+            from: self.from,
+            reply_to: self.reply_to,
+            subject: self.subject,
+            text: self.text,
+            html: self.html,
+            raw_headers: validate_raw_headers(self.raw_headers, &self.headers, problems),
+            headers: self.headers,
+            alternatives: self.alternatives,
+            attachments: self.attachments,
+            sms: self.sms,
+            push: self.push,
+            webhook: self.webhook,
+        };
+        Some(ParsedContent { inline, cc: self.cc, bcc: self.bcc })
+    }
+}
+
+fn content_type<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::text(MAX_CONTENT_TYPE_LEN).required().doc_bounds(3..=MAX_CONTENT_TYPE_LEN)
 }
 
 /// Parses the email envelope that a request may give alongside a template, including its Cc and Bcc addresses, each of
 /// which gets its own delivery. Fields of `inline` that the request omits stay empty.
-pub fn read_envelope(node: &Node<'_>, problems: &mut Problems) -> ParsedContent {
+pub fn read_envelope(content: &mut Field<ParsedContent>, node: &Node<'_>, problems: &mut Problems) -> ParsedContent {
     let allowed_names = ENVELOPE_MEMBERS.join(", ");
     let disallowed_pointers =
-        CONTENT_MEMBERS.iter().filter(|name| !ENVELOPE_MEMBERS.contains(name) && node.member(name).is_some());
+        Content::field_names().iter().filter(|name| !ENVELOPE_MEMBERS.contains(name) && node.member(name).is_some());
     let disallowed_pointers: Vec<String> = disallowed_pointers.map(|name| format!("/content/{name}")).collect();
     let mut content_problems = Problems::default();
-    let content = read_content(node, &mut content_problems);
+    let content = content.take(&mut content_problems).unwrap_or_default();
     // Members that are not allowed at all need no further validation errors.
     let is_under = |pointer: &str, prefix: &str| {
         pointer.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -135,60 +169,40 @@ fn to_raw_value(node: &Node<'_>) -> Option<Box<RawValue>> {
     RawValue::from_string(node.raw.to_owned()).ok()
 }
 
-fn read_mailboxes(
-    object: &ObjectReader<'_, '_>,
-    name: &str,
-    max_items: usize,
-    problems: &mut Problems,
-) -> Vec<Mailbox> {
-    let items = object.list(name, max_items, problems);
-    items.into_iter().filter_map(|(pointer, node)| read_mailbox(node, &pointer, problems)).collect()
-}
-
-fn read_headers(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Vec<(String, String)> {
-    let Some(node) = object.get("headers") else { return Vec::new() };
-    let Some(header_object) = ObjectReader::open_any(node, &object.pointer_to("headers"), problems) else {
-        return Vec::new();
-    };
-    if header_object.members().count() > MAX_HEADERS {
-        problems.add(&header_object.pointer, format!("must contain at most {MAX_HEADERS} headers"));
-        return Vec::new();
+fn read_headers(node: &Node<'_>, problems: &mut Problems) -> Option<Vec<(String, String)>> {
+    require_object(node, problems)?;
+    if members(node).count() > MAX_HEADERS {
+        problems.add("", format!("must contain at most {MAX_HEADERS} headers"));
+        return None;
     }
     let mut headers: Vec<(String, String)> = Vec::new();
-    for (name, value) in header_object.members() {
-        let pointer = header_object.pointer_to(name);
-        let Some(value) = value.text() else {
-            problems.add(&pointer, "must be a string");
-            continue;
-        };
+    for (name, value) in members(node) {
+        let Some(value) = problems.within(name, |problems| rules::require_string(value, problems)) else { continue };
         match header_error(name, value, &headers) {
-            Some(detail) => problems.add(&pointer, detail),
+            Some(detail) => problems.add(child_pointer("", name), detail),
             None => headers.push((name.to_owned(), value.to_owned())),
         }
     }
-    headers
+    Some(headers)
 }
 
-/// Parses `raw_headers`, which are written to the email verbatim. `headers` are the email's other custom headers.
-fn read_raw_headers(
-    object: &ObjectReader<'_, '_>,
+/// Checks `raw_headers`, which are written to the email verbatim. `headers` are the email's other custom headers.
+fn validate_raw_headers(
+    items: Vec<Option<RawHeader>>,
     headers: &[(String, String)],
     problems: &mut Problems,
 ) -> Vec<(String, String)> {
     let mut raw_headers: Vec<(String, String)> = Vec::new();
-    for (pointer, node) in object.list("raw_headers", MAX_RAW_HEADERS, problems) {
-        let Some(header) = ObjectReader::open(node, &pointer, RAW_HEADER_MEMBERS, problems) else { continue };
-        let name = header.required_text("name", single_line(MAX_LINE_CHARS), problems);
-        let value = header.required_text("value", single_line(MAX_HEADER_VALUE_LEN), problems);
-        let (Some(name), Some(value)) = (name, value) else { continue };
+    for (index, header) in rules::valid_items(items) {
+        let RawHeader { name: Some(name), value: Some(value) } = header else { continue };
         let is_repeated =
             headers.iter().chain(&raw_headers).any(|(existing_name, _)| existing_name.eq_ignore_ascii_case(&name));
         if let Some(detail) = header_name_error(&name) {
-            problems.add(header.pointer_to("name"), detail);
+            problems.add(format!("/raw_headers/{index}/name"), detail);
         } else if is_repeated && !is_repeatable_header(&name) {
-            problems.add(header.pointer_to("name"), "appears more than once, which this header must not");
+            problems.add(format!("/raw_headers/{index}/name"), "appears more than once, which this header must not");
         } else if let Some(detail) = header_value_error(&value) {
-            problems.add(header.pointer_to("value"), detail);
+            problems.add(format!("/raw_headers/{index}/value"), detail);
         } else {
             raw_headers.push((name, value));
         }
@@ -196,72 +210,46 @@ fn read_raw_headers(
     raw_headers
 }
 
-fn read_alternatives(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Vec<AlternativeBody> {
-    let mut alternatives = Vec::new();
-    for (pointer, node) in object.list("alternatives", MAX_ALTERNATIVES, problems) {
-        let Some(alternative) = ObjectReader::open(node, &pointer, ALTERNATIVE_MEMBERS, problems) else { continue };
-        let content_type = alternative.required_text("content_type", single_line(MAX_CONTENT_TYPE_LEN), problems);
-        let text = alternative.required_text("text", multi_line(MAX_BODY_CHARS), problems);
-        if let Some(detail) = content_type.as_deref().and_then(alternative_type_error) {
-            problems.add(alternative.pointer_to("content_type"), detail);
-        } else if let (Some(content_type), Some(text)) = (content_type, text) {
-            alternatives.push(AlternativeBody { content_type, text });
-        }
+fn validate_alternative(
+    Alternative { content_type, text }: Alternative,
+    problems: &mut Problems,
+) -> Option<AlternativeBody> {
+    if let Some(detail) = content_type.as_deref().and_then(alternative_type_error) {
+        problems.add("/content_type", detail);
     }
-    alternatives
+    Some(AlternativeBody { content_type: content_type?, text: text? })
 }
 
-fn read_attachments(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Vec<Attachment> {
+fn validate_attachments(
+    items: Vec<Option<AttachmentRequest>>,
+    problems: &mut Problems,
+) -> Option<Vec<InputAttachment>> {
     let mut total_bytes = 0;
     let mut attachments = Vec::new();
-    for (pointer, node) in object.list("attachments", MAX_ATTACHMENTS, problems) {
-        let Some(attachment_object) = ObjectReader::open(node, &pointer, ATTACHMENT_MEMBERS, problems) else {
-            continue;
-        };
-        for name in ["filename", "content_type", "base64"] {
-            if !attachment_object.has(name) {
-                problems.add(attachment_object.pointer_to(name), "is required");
-            }
-        }
-        let filename = attachment_object.text("filename", single_line(MAX_FILENAME_LEN), problems);
-        let content_type = attachment_object.text("content_type", single_line(MAX_CONTENT_TYPE_LEN), problems);
-        let cid = attachment_object.text("cid", single_line(MAX_CID_LEN), problems);
-        let base64 = attachment_object.get("base64").and_then(|node| {
-            validate_base64(node, &attachment_object.pointer_to("base64"), &mut total_bytes, problems)
-        });
+    for (index, AttachmentRequest { filename, content_type, base64, cid }) in rules::valid_items(items) {
+        total_bytes += base64.as_ref().map_or(0, |base64| base64.decoded_bytes);
         if let (Some(filename), Some(content_type), Some(base64)) = (filename, content_type, base64) {
-            let attachment = Attachment { filename, content_type, base64, cid };
+            let attachment = Attachment { filename, content_type, base64: base64.text, cid };
             for (field, detail) in attachment_errors(&attachment, &attachments) {
-                problems.add(attachment_object.pointer_to(field), detail);
+                problems.add(format!("/{index}/{field}"), detail);
             }
             attachments.push(attachment);
         }
     }
     if total_bytes > MAX_ATTACHMENT_BYTES {
-        problems.add(
-            object.pointer_to("attachments"),
-            format!("must total at most {MAX_ATTACHMENT_BYTES} bytes when decoded, got {total_bytes}"),
-        );
+        problems.add("", format!("must total at most {MAX_ATTACHMENT_BYTES} bytes when decoded, got {total_bytes}"));
     }
-    attachments
+    Some(attachments.into_iter().map(InputAttachment::Whole).collect())
 }
 
-/// Returns the text if it is valid base64, and adds its decoded size to `total_bytes`.
-fn validate_base64(node: &Node<'_>, pointer: &str, total_bytes: &mut usize, problems: &mut Problems) -> Option<String> {
-    let Some(text) = node.text() else {
-        problems.add(pointer, "must be a string");
-        return None;
-    };
-    match STANDARD.decode(text) {
-        Ok(bytes) => {
-            *total_bytes += bytes.len();
-            Some(text.to_owned())
-        }
-        Err(_) => {
-            problems.add(pointer, "must be standard base64 with padding, without line breaks");
-            None
-        }
-    }
+struct Base64 {
+    text: String,
+    decoded_bytes: usize,
+}
+
+fn parse_base64(text: &str) -> Result<Base64, &'static str> {
+    let bytes = STANDARD.decode(text).or(Err("must be standard base64 with padding, without line breaks"))?;
+    Ok(Base64 { text: text.to_owned(), decoded_bytes: bytes.len() })
 }
 
 /// Validates a push payload with the templates crate's rules, which also apply to template output.
@@ -274,13 +262,12 @@ fn read_push(node: &Node<'_>, problems: &mut Problems) -> Option<Box<RawValue>> 
     let had_nulls = remove_null_push_fields(&mut payload);
     let problems_in_every_format = check_inline(&payload, PushFormat::V1);
     for problem in check_inline(&payload, PushFormat::CURRENT) {
-        let pointer = format!("/content/push{}", problem.pointer);
         if problems_in_every_format.contains(&problem) {
-            problems.add(pointer, problem.detail);
+            problems.add(problem.pointer, problem.detail);
         } else {
             // Transient, because an earlier release may have accepted this payload, and a retry of that request must
             // still be recognized as a duplicate.
-            problems.add_transient(FieldProblem::new(pointer, problem.detail));
+            problems.add_transient(FieldProblem::new(problem.pointer, problem.detail));
         }
     }
     if had_nulls { RawValue::from_string(payload.to_string()).ok() } else { to_raw_value(node) }
@@ -311,7 +298,8 @@ mod tests {
         for (field, expected) in [("subtitle", (0, 1)), ("title", (1, 0))] {
             let content_json = format!(r#"{{"push":{{"{field}":"x","apns":{{"push_type":"background"}}}}}}"#);
             let mut problems = Problems::default();
-            assert!(read_content(&json::parse(content_json.as_bytes()).unwrap(), &mut problems).inline.push.is_some());
+            let content = Content::read_fields(&json::parse(content_json.as_bytes()).unwrap(), &mut problems);
+            assert!(content.push.is_some());
             assert_eq!((problems.permanent.len(), problems.transient.len()), expected, "{field}");
         }
     }

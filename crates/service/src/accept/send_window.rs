@@ -2,27 +2,65 @@
 
 use belfry_domain::UnixMs;
 use belfry_domain::zone::{LocalTime, Zone};
+use utoipa::openapi::OneOfBuilder;
 
+use super::request::NewNotification;
 use super::submission::MAX_SCHEDULE_AHEAD;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use crate::request::json::{Node, Value};
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::Value;
+use crate::request::object::{RequestObject as _, request};
+use crate::request::rules::{self, Reader, Rule};
+use crate::request::schema::{Kind, reference};
 
-/// Members of a `send_at` that is a local time.
-pub const LOCAL_TIME_MEMBERS: &[&str] = &["local", "fallback_zone"];
+pub enum SendAt {
+    Moment(UnixMs),
+    Local(LocalSendAt),
+}
+
+request! {
+    /// A local time in the recipient's time zone: `to.time_zone`, or the stored recipient's.
+    pub struct LocalSendAt {
+        /// A date and time without an offset. A time skipped by a clock change means the moment of the change; one that
+        /// occurs twice means its first occurrence.
+        pub local: Option<LocalTime> = local_time_text().parse(parse_local_time).required(),
+        /// The IANA time zone for recipients whose time zone is unknown. Without it, such recipients are rejected.
+        pub fallback_zone: Option<String> = time_zone(),
+    }
+}
+
+pub(super) fn send_at<'a>() -> Rule<impl Reader<'a, SendAt>> {
+    let kind = Kind::Custom(|components| {
+        let moment = Kind::Timestamp.to_schema(components);
+        OneOfBuilder::new().item(moment).item(reference::<LocalSendAt>(components)).into()
+    });
+    rules::custom(kind, |node, problems| match node.value {
+        Value::Object(_) => LocalSendAt::read_object(node, problems).map(SendAt::Local),
+        _ => rules::timestamp().read(node, problems).map(SendAt::Moment),
+    })
+}
+
+/// The text of a date and time without an offset.
+pub(crate) fn local_time_text<'a>() -> Rule<impl Reader<'a, String>> {
+    let pattern = "^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}$";
+    rules::text(32).doc_bounds(..).doc_pattern(pattern).example("2026-12-24T09:00:00")
+}
+
+fn parse_local_time(text: &str) -> Result<LocalTime, &'static str> {
+    text.parse().or(Err("must be a valid date and time without an offset, such as 2026-12-24T09:00:00"))
+}
 
 /// Reads `send_at` and `expires_at`. `zone` is the recipient's time zone, from the request or the stored profile.
 pub(super) fn read_send_window(
-    request: &ObjectReader<'_, '_>,
+    request: &mut NewNotification<'_>,
     (now, zone): (UnixMs, Option<&str>),
     problems: &mut Problems,
 ) -> (Option<UnixMs>, Option<UnixMs>) {
-    let (send_at, pointer) = match request.get("send_at") {
-        Some(node) if matches!(node.value, Value::Object(_)) => {
-            (read_local_send_at(node, zone, problems), "/send_at/local")
-        }
-        _ => (request.instant("send_at", problems), "/send_at"),
+    let (send_at, pointer) = match request.send_at.take(problems) {
+        Some(SendAt::Local(local)) => (resolve_local_time(&local, zone, problems), "/send_at/local"),
+        Some(SendAt::Moment(at)) => (Some(at), "/send_at"),
+        None => (None, "/send_at"),
     };
-    let expires_at = request.instant("expires_at", problems);
+    let expires_at = request.expires_at.take(problems);
     if send_at.is_some_and(|at| at > now.plus(MAX_SCHEDULE_AHEAD)) {
         problems.add_transient(FieldProblem::new(pointer, "must be within 90 days from now"));
     }
@@ -39,32 +77,12 @@ pub(super) fn read_send_window(
 }
 
 /// Converts a time in the recipient's time zone to an instant.
-fn read_local_send_at(node: &Node<'_>, zone: Option<&str>, problems: &mut Problems) -> Option<UnixMs> {
-    let object = ObjectReader::open(node, "/send_at", LOCAL_TIME_MEMBERS, problems)?;
-    let fallback_zone =
-        object.text("fallback_zone", single_line(64), problems).and_then(|name| match name.parse::<Zone>() {
-            Ok(zone) => Some(zone),
-            Err(_) => {
-                problems.add("/send_at/fallback_zone", "must be an IANA time zone such as Europe/Stockholm");
-                None
-            }
-        });
-    if !object.has("local") {
-        problems.add("/send_at/local", "is required");
-    }
-    let local_time =
-        object.text("local", single_line(32), problems).and_then(|text| match text.parse::<LocalTime>() {
-            Ok(parsed) => Some(parsed),
-            Err(_) => {
-                let detail = "must be a valid date and time without an offset, such as 2026-12-24T09:00:00";
-                problems.add("/send_at/local", detail);
-                None
-            }
-        })?;
+fn resolve_local_time(request: &LocalSendAt, zone: Option<&str>, problems: &mut Problems) -> Option<UnixMs> {
+    let local_time = request.local?;
     // A stored recipient's time zone was validated when it was stored.
-    let recipient_zone = zone.and_then(|name| name.parse().ok());
-    let Some(zone) = recipient_zone.or(fallback_zone) else {
-        if !object.has("fallback_zone") {
+    let mut zone_names = zone.into_iter().chain(request.fallback_zone.as_deref());
+    let Some(zone) = zone_names.find_map(|name| name.parse::<Zone>().ok()) else {
+        if !problems.has_any_at("/send_at/fallback_zone") {
             let detail = "the recipient's time zone is unknown; set to.time_zone or send_at.fallback_zone";
             problems.add_transient(FieldProblem::new("/send_at/local", detail));
         }

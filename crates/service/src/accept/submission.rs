@@ -16,39 +16,20 @@ use belfry_templates::push::PushFormat;
 use serde_json::value::RawValue;
 
 use super::address_slot::slot_pointer;
-use super::canonical::to_canonical_json;
 use super::content_check::ContentCheck;
 use super::inline::{self, ParsedContent};
 use super::links::{LinkContext, LinkSealer};
+use super::request::NewNotification;
 use super::stored_recipients::RequestContext;
 use super::{brands, channels, digest_items, provider_limits, send_window};
 use crate::request::address;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use crate::request::json::{Node, Value};
-use crate::request::recipient::{self, ParsedRecipient};
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::{Node, RawJson};
+use crate::request::object::RequestObject as _;
+use crate::request::recipient::ParsedRecipient;
 
 pub use super::address_slot::{AddressSlot, device_scope};
 
-pub const REQUEST_MEMBERS: &[&str] = &[
-    "class",
-    "to",
-    "template",
-    "data",
-    "content",
-    "brand",
-    "channels",
-    "scope",
-    "reference",
-    "group",
-    "unique",
-    "collapse",
-    "version",
-    "digest",
-    "send_at",
-    "expires_at",
-    "intent_at",
-    "metadata",
-];
 /// Maximum number of deliveries per notification.
 pub const MAX_DELIVERIES: usize = 50;
 /// Maximum size of the metadata, as canonical JSON.
@@ -163,40 +144,37 @@ pub(super) fn validate_in_any_region(
     context: ValidationContext<'_>,
 ) -> Result<Submission, Refusal> {
     let mut problems = Problems::default();
-    let known_members: Vec<&str> = REQUEST_MEMBERS.iter().copied().chain(extra_member).collect();
-    let Some(request) = ObjectReader::open(node, "", &known_members, &mut problems) else {
+    let known_names = [NewNotification::field_names(), extra_member.as_slice()].concat();
+    let Some(request) = NewNotification::read_known(node, &known_names, &mut problems) else {
         return Err(to_refusal(problems, false, false));
     };
-    let context = context.for_template(request.get("template").and_then(Node::text));
-    let mut validator = RequestValidator { request, context, problems };
+    let context = context.for_template(node.member("template").and_then(Node::text));
+    let mut validator = RequestValidator { request, node, context, problems };
     let class = validator.read_class();
     let is_digest_class =
         class.as_ref().is_some_and(|class| context.policy.admission_rules(&class.name).digest.is_some());
-    let mut parsed_to = recipient::read_to(validator.request.get("to"), &mut validator.problems);
+    let mut parsed_to = validator.request.to.take().map(ParsedRecipient::from).unwrap_or_default();
     let mut skipped_devices = context.request_context.recipients.fill_from_profile(&mut parsed_to);
     let ParsedRecipient { to, locale, time_zone } = parsed_to;
     let names_recipient = to.recipient.is_some();
     let (source, cc_and_bcc) = validator.read_source(locale.as_deref(), is_digest_class);
     let to = belfry_templates::inputs::Destinations { cc: cc_and_bcc.0, bcc: cc_and_bcc.1, ..to };
     let escalation = validator.resolve_escalation(class.as_ref());
-    let selection = channels::select_channels(
-        &validator.request,
-        class.as_ref(),
-        (escalation.as_ref(), context.policy),
-        &to,
-        &mut validator.problems,
-    );
+    let RequestValidator { request, problems, .. } = &mut validator;
+    let selection =
+        channels::select_channels(request, class.as_ref(), (escalation.as_ref(), context.policy), &to, problems);
     skipped_devices.retain(|device| selection.considered.contains(&device.channel));
     let slots = validator.build_slots(&selection.channels, &to, source.as_ref());
-    let brand = brands::read_brand(&validator.request, context, &slots, &mut validator.problems);
-    let [scope, reference, group, _] = ["scope", "reference", "group", "unique"].map(|name| validator.read_name(name));
+    let brand = brands::read_brand(&mut validator.request, context, &slots, &mut validator.problems);
+    let scope = validator.request.scope.take(&mut validator.problems);
+    let reference = validator.request.reference.take(&mut validator.problems);
+    let group = validator.request.group.take(&mut validator.problems);
+    validator.request.unique.take(&mut validator.problems);
     let collapse = validator.read_collapse();
-    let digest =
-        digest_items::read_digest_key(&validator.request, class.as_ref(), is_digest_class, &mut validator.problems);
-
-    let (send_at, expires_at) =
-        send_window::read_send_window(&validator.request, (context.now, time_zone.as_deref()), &mut validator.problems);
-    let metadata = validator.read_metadata();
+    let RequestValidator { request, problems, .. } = &mut validator;
+    let digest = digest_items::read_digest_key(request, node, class.as_ref(), is_digest_class, problems);
+    let (send_at, expires_at) = send_window::read_send_window(request, (context.now, time_zone.as_deref()), problems);
+    let metadata = request.metadata.take(problems);
     let is_too_old = validator.check_too_old(class.as_ref());
     if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
         let push_format = push_format(&slots);
@@ -239,17 +217,15 @@ fn to_refusal(problems: Problems, too_old: bool, names_recipient: bool) -> Refus
 }
 
 struct RequestValidator<'n, 'a> {
-    request: ObjectReader<'n, 'a>,
+    request: NewNotification<'a>,
+    node: &'n Node<'a>,
     context: ValidationContext<'n>,
     problems: Problems,
 }
 
 impl RequestValidator<'_, '_> {
     fn read_class(&mut self) -> Option<Class> {
-        if !self.request.has("class") {
-            self.problems.add("/class", "is required");
-        }
-        let name = self.request.text("class", single_line(64), &mut self.problems)?;
+        let name = self.request.class.take()?;
         let class = self.context.policy.classes.get(&name).cloned();
         if class.is_none() {
             let class_names: Vec<_> = self.context.policy.classes.keys().map(String::as_str).collect();
@@ -294,7 +270,7 @@ impl RequestValidator<'_, '_> {
     /// Returns the escalation to use. A request that names its channels gets all of them at once instead.
     fn resolve_escalation(&self, class: Option<&Class>) -> Option<Escalation> {
         let class_escalation = self.context.policy.admission_rules(&class?.name).escalation.as_ref();
-        self.context.escalation.or(class_escalation).filter(|_| !self.request.has("channels")).cloned()
+        self.context.escalation.or(class_escalation).filter(|_| !self.request.channels.is_present()).cloned()
     }
 
     /// Reads the message's source (template or inline content), with its Cc and Bcc.
@@ -304,9 +280,10 @@ impl RequestValidator<'_, '_> {
         is_digest_class: bool,
     ) -> (Option<ContentSource>, (Vec<belfry_core::message::Mailbox>, Vec<belfry_core::message::Mailbox>)) {
         let no_cc_or_bcc = (Vec::new(), Vec::new());
-        match (self.request.has("template"), self.request.get("content")) {
+        match (self.request.template.is_present(), self.node.member("content")) {
             (true, Some(node)) => {
-                let ParsedContent { inline, cc, bcc } = inline::read_envelope(node, &mut self.problems);
+                let ParsedContent { inline, cc, bcc } =
+                    inline::read_envelope(&mut self.request.content, node, &mut self.problems);
                 (self.read_template(locale, Some(Box::new(inline)), is_digest_class), (cc, bcc))
             }
             (false, None) => {
@@ -314,11 +291,12 @@ impl RequestValidator<'_, '_> {
                 (None, no_cc_or_bcc)
             }
             (true, None) => (self.read_template(locale, None, is_digest_class), no_cc_or_bcc),
-            (false, Some(node)) => {
-                if self.request.has("data") {
+            (false, Some(_)) => {
+                if self.request.data.is_present() {
                     self.problems.add("/data", "is allowed only with template, not with inline content");
                 }
-                let ParsedContent { inline, cc, bcc } = inline::read_content(node, &mut self.problems);
+                let ParsedContent { inline, cc, bcc } =
+                    self.request.content.take(&mut self.problems).unwrap_or_default();
                 (Some(ContentSource::Inline(Box::new(inline))), (cc, bcc))
             }
         }
@@ -330,15 +308,9 @@ impl RequestValidator<'_, '_> {
         envelope: Option<Box<InlineMessage>>,
         is_digest_class: bool,
     ) -> Option<ContentSource> {
-        let raw_data = match self.request.get("data") {
-            None => Some("{}"),
-            Some(node) if matches!(node.value, Value::Object(_)) => Some(node.raw),
-            Some(_) => {
-                self.problems.add("/data", "must be an object");
-                None
-            }
-        };
-        let template_name = self.request.text("template", single_line(128), &mut self.problems)?;
+        let data = &mut self.request.data;
+        let raw_data = if data.is_present() { data.take(&mut self.problems).map(RawJson::as_str) } else { Some("{}") };
+        let template_name = self.request.template.take(&mut self.problems)?;
         match self.context.content_check.pin_template(&template_name, locale) {
             Ok(template) => {
                 let data = if is_digest_class {
@@ -371,7 +343,7 @@ impl RequestValidator<'_, '_> {
             slots.extend(addresses.into_iter().map(|(name, address)| AddressSlot { channel, name, address }));
             if let Some(ContentSource::Inline(content)) = source
                 && let Some((pointer, detail)) = inline::find_missing_part(content, channel)
-                && !self.problems.permanent.iter().any(|problem| problem.pointer == pointer)
+                && !self.problems.has_any_at(pointer)
             {
                 // Transient for webhooks: a request with `"webhook": null` may have been accepted earlier, and its
                 // retry must still be recognized as a duplicate.
@@ -419,38 +391,19 @@ impl RequestValidator<'_, '_> {
         }
     }
 
-    fn read_name(&mut self, member: &str) -> Option<String> {
-        self.request.text(member, single_line(MAX_NAME_CHARS), &mut self.problems)
-    }
-
     fn read_collapse(&mut self) -> Option<Collapse> {
-        let version = self.request.integer("version", &mut self.problems);
-        let key = self.request.text("collapse", single_line(MAX_NAME_CHARS), &mut self.problems);
-        if self.request.has("version") && !self.request.has("collapse") {
+        let version = self.request.version.take(&mut self.problems);
+        let key = self.request.collapse.take(&mut self.problems);
+        if self.request.version.is_present() && !self.request.collapse.is_present() {
             self.problems.add("/version", "is allowed only together with collapse");
         }
         key.map(|key| Collapse { key, version })
     }
 
-    fn read_metadata(&mut self) -> Option<String> {
-        let node = self.request.get("metadata")?;
-        if !matches!(node.value, Value::Object(_)) {
-            self.problems.add("/metadata", "must be an object");
-            return None;
-        }
-        let canonical_json = to_canonical_json(node);
-        if canonical_json.len() > MAX_METADATA_BYTES {
-            let detail = format!("must be at most {MAX_METADATA_BYTES} bytes of JSON, got {}", canonical_json.len());
-            self.problems.add("/metadata", detail);
-            return None;
-        }
-        Some(canonical_json)
-    }
-
     /// Rejects an intent older than the deduplication window, so that it is never mistaken for a new one. Returns
     /// whether it is too old.
     fn check_too_old(&mut self, class: Option<&Class>) -> bool {
-        let intent_at = self.request.instant("intent_at", &mut self.problems);
+        let intent_at = self.request.intent_at.take(&mut self.problems);
         let is_too_old = match (intent_at, class) {
             (Some(at), Some(class)) => self.context.now.since(at) > class.dedup_window,
             _ => false,

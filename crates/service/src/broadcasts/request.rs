@@ -6,25 +6,86 @@ use std::time::Duration;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::UnixMs;
 use belfry_domain::broadcast::{BroadcastPlan, InvalidRateError, LocalSendTime, Rate};
-use belfry_domain::zone::{LocalTime, Zone};
+use belfry_domain::zone::LocalTime;
+use serde::{Deserialize, Serialize};
 
 use super::row::{AudienceRow, BroadcastContent, NOTIFICATION_MEMBER, PER_ROW_MEMBERS};
 use crate::accept::Intake;
 use crate::accept::brands::LoadedBrands;
+use crate::accept::request::NewNotification;
+use crate::accept::send_window::local_time_text;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
-use crate::accept::submission::{MAX_SCHEDULE_AHEAD, REQUEST_MEMBERS};
+use crate::accept::submission::MAX_SCHEDULE_AHEAD;
 use crate::accept::templates::LoadedTemplates;
 use crate::request::caller::Caller;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use crate::request::json::{Node, parse};
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::{Node, RawJson, parse};
+use crate::request::object::{RequestObject as _, check_fields, request};
+use crate::request::rules;
+use crate::request::schema::{self, Components, Kind, Object, PartialSchema as _, named_schema};
 
-pub const CREATE_REQUEST_MEMBERS: &[&str] = &["name", NOTIFICATION_MEMBER, "canary", "rate", "starts_at", "local_time"];
 /// Maximum length of a broadcast's name, in characters.
 pub const MAX_BROADCAST_NAME_CHARS: usize = 255;
 /// Maximum number of rows in a canary, the trial batch that is sent before the rest of the audience.
-const MAX_CANARY_ROWS: i64 = 1_000_000;
+const MAX_CANARY_ROWS: usize = 1_000_000;
 /// A placeholder recipient with an address of every kind, used for validation before any row exists.
 const PLACEHOLDER_RECIPIENT: &str = r#"{"email":"anybody@example.com","phone":"+46701234567","webhook":"https://example.com/","chat":"anybody","devices":[{"kind":"apns","token":"00112233445566778899aabbccddeeff"},{"kind":"fcm","token":"anybody"},{"kind":"web_push","token":"anybody"},{"kind":"expo","token":"anybody"}]}"#;
+
+request! {
+    /// The content and settings of a new broadcast.
+    pub struct NewBroadcast<'a> {
+        /// A display name.
+        pub name: Option<String> = text(MAX_BROADCAST_NAME_CHARS).required().example("spring sale"),
+        /// The notification that each row receives, without `to`, `unique`, `send_at` and `intent_at`. `data` applies to
+        /// all rows; a row's own values take precedence. `group` defaults to the broadcast's id.
+        pub notification: Option<RawJson<'a>> = raw(Kind::of::<BroadcastNotification>()).required(),
+        /// The broadcast pauses automatically after this many rows, so that you can check the results.
+        pub canary: Option<u64> =
+            integer_in::<u64>(1..=MAX_CANARY_ROWS, "must be from 1 to 1000000 rows").doc_kind(Kind::Int32),
+        /// Maximum rate. If omitted, rows are accepted as fast as they can be sent.
+        pub rate: Option<Rate> = nested().then(validate_rate),
+        /// Once the broadcast is started, no row is processed before this time. At most 90 days ahead.
+        pub starts_at: Option<UnixMs> = timestamp(),
+        /// Sends each row at this local time in the recipient's time zone.
+        pub local_time: Option<BroadcastLocalTime> = nested::<BroadcastLocalTime>(),
+    }
+
+    /// A rate, in rows per period.
+    #[derive(Debug, Serialize, Deserialize)]
+    pub struct BroadcastRate {
+        pub rows: Option<i64> = integer().required().doc_kind(Kind::Int32).doc_bounds(1..=1_000_000),
+        /// The period, from `1s` to `1d`. Defaults to `1s`.
+        pub per: Option<String> = text(32).doc_bounds(..).example("1m"),
+    }
+
+    /// A local time, with a default time zone for recipients whose zone is unknown.
+    #[derive(Debug, Serialize, Deserialize)]
+    pub struct BroadcastLocalTime {
+        /// Date and time of day, without an offset.
+        pub at: Option<String> = local_time_text().required(),
+        /// IANA time zone for rows and stored recipients that have none.
+        pub zone: Option<String> = text(64).required().doc_bounds(..=64).example("Europe/Stockholm"),
+    }
+}
+
+named_schema!(BroadcastNotification = notification_schema);
+
+/// Returns an outline of a notification's schema: types and lengths, without the fields that rows supply.
+fn notification_schema(components: &mut Components) -> Object {
+    let description = "The notification fields that are the same for all rows.";
+    let mut object = schema::without(NewNotification::object_schema(components), PER_ROW_MEMBERS, description);
+    for name in NewNotification::field_names_except(&["brand"]) {
+        if let Some(property) = schema::property(&mut object, name) {
+            property.description = None;
+            property.pattern = None;
+            property.examples.clear();
+        }
+    }
+    object.properties.remove("digest");
+    object.properties.insert("content".into(), Kind::Object.to_schema(components));
+    object.properties.insert("channels".into(), Vec::<String>::schema());
+    object
+}
 
 /// A validated request to create a broadcast.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,34 +103,18 @@ pub fn parse_create_request(
     node: &Node<'_>,
     now: UnixMs,
 ) -> Result<ParsedBroadcastRequest, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let Some(object) = ObjectReader::open(node, "", CREATE_REQUEST_MEMBERS, &mut problems) else {
-        return Err(problems.into_sorted());
-    };
-    for required_member in ["name", NOTIFICATION_MEMBER] {
-        if !object.has(required_member) {
-            problems.add(object.pointer_to(required_member), "is required");
+    NewBroadcast::parse_with(node, |request, problems| {
+        let NewBroadcast { name, notification, canary, rate, starts_at, local_time } = request;
+        let class = problems.within(NOTIFICATION_MEMBER, |problems| {
+            validate_notification(intake, (caller, brands, templates), &Node::from(notification?), problems)
+        });
+        if starts_at.is_some_and(|at| at > now.plus(MAX_SCHEDULE_AHEAD)) {
+            problems.add("/starts_at", "must be within 90 days from now");
         }
-    }
-    let name = object.text("name", single_line(MAX_BROADCAST_NAME_CHARS), &mut problems);
-    let class = object
-        .get(NOTIFICATION_MEMBER)
-        .and_then(|node| validate_notification(intake, (caller, brands, templates), node, &mut problems));
-    let canary = parse_canary(&object, &mut problems);
-    let rate = parse_rate(&object, &mut problems);
-    let starts_at = object.instant("starts_at", &mut problems);
-    if starts_at.is_some_and(|at| at > now.plus(MAX_SCHEDULE_AHEAD)) {
-        problems.add("/starts_at", "must be within 90 days from now");
-    }
-    let local_send_time = parse_local_time(&object, now, &mut problems);
-    match (name, class) {
-        (Some(name), Some(class)) if problems.is_empty() => Ok(ParsedBroadcastRequest {
-            name,
-            class,
-            plan: BroadcastPlan { canary_rows: canary, rate, starts_at, local_send_time },
-        }),
-        _ => Err(problems.into_sorted()),
-    }
+        let local_send_time = local_time.and_then(|local_time| validate_local_time(local_time, now, problems));
+        let plan = BroadcastPlan { canary_rows: canary, rate, starts_at, local_send_time };
+        Some(ParsedBroadcastRequest { name: name?, class: class?, plan })
+    })
 }
 
 /// Validates the parts of the notification that do not come from rows, and returns its class.
@@ -79,13 +124,12 @@ fn validate_notification(
     node: &Node<'_>,
     problems: &mut Problems,
 ) -> Option<String> {
-    let pointer = format!("/{NOTIFICATION_MEMBER}");
-    let allowed_members: Vec<&str> =
-        REQUEST_MEMBERS.iter().copied().filter(|name| !PER_ROW_MEMBERS.contains(name)).collect();
-    let object = ObjectReader::open(node, &pointer, &allowed_members, problems)?;
-    if node.member("data").is_some_and(|data| !data.raw.starts_with('{')) {
-        problems.add(format!("{pointer}/data"), "must be an object");
-        return None;
+    check_fields(node, &NewNotification::field_names_except(PER_ROW_MEMBERS), problems)?;
+    // Problems of the other fields are found below, in the request for a placeholder row.
+    let NewNotification { class, mut template, mut data, .. } =
+        NewNotification::read_fields(node, &mut Problems::default());
+    if data.is_present() {
+        data.take(problems)?;
     }
     let content = BroadcastContent::from_notification(node, "none")?;
     let placeholder_row =
@@ -93,71 +137,49 @@ fn validate_notification(
     let request = content.build_request(&placeholder_row, None);
     let request = parse(request.as_bytes()).ok()?;
     let no_recipients = StoredRecipients::default();
-    let uses_template = object.has("template");
+    let uses_template = template.is_present();
     for problem in intake.validate(RequestContext { caller, recipients: &no_recipients, brands, templates }, &request) {
         // Ignore errors in values that the rows will supply, since those are not known yet.
         let depends_on_row = problem.pointer.starts_with("/to")
             || (uses_template && ["/data", "/template"].iter().any(|prefix| problem.pointer.starts_with(prefix)));
         if !depends_on_row {
-            problems.add(format!("{pointer}{}", problem.pointer), problem.detail);
+            problems.add(problem.pointer, problem.detail);
         }
     }
-    if uses_template
-        && let Some(name) = object.text("template", single_line(128), problems)
+    if let Some(name) = template.take(problems)
         && let Err(problem) =
             templates.content_check(Some(&name), &*intake.deps.content_check).pin_template(&name, None)
     {
-        problems.add(format!("{pointer}{}", problem.pointer), problem.detail);
+        problems.add(problem.pointer, problem.detail);
     }
-    if !uses_template && object.has("data") {
-        problems.add(format!("{pointer}/data"), "is allowed only with template, not with inline content");
+    if !uses_template && data.is_present() {
+        problems.add("/data", "is allowed only with template, not with inline content");
     }
-    object.get("class").and_then(Node::text).map(str::to_owned)
+    class
 }
 
-fn parse_canary(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<u64> {
-    let row_count = object.integer("canary", problems)?;
-    if !(1..=MAX_CANARY_ROWS).contains(&row_count) {
-        problems.add("/canary", "must be from 1 to 1000000 rows");
-    }
-    u64::try_from(row_count).ok()
-}
-
-fn parse_rate(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<Rate> {
-    let rate = ObjectReader::open(object.get("rate")?, "/rate", &["rows", "per"], problems)?;
-    if !rate.has("rows") {
-        problems.add("/rate/rows", "is required");
-    }
-    let row_count = rate.integer("rows", problems)?;
-    let period = match rate.text("per", single_line(32), problems) {
-        Some(text) => {
-            text.parse::<ConfigDuration>().map_err(|error| problems.add("/rate/per", error.to_string())).ok()?.0
-        }
-        None => Duration::from_secs(1),
+fn validate_rate(BroadcastRate { rows, per }: BroadcastRate, problems: &mut Problems) -> Option<Rate> {
+    let Some(row_count) = rows else {
+        // A period is only judged together with a number of rows.
+        problems.permanent.retain(|problem| problem.pointer != "/per");
+        return None;
     };
-    Rate::new(u32::try_from(row_count).unwrap_or(0), period)
-        .map_err(|InvalidRateError { key, problem }| problems.add(format!("/rate/{key}"), problem))
+    let period = problems.check("/per", per.as_deref().unwrap_or("1s").parse::<ConfigDuration>())?;
+    Rate::new(u32::try_from(row_count).unwrap_or(0), period.0)
+        .map_err(|InvalidRateError { key, problem }| problems.add(format!("/{key}"), problem))
         .ok()
 }
 
-fn parse_local_time(object: &ObjectReader<'_, '_>, now: UnixMs, problems: &mut Problems) -> Option<LocalSendTime> {
-    let local_time = ObjectReader::open(object.get("local_time")?, "/local_time", &["at", "zone"], problems)?;
-    for required_member in ["at", "zone"] {
-        if !local_time.has(required_member) {
-            problems.add(local_time.pointer_to(required_member), "is required");
-        }
-    }
-    let (at, zone) =
-        (local_time.text("at", single_line(32), problems), local_time.text("zone", single_line(64), problems));
-    let (at, zone) = (at?, zone?);
-    let (is_valid_time, is_valid_zone) = (at.parse::<LocalTime>().is_ok(), zone.parse::<Zone>().is_ok());
+fn validate_local_time(request: BroadcastLocalTime, now: UnixMs, problems: &mut Problems) -> Option<LocalSendTime> {
+    let local_time = LocalSendTime { local_time: request.at?, fallback_zone: request.zone? };
+    let is_valid_time = local_time.local_time.parse::<LocalTime>().is_ok();
+    let is_valid_zone = rules::is_time_zone(&local_time.fallback_zone);
     if !is_valid_time {
         problems.add("/local_time/at", "must be a date and time without an offset, such as 2026-12-24T09:00:00");
     }
     if !is_valid_zone {
-        problems.add("/local_time/zone", "must be an IANA time zone such as Europe/Stockholm");
+        problems.add("/local_time/zone", rules::INVALID_ZONE_MESSAGE);
     }
-    let local_time = LocalSendTime { local_time: at, fallback_zone: zone };
     // Leave a two-day margin, since the same local time can be about a day later in another time zone.
     if is_valid_time
         && is_valid_zone

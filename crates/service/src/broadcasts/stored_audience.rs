@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, Profile};
 use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, TopicStore};
-use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_domain::BroadcastId;
 use belfry_tables::Options;
 use belfry_templates::json::JsonEscaped;
@@ -14,9 +13,26 @@ use belfry_templates::json::JsonEscaped;
 use super::BroadcastService;
 use super::row::AudienceRow;
 use super::upload::{AudienceUpload, UploadError, UploadSummary};
-use crate::request::fields::{FieldProblem, ObjectReader, Problems};
-use crate::request::json::{JsonKind, Node, RawJson, child_pointer};
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::{JsonKind, Node, child_pointer};
+use crate::request::object::{Field, RequestObject as _, request};
 use crate::request::recipient::read_attributes;
+use crate::request::schema::Kind;
+
+request! {
+    /// An audience of stored recipients.
+    pub struct RecipientsAudience {
+        pub recipients: Option<RecipientFilter> = nested().then(validate_filter).required(),
+    }
+
+    /// Selects stored recipients. If empty, selects all of them.
+    struct ChosenRecipients {
+        /// Selects recipients that have all of these attributes with exactly these values.
+        attributes: Field<BTreeMap<String, String>> = custom(Kind::StringMap, read_conditions),
+        /// Selects this topic's subscribers, except those who have muted it. Cannot be combined with `attributes`.
+        topic: Option<String> = identifier(parse_id).doc_pattern(ID_PATTERN),
+    }
+}
 
 /// Selects the stored recipients that make up an audience.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,24 +49,7 @@ impl RecipientFilter {
     /// # Errors
     /// Every invalid field.
     pub fn parse(node: &Node<'_>) -> Result<Self, Vec<FieldProblem>> {
-        let mut problems = Problems::default();
-        let object = ObjectReader::open(node, "", &["recipients"], &mut problems);
-        let recipients = object.as_ref().and_then(|object| object.get("recipients"));
-        if object.is_some() && recipients.is_none() {
-            problems.add("/recipients", "is required");
-        }
-        let recipients = recipients
-            .and_then(|node| ObjectReader::open(node, "/recipients", &["attributes", "topic"], &mut problems));
-        // Ignoring a condition whose value is `null` would select more people than the caller meant.
-        let conditions = recipients.as_ref().and_then(|object| object.get("attributes")).map(Node::source);
-        for (name, value) in conditions.into_iter().flat_map(RawJson::members) {
-            if value.kind() == JsonKind::Null {
-                problems.add(child_pointer("/recipients/attributes", &name), "must be a string");
-            }
-        }
-        let topic = recipients.as_ref().and_then(|object| read_topic(object, &mut problems));
-        let attributes = recipients.map(|object| read_attributes(&object, &mut problems)).unwrap_or_default();
-        if problems.is_empty() { Ok(Self { attributes, topic }) } else { Err(problems.into_sorted()) }
+        RecipientsAudience::parse_with(node, |audience, _| audience.recipients)
     }
 
     fn matches(&self, profile: &Profile) -> bool {
@@ -58,14 +57,19 @@ impl RecipientFilter {
     }
 }
 
-fn read_topic(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<String> {
-    let topic = object.get("topic")?.text().filter(|topic| is_valid_id(topic));
-    if topic.is_none() {
-        problems.add("/recipients/topic", INVALID_ID_MESSAGE);
-    } else if object.has("attributes") {
-        problems.add("/recipients/attributes", "cannot be combined with `topic`");
+fn validate_filter(mut chosen: ChosenRecipients, problems: &mut Problems) -> Option<RecipientFilter> {
+    if chosen.topic.is_some() && chosen.attributes.is_present() {
+        problems.add("/attributes", "cannot be combined with `topic`");
     }
-    topic.map(str::to_owned)
+    Some(RecipientFilter { attributes: chosen.attributes.take(problems).unwrap_or_default(), topic: chosen.topic })
+}
+
+fn read_conditions(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, String>> {
+    // Ignoring a condition whose value is `null` would select more people than the caller meant.
+    for (name, _) in node.source().members().filter(|(_, value)| value.kind() == JsonKind::Null) {
+        problems.add(child_pointer("", &name), "must be a string");
+    }
+    read_attributes(node, problems)
 }
 
 fn recipient_row(line: u64, recipient_id: String) -> AudienceRow {

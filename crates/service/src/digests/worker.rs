@@ -10,6 +10,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::digests::{DigestStore, DueSlot};
 use belfry_core::ports::holds::HoldStore;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use futures::{StreamExt as _, stream};
 
@@ -37,7 +38,7 @@ pub struct DigestWorker {
 }
 
 /// Polls until the future is dropped, which is safe at any point.
-pub async fn run(worker: DigestWorker) {
+pub async fn run(worker: Arc<DigestWorker>, context: WorkerContext) {
     loop {
         let now = worker.clock.now();
         let delay = match worker.poll(now).await {
@@ -50,7 +51,7 @@ pub async fn run(worker: DigestWorker) {
             }
         };
         // Always sleep a little, so that a stopped clock cannot make this loop spin.
-        worker.clock.sleep_until(worker.clock.monotonic() + delay.max(Duration::from_millis(1))).await;
+        context.sleep(delay.max(Duration::from_millis(1))).await;
     }
 }
 
@@ -82,7 +83,7 @@ impl DigestWorker {
             Some(restored_at) if due_slot.slot.ends_at <= restored_at => FlushOutcome::RetryLater,
             _ => match self.service.flush_slot(&due_slot).await {
                 // An unreadable slot must not block the other slots.
-                Err(error @ StoreError::Corrupt(_)) => {
+                Err(error @ (StoreError::Corrupt(_) | StoreError::Newer(_))) => {
                     self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "gatherings", error });
                     FlushOutcome::RetryLater
                 }

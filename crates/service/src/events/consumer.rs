@@ -14,9 +14,9 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::events::{Connector, EventSource, ReceivedMessage, TransportError};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::plural;
 use futures::FutureExt;
-use tokio::sync::watch;
 
 use super::{EventOutcome, EventService};
 use crate::accept::PolicySource;
@@ -42,22 +42,22 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    /// Runs one reader; readers are numbered from 1. Once `stopping` is set, it ends after the current batch.
+    /// Runs one reader; readers are numbered from 1. At shutdown, it ends after the current batch.
     pub async fn run_reader(
         self: Arc<Self>,
         reader_number: u16,
         connector: Arc<dyn Connector<dyn EventSource>>,
-        stopping: watch::Receiver<bool>,
+        context: WorkerContext,
     ) {
-        while !*stopping.borrow() {
+        while !context.is_stopping() {
             let result =
-                catch_panic(&*self.telemetry, self.connect_and_consume(reader_number, &*connector, &stopping)).await;
+                catch_panic(&*self.telemetry, self.connect_and_consume(reader_number, &*connector, &context)).await;
             self.emit(FlowEvent::Connection {
                 connection_number: reader_number,
                 error: result.err().map(|error| error.0),
             });
-            if !*stopping.borrow() {
-                sleep(&*self.clock, RETRY_DELAY).await;
+            if !context.is_stopping() {
+                context.sleep(RETRY_DELAY).await;
             }
         }
     }
@@ -66,7 +66,7 @@ impl Consumer {
         &self,
         reader_number: u16,
         connector: &dyn Connector<dyn EventSource>,
-        stopping: &watch::Receiver<bool>,
+        context: &WorkerContext,
     ) -> Result<(), TransportError> {
         if self.is_paused().await? {
             return Ok(());
@@ -77,8 +77,9 @@ impl Consumer {
         }
         let mut source = with_timeout(&*self.clock, connector.connect()).await?;
         let mut pause_checked_at = self.clock.monotonic();
-        while !*stopping.borrow() {
+        while !context.is_stopping() {
             self.process_batch(reader_number, &mut *source).await?;
+            context.report_progress();
             self.emit(FlowEvent::Connection { connection_number: reader_number, error: None });
             if self.clock.monotonic() >= pause_checked_at + RETRY_DELAY {
                 if self.is_paused().await? {
@@ -204,7 +205,7 @@ impl Consumer {
     }
 
     /// Measures the source's lag over a separate connection, since lag matters most while the readers are stalled.
-    pub async fn monitor_lag(self: Arc<Self>, connector: Arc<dyn Connector<dyn EventSource>>) {
+    pub async fn monitor_lag(self: Arc<Self>, connector: Arc<dyn Connector<dyn EventSource>>, context: WorkerContext) {
         let mut connection = None;
         loop {
             let read_stats = async {
@@ -222,7 +223,7 @@ impl Consumer {
                 error: result.as_ref().err().map(ToString::to_string),
             });
             self.emit(FlowEvent::Stats(result.unwrap_or_default()));
-            sleep(&*self.clock, RETRY_DELAY).await;
+            context.sleep(RETRY_DELAY).await;
         }
     }
 

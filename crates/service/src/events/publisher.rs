@@ -12,11 +12,12 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::events::{BrokerStats, Connector, EventSink, OutboundEvent, TransportError};
 use belfry_core::ports::journal::{JOURNAL_LEASE, JournalBatch, JournalEntry, JournalStore, SinkEventKind};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::delivery::StateName;
 
 use super::outbound;
-use crate::background::{RETRY_DELAY, catch_panic, sleep};
+use crate::background::{RETRY_DELAY, catch_panic};
 use crate::workflows::Workflows;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -59,7 +60,7 @@ struct Batch {
 }
 
 impl Publisher {
-    pub async fn run(self) {
+    pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let (mut sink, mut delay) = (None, RETRY_DELAY);
         loop {
             let mut removed_count = 0;
@@ -75,7 +76,7 @@ impl Publisher {
                 _ => Duration::ZERO,
             };
             self.emit(FlowEvent::Connection { connection_number: 0, error });
-            sleep(&*self.clock, delay).await;
+            context.sleep(delay).await;
         }
     }
 

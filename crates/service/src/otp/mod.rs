@@ -29,7 +29,7 @@ use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 use crate::request::json::{self, Node};
 
-pub use self::request::CodeScope;
+pub use self::request::{CodeAddresses, CodeHolder, CodeScope, NewCode, scope_part};
 
 const CODE_CLASS: &str = "code";
 /// Maximum time a code check spends cancelling notifications whose code is no longer valid.

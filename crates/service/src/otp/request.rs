@@ -6,12 +6,16 @@ use belfry_domain::escalation::{Escalation, EscalationStep, SkipCondition};
 use serde_json::Value as Json;
 
 use super::CODE_CLASS;
-use crate::accept::channels::ALL_PUSH_CHANNELS;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use crate::request::json::Node;
+use crate::accept::channels::{ALL_PUSH_CHANNELS, parse_channel};
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::{Node, RawJson};
+use crate::request::object::{RequestObject as _, check_fields, members, request};
+use crate::request::recipient::{DeviceRequest, MAX_DEVICES};
+use crate::request::rules::{Reader, Rule};
+use crate::request::schema::Kind;
+use crate::request::{closed_sets, rules};
 
-const REQUEST_MEMBERS: &[&str] = &["recipient", "purpose", "to", "channels", "template", "data", "reference", "brand"];
-const TO_MEMBERS: &[&str] = &["email", "phone", "devices", "locale", "time_zone"];
+const INVALID_STAGE: &str = "must be email, sms or push, each at most once";
 /// Template variables that Belfry supplies and callers must not set.
 const RESERVED_VARIABLES: [&str; 2] = ["code", "valid_until"];
 
@@ -21,11 +25,49 @@ pub struct CodeScope {
     pub purpose: String,
 }
 
-impl CodeScope {
-    pub fn parse(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<Self> {
-        let recipient = request.required_text("recipient", single_line(255), problems);
-        let purpose = request.required_text("purpose", single_line(255), problems);
-        Some(Self { recipient: recipient?, purpose: purpose? })
+request! {
+    pub struct CodeHolder {
+        pub recipient: Option<String> = scope_part(),
+        pub purpose: Option<String> = scope_part(),
+    }
+
+    pub struct NewCode<'a> {
+        /// Your ID for the recipient. The recipient does not have to be stored.
+        pub recipient: Option<String> = scope_part().example("ann"),
+        /// What the code is for. A code is valid only for the purpose it was issued for.
+        pub purpose: Option<String> = scope_part().example("login"),
+        pub to: Option<String> = custom(Kind::of::<CodeAddresses>(), read_addresses),
+        /// Channels to try in order; each is used only if the earlier ones failed. Defaults to the channels of the class
+        /// `code`.
+        pub channels: Vec<Vec<ChannelKind>> =
+            sparse_list(3, identifier(parse_stage)).then(distinct_stages).doc_as::<closed_sets::CodeChannel>(),
+        /// Defaults to `login_code`. The template receives `code` and `valid_until` in addition to `data`.
+        pub template: Option<RawJson<'a>> = raw(Kind::String).doc_bounds(..=128),
+        pub data: Option<RawJson<'a>> = raw_object(),
+        pub reference: Option<RawJson<'a>> = raw(Kind::String).doc_bounds(..=255),
+        /// The id of the brand to send with. Defaults to the brand named `default`, if there is one.
+        pub brand: Option<RawJson<'a>> = raw(Kind::String).doc_pattern(BRAND_ID_PATTERN),
+    }
+
+    /// Where to send the code. Omitted fields are taken from the stored recipient.
+    pub struct CodeAddresses<'a> {
+        pub email: Option<RawJson<'a>> = raw(Kind::String).example("ann@example.com"),
+        pub phone: Option<RawJson<'a>> = raw(Kind::String),
+        pub devices: Vec<RawJson<'a>> = list(MAX_DEVICES, raw(Kind::of::<DeviceRequest>())),
+        pub locale: Option<RawJson<'a>> = raw(Kind::String),
+        pub time_zone: Option<RawJson<'a>> = raw(Kind::String),
+    }
+}
+
+/// The recipient or the purpose of a code.
+pub fn scope_part<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::text(255).required()
+}
+
+impl CodeHolder {
+    #[must_use]
+    pub fn into_scope(self) -> Option<CodeScope> {
+        Some(CodeScope { recipient: self.recipient?, purpose: self.purpose? })
     }
 }
 
@@ -39,28 +81,23 @@ pub(super) struct CodeRequest {
 
 impl CodeRequest {
     pub fn parse(node: &Node<'_>) -> Result<Self, Vec<FieldProblem>> {
-        let mut problems = Problems::default();
-        let parsed = ObjectReader::open(node, "", REQUEST_MEMBERS, &mut problems)
-            .and_then(|object| Self::from_object(&object, &mut problems));
-        parsed.filter(|_| problems.is_empty()).ok_or_else(|| problems.into_sorted())
+        NewCode::parse_with(node, Self::validate)
     }
 
-    fn from_object(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<Self> {
-        let to = request.get("to").and_then(|node| ObjectReader::open(node, "/to", TO_MEMBERS, problems));
-        let data = request.get("data").and_then(|node| ObjectReader::open_any(node, "/data", problems));
+    fn validate(request: NewCode<'_>, problems: &mut Problems) -> Option<Self> {
+        let NewCode { recipient, purpose, to, channels, template, data, reference, brand } = request;
         // In template data, `null` is a value like any other.
-        let data_members = || data.iter().flat_map(ObjectReader::members_with_nulls);
+        let data_members = || data.into_iter().flat_map(RawJson::members);
         let data_has = |member_name: &str| data_members().any(|(name, _)| name == member_name);
         for name in RESERVED_VARIABLES.iter().filter(|name| data_has(name)) {
             problems.add(format!("/data/{name}"), "must be omitted: Belfry generates this value");
         }
-        let channels = parse_channels(request, problems);
-        let scope = CodeScope::parse(request, problems)?;
-        let template = request.get("template").map_or("\"login_code\"", |node| node.raw);
-        let forwarded_members =
-            serialize_members(request.members().filter(|(name, _)| ["reference", "brand"].contains(name)));
+        let scope = CodeScope { recipient: recipient?, purpose: purpose? };
+        let template = template.map_or("\"login_code\"", RawJson::as_str);
+        let forwarded_members = [("reference", reference), ("brand", brand)].into_iter();
+        let forwarded_members = serialize_members(forwarded_members.filter_map(|(name, value)| Some((name, value?))));
         let data_has_purpose = data_has("purpose");
-        let to = serialize_members(to.iter().flat_map(ObjectReader::members));
+        let to = to.unwrap_or_default();
         let mut data = serialize_members(data_members());
         // The purpose goes into the metadata because support staff need it to look up the verification attempts and any
         // lockout.
@@ -104,23 +141,27 @@ impl CodeRequest {
 }
 
 /// Serializes each member with a leading comma, keeping the value as the caller wrote it.
-fn serialize_members<'n, 'a: 'n>(members: impl Iterator<Item = (&'n str, &'n Node<'a>)>) -> String {
-    members.map(|(name, node)| format!(",{}:{}", Json::from(name), node.raw)).collect()
+fn serialize_members<'a>(members: impl Iterator<Item = (impl Into<Json>, RawJson<'a>)>) -> String {
+    members.map(|(name, value)| format!(",{}:{}", name.into(), value.as_str())).collect()
 }
 
-fn parse_channels(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> Vec<Vec<ChannelKind>> {
+/// Serializes the members of `to`. Their values are validated as part of the code's notification.
+fn read_addresses(node: &Node<'_>, problems: &mut Problems) -> Option<String> {
+    check_fields(node, CodeAddresses::field_names(), problems)?;
+    Some(serialize_members(members(node).map(|(name, value)| (name, value.source()))))
+}
+
+fn parse_stage(name: &str) -> Result<Vec<ChannelKind>, &'static str> {
+    parse_channel(name).ok().filter(|_| matches!(name, "email" | "sms" | ALL_PUSH_CHANNELS)).ok_or(INVALID_STAGE)
+}
+
+fn distinct_stages(items: Vec<Option<Vec<ChannelKind>>>, problems: &mut Problems) -> Option<Vec<Vec<ChannelKind>>> {
     let mut stages = Vec::new();
-    for (pointer, node) in request.list("channels", 3, problems) {
-        let group = match node.text() {
-            Some("email") => Some(vec![ChannelKind::Email]),
-            Some("sms") => Some(vec![ChannelKind::Sms]),
-            Some(ALL_PUSH_CHANNELS) => Some(ChannelKind::PUSH.to_vec()),
-            _ => None,
-        };
-        match group.filter(|group| !stages.contains(group)) {
-            Some(group) => stages.push(group),
-            None => problems.add(pointer, "must be email, sms or push, each at most once"),
+    for (index, stage) in rules::valid_items(items) {
+        if stages.contains(&stage) {
+            problems.add(format!("/{index}"), INVALID_STAGE);
         }
+        stages.push(stage);
     }
-    stages
+    Some(stages)
 }

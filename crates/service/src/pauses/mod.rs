@@ -19,11 +19,12 @@ use tokio::sync::Mutex;
 
 use crate::accept::PolicySource;
 use crate::recipients::Upserted;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use crate::request::json::{Node, Value};
+use crate::request::closed_sets;
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::Node;
+use crate::request::object::{Field, RequestObject as _, request};
 use crate::workflows::TOPIC_NOTIFICATION_WORKFLOW;
 
-pub const PAUSE_REQUEST_MEMBERS: &[&str] = &["what", "name", "tenant", "until", "forced", "why"];
 /// Maximum length of the reason, in characters.
 pub const MAX_REASON_CHARS: usize = 200;
 /// Maximum number of pauses that a tenant's own keys may set.
@@ -39,6 +40,25 @@ const MAX_PAUSE_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
 /// lower bounds.
 pub const MAX_COUNTED_DELIVERIES: usize = 10_000;
 const COUNT_TIMEOUT: Duration = Duration::from_millis(800);
+
+request! {
+    /// What to pause.
+    pub struct NewPause {
+        pub what: Field<String> = text(16).doc_required().doc_as::<closed_sets::PausedWhat>(),
+        /// The name of the channel, configured provider or class, template, group or workflow, or an API key's public name.
+        /// Omit it if `what` is `all`.
+        pub name: Field<String> = text(MAX_NAME_CHARS).example("marketing"),
+        /// Limits the pause to this tenant. A key that is not an operator key only ever pauses its own tenant, whether or
+        /// not this is set.
+        pub tenant: Option<String> = text(MAX_TENANT_CHARS).doc_pattern("^[a-z0-9_-]+$"),
+        /// When the pause ends automatically, at most a year ahead. If omitted, it lasts until it is lifted.
+        pub until: Option<UnixMs> = timestamp(),
+        /// Also holds the classes that pauses normally let through (`pause_exempt`: login codes, security alerts).
+        pub forced: Option<bool> = boolean(),
+        /// A human-readable reason.
+        pub why: Option<String> = text(MAX_REASON_CHARS),
+    }
+}
 
 /// Service for setting and lifting pauses manually.
 pub struct PauseService {
@@ -145,29 +165,21 @@ impl PauseService {
         tenant_scope: Option<&str>,
         actor_id: &str,
     ) -> Result<PauseRecord, Vec<FieldProblem>> {
-        let mut problems = Problems::default();
-        let Some(object) = ObjectReader::open(node, "", PAUSE_REQUEST_MEMBERS, &mut problems) else {
-            return Err(problems.into_sorted());
-        };
-        let (policy, since) = ((self.policy)(), self.clock.now());
-        let forced = read_forced(&object, &mut problems);
-        let target = read_pause_target(&object, (&policy, forced), &mut problems);
-        let tenant = read_tenant(&object, tenant_scope, &mut problems);
-        let until = object.instant("until", &mut problems);
-        if until.is_some_and(|until| until <= since || until > since.plus(MAX_PAUSE_DURATION)) {
-            problems.add(
-                "/until",
-                "must be in the future, at most one year from now; omit it to pause until the pause is lifted",
-            );
-        }
-        let reason = object.text("why", single_line(MAX_REASON_CHARS), &mut problems);
-        match target {
-            Some(target) if problems.is_empty() => {
-                let pause = Pause { target, tenant, since, until, forced };
-                Ok(PauseRecord { pause, set_by: actor_id.to_owned(), reason })
+        NewPause::parse_with(node, |mut request, problems| {
+            let since = self.clock.now();
+            let forced = request.forced.unwrap_or(false);
+            let target = read_pause_target(&mut request, (&(self.policy)(), forced), problems);
+            let tenant = validate_tenant(request.tenant, tenant_scope, problems);
+            let until = request.until;
+            if until.is_some_and(|until| until <= since || until > since.plus(MAX_PAUSE_DURATION)) {
+                problems.add(
+                    "/until",
+                    "must be in the future, at most one year from now; omit it to pause until the pause is lifted",
+                );
             }
-            _ => Err(problems.into_sorted()),
-        }
+            let pause = Pause { target: target?, tenant, since, until, forced };
+            Some(PauseRecord { pause, set_by: actor_id.to_owned(), reason: request.why })
+        })
     }
 
     /// Stores a pause, which is in effect on this node when this returns. Returns `None` if the limit on pauses is
@@ -356,41 +368,30 @@ pub fn describe_pause_target(target: &PauseTarget, show_group_name: bool) -> Str
     }
 }
 
-fn read_forced(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> bool {
-    match object.get("forced").map(|node| &node.value) {
-        None => false,
-        Some(Value::Bool(value)) => *value,
-        Some(_) => {
-            problems.add("/forced", "must be true or false");
-            false
-        }
-    }
-}
-
 /// Reads what is to be paused. An unknown name is rejected, so that nobody wrongly believes they have stopped
 /// something.
 fn read_pause_target(
-    object: &ObjectReader<'_, '_>,
+    request: &mut NewPause,
     (policy, forced): (&Policy, bool),
     problems: &mut Problems,
 ) -> Option<PauseTarget> {
-    if !object.has("what") {
+    if !request.what.is_present() {
         problems.add("/what", format!("is required; must be one of {}", PAUSE_KINDS.join(", ")));
     }
-    let kind_name = object.text("what", single_line(16), problems);
-    let name = object.text("name", single_line(MAX_NAME_CHARS), problems);
+    let kind_name = request.what.take(problems);
+    let name = request.name.take(problems);
     let kind = kind_name.as_deref().and_then(|kind_name| PAUSE_KINDS.iter().copied().find(|kind| *kind == kind_name));
     if kind_name.is_some() && kind.is_none() {
         problems.add("/what", format!("must be one of {}", PAUSE_KINDS.join(", ")));
     }
     let kind = kind?;
     if kind == "all" {
-        if object.has("name") {
+        if request.name.is_present() {
             problems.add("/name", "must be omitted when pausing all");
         }
         return Some(PauseTarget::All);
     }
-    if !object.has("name") {
+    if !request.name.is_present() {
         problems.add("/name", format!("is required: the name of the {kind} to pause"));
     }
     let name = name?;
@@ -447,9 +448,12 @@ fn is_api_key_id(name: &str) -> bool {
         .is_some_and(|digits| digits.len() == 12 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// Reads the tenant. A tenant's key can only pause its own tenant's messages.
-fn read_tenant(object: &ObjectReader<'_, '_>, tenant_scope: Option<&str>, problems: &mut Problems) -> Option<String> {
-    let requested_tenant = object.text("tenant", single_line(MAX_TENANT_CHARS), problems);
+/// Returns the tenant to pause. A tenant's key can only pause its own tenant's messages.
+fn validate_tenant(
+    requested_tenant: Option<String>,
+    tenant_scope: Option<&str>,
+    problems: &mut Problems,
+) -> Option<String> {
     let is_valid = |name: &str| name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-'));
     match (tenant_scope, requested_tenant) {
         (Some(tenant_scope), Some(requested_tenant)) if requested_tenant != tenant_scope => {

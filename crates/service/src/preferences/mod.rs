@@ -1,39 +1,34 @@
 //! Recipient preferences: validation, storage, and the effective setting for every configured category.
 
 pub mod pages;
+pub mod request;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::message::locale::{INVALID_TAG_MESSAGE, is_language_tag};
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, PreferenceStore, RecipientRef};
 use belfry_domain::admission::AdmissionRules;
-use belfry_domain::preferences::{ChannelToggles, Preferences};
-use belfry_domain::{ChannelKind, Class, UnixMs};
+use belfry_domain::preferences::Preferences;
+use belfry_domain::{ChannelKind, Class};
 
+use self::request::PreferencesRequest;
 use crate::accept::PolicySource;
 use crate::recipients::Upserted;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use crate::request::json::{Node, Value};
+use crate::request::fields::FieldProblem;
+use crate::request::json::Node;
+use crate::request::object::RequestObject as _;
 use crate::workflows::WorkflowChannels;
 
-pub const PREFERENCE_MEMBERS: &[&str] = &["every", "categories"];
-/// Valid toggle names. `push` covers all device kinds.
-pub const TOGGLE_NAMES: &[&str] =
-    &["all", "push", "email", "apns", "fcm", "web_push", "expo", "sms", "webhook", "chat", "inbox"];
 /// Maximum compare-and-swap attempts when others write concurrently.
 const MAX_WRITE_ATTEMPTS: usize = 16;
 
-pub const LINK_MEMBERS: &[&str] = &["locale", "until", "brand"];
 /// Default lifetime of a link to a recipient's preferences page.
 pub const DEFAULT_LINK_TTL: Duration = Duration::from_secs(24 * 3600);
-/// Maximum lifetime of a link to a recipient's preferences page.
-const MAX_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
 
 /// The effective preferences for one category.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +67,7 @@ impl PreferenceService {
     /// # Errors
     /// Every invalid field.
     pub fn parse(&self, node: &Node<'_>) -> Result<Preferences, Vec<FieldProblem>> {
-        parse_preferences(node, &(self.policy)())
+        PreferencesRequest::parse_with(node, |request, problems| Some(request.validate(&(self.policy)(), problems)))
     }
 
     /// Returns a recipient's stored preferences, or `None` if none were ever set.
@@ -120,14 +115,7 @@ impl PreferenceService {
     /// # Errors
     /// As [`Self::get`].
     pub async fn delete(&self, owner: &Owner, recipient: &str) -> Result<(), StoreError> {
-        let target = recipient_ref(owner, recipient);
-        for _ in 0..MAX_WRITE_ATTEMPTS {
-            let previous_record = self.load(&target).await?;
-            if self.store.swap_preferences(&target, previous_record.as_ref(), None).await? {
-                return Ok(());
-            }
-        }
-        Err(contention_error())
+        self.store.remove_preferences(&recipient_ref(owner, recipient)).await
     }
 
     /// Returns the effective preferences for each configured category. `known_channel` is one on which the recipient
@@ -159,35 +147,6 @@ impl PreferenceService {
     }
 }
 
-/// Parses a request for a link to a recipient's preferences page: its locale and expiry.
-///
-/// # Errors
-/// Every invalid field.
-pub fn parse_link_request(node: &Node<'_>, now: UnixMs) -> Result<LinkOptions, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let Some(object) = ObjectReader::open(node, "", LINK_MEMBERS, &mut problems) else {
-        return Err(problems.into_sorted());
-    };
-    let locale = object.text("locale", single_line(35), &mut problems);
-    if locale.as_deref().is_some_and(|tag| !is_language_tag(tag)) {
-        problems.add("/locale", INVALID_TAG_MESSAGE);
-    }
-    let until = object.instant("until", &mut problems);
-    if until.is_some_and(|until| until <= now || until > now.plus(MAX_LINK_TTL)) {
-        problems.add("/until", "must be between now and 180 days from now");
-    }
-    let brand = object.parse_text("brand", &mut problems, belfry_core::brand::parse_id);
-    if problems.is_empty() { Ok(LinkOptions { locale, until, brand }) } else { Err(problems.into_sorted()) }
-}
-
-/// The options of a request for a preferences link.
-#[derive(Default)]
-pub struct LinkOptions {
-    pub locale: Option<String>,
-    pub until: Option<UnixMs>,
-    pub brand: Option<String>,
-}
-
 fn contention_error() -> StoreError {
     StoreError::Unavailable("too many concurrent updates to these preferences".into())
 }
@@ -216,54 +175,4 @@ fn channels_in_use(
     }
     channels.extend(known_channel);
     channels
-}
-
-fn parse_preferences(node: &Node<'_>, policy: &Policy) -> Result<Preferences, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let Some(object) = ObjectReader::open(node, "", PREFERENCE_MEMBERS, &mut problems) else {
-        return Err(problems.into_sorted());
-    };
-    let global_toggles =
-        object.get("every").and_then(|node| read_toggles(node, "/every", &mut problems)).unwrap_or_default();
-    let mut categories = BTreeMap::new();
-    let category_object =
-        object.get("categories").and_then(|node| ObjectReader::open_any(node, "/categories", &mut problems));
-    for (name, node) in category_object.iter().flat_map(ObjectReader::members) {
-        let pointer = crate::request::json::child_pointer("/categories", name);
-        if !policy.classes.contains_key(name) {
-            let class_names: Vec<_> = policy.classes.keys().map(String::as_str).collect();
-            problems.add(&pointer, format!("is not a configured class; must be one of {}", class_names.join(", ")));
-            continue;
-        }
-        if let Some(category_toggles) = read_toggles(node, &pointer, &mut problems) {
-            categories.insert(name.to_owned(), category_toggles);
-        }
-    }
-    let preferences = Preferences { every: global_toggles, categories };
-    for name in preferences.disabled_required_categories(policy.classes.values()) {
-        let problem = "is a required class and cannot be turned off; omit it or set it to true";
-        problems.add(crate::request::json::child_pointer("/categories", name), problem);
-    }
-    if problems.is_empty() { Ok(preferences) } else { Err(problems.into_sorted()) }
-}
-
-fn read_toggles(node: &Node<'_>, pointer: &str, problems: &mut Problems) -> Option<ChannelToggles> {
-    let object = ObjectReader::open(node, pointer, TOGGLE_NAMES, problems)?;
-    let mut toggles = ChannelToggles::default();
-    // `push` comes first, so that a setting for one device kind overrides it.
-    let ordered_members = TOGGLE_NAMES.iter().filter_map(|name| Some((*name, object.get(name)?)));
-    for (name, node) in ordered_members {
-        let Value::Bool(is_enabled) = node.value else {
-            problems.add(object.pointer_to(name), "must be true or false");
-            continue;
-        };
-        match (name, name.parse()) {
-            ("all", _) => toggles.all = Some(is_enabled),
-            ("push", _) => toggles.set(ChannelKind::PUSH, is_enabled),
-            (_, Ok(channel)) => drop(toggles.channels.insert(channel, is_enabled)),
-            // Unreachable: the remaining toggle names are all channel names.
-            (_, Err(_)) => {}
-        }
-    }
-    Some(toggles)
 }

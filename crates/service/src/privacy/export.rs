@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use belfry_core::inbox::InboxMessageContent;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
 use belfry_core::ports::recipients::Recipient;
@@ -110,9 +111,10 @@ impl PrivacyService {
         } else {
             self.intake.deps.deliveries.get_inputs(notification.id).await?
         };
-        let inputs = inputs_json
-            .and_then(|json| serde_json::from_str::<RenderInputs>(&json).ok())
-            .filter(|inputs| inputs.code.is_none());
+        let inputs = match inputs_json.as_deref().map(RenderInputs::from_stored).transpose() {
+            Err(StoreError::Corrupt(_)) => None,
+            inputs => inputs?.filter(|inputs| inputs.code.is_none()),
+        };
         let content = inputs.map(|parsed| {
             (Destinations { cc: Vec::new(), bcc: Vec::new(), devices: Vec::new(), ..parsed.to }, parsed.source)
         });

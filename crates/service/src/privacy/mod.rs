@@ -27,8 +27,10 @@ use crate::accept::Intake;
 use crate::dead_letters::DeadLetterService;
 use crate::deliveries::DeliveryService;
 use crate::inbox::InboxService;
-use crate::request::address;
-use crate::request::fields::{ObjectReader, Problems, read_text, single_line};
+use crate::request::fields::Problems;
+use crate::request::object::Field;
+use crate::request::rules::{Reader, Rule};
+use crate::request::{address, rules};
 
 pub use self::erasure::ErasureReport;
 pub use self::export::{ExportCursor, ExportedRecord, SubjectExport};
@@ -47,28 +49,25 @@ pub struct DataSubject {
 }
 
 impl DataSubject {
-    pub fn parse(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> Self {
-        let recipient = request.text("recipient", single_line(255), problems);
-        let items = request.list("addresses", MAX_ADDRESSES, problems);
-        if items.is_empty() && !request.has("recipient") {
+    /// Combines the `recipient` and the [`subject_addresses`] of a request.
+    pub fn new(mut recipient: Field<String>, addresses: Vec<Option<String>>, problems: &mut Problems) -> Self {
+        if addresses.is_empty() && !recipient.is_present() {
             problems.add("/recipient", "is required when no addresses are given");
         }
-        let mut addresses = Vec::new();
-        for (pointer, node) in items {
-            let Some(text) = read_text(node, &pointer, single_line(2048), problems) else { continue };
-            // Reject anything else: a phone number in another format would match nothing, and would wrongly appear to
-            // be erased.
-            let is_address = address::parse_email(&text).is_ok()
-                || address::parse_phone(&text).is_ok()
-                || address::parse_webhook_target(&text).is_ok();
-            if is_address || text.starts_with("telegram:") {
-                addresses.push(text);
-            } else {
-                problems.add(pointer, INVALID_ADDRESS_MESSAGE);
-            }
-        }
-        Self { recipient, addresses }
+        Self { recipient: recipient.take(problems), addresses: addresses.into_iter().flatten().collect() }
     }
+}
+
+/// A person's addresses. Anything else is rejected: a phone number in another format would match nothing, and would
+/// wrongly appear to be erased.
+pub fn subject_addresses<'a>() -> Rule<impl Reader<'a, Vec<Option<String>>>> {
+    let is_address = |text: &str| {
+        address::parse_email(text).is_ok()
+            || address::parse_phone(text).is_ok()
+            || address::parse_webhook_target(text).is_ok()
+            || text.starts_with("telegram:")
+    };
+    rules::sparse_list(MAX_ADDRESSES, rules::line().ensure(is_address, INVALID_ADDRESS_MESSAGE))
 }
 
 /// Keyed hashes of the person's addresses.

@@ -8,17 +8,18 @@ use std::time::Duration;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::mail_receipts::{BounceMailbox, MailboxError, ReceiptEvent, ReceiptOutcome};
 use belfry_core::ports::provider::Provider;
+use belfry_core::worker::WorkerContext;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 
 use super::ReceiptService;
-use crate::accept::PolicySource;
 use crate::background::sleep;
 
 /// Maximum delay before polling a mailbox that a configuration reload added.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
-pub async fn run(receipts: ReceiptService, policy: PolicySource, clock: Arc<dyn Clock>) {
+pub async fn run(receipts: Arc<ReceiptService>, context: WorkerContext) {
+    let ReceiptService { policy, clock, .. } = &*receipts;
     let mut polls = FuturesUnordered::new();
     // Per provider: whether a poll or the pause after it is in progress, and the result of the last poll (`None` before
     // the first, `Some(None)` after a success).
@@ -29,12 +30,12 @@ pub async fn run(receipts: ReceiptService, policy: PolicySource, clock: Arc<dyn 
         {
             let (is_polling, last_result) = poll_states.entry(name.clone()).or_default();
             if !std::mem::replace(is_polling, true) {
-                polls.push(poll_and_sleep(&receipts, (name.clone(), provider.adapter.clone()), *last_result, &*clock));
+                polls.push(poll_and_sleep(&receipts, (name.clone(), provider.adapter.clone()), *last_result, &**clock));
             }
         }
         tokio::select! {
             Some((name, result)) = polls.next() => drop(poll_states.insert(name, (false, result))),
-            () = sleep(&*clock, DISCOVERY_INTERVAL) => {}
+            () = context.sleep(DISCOVERY_INTERVAL) => {}
         }
     }
 }

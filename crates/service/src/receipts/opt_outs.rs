@@ -18,6 +18,7 @@ use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::suppressions::{Addressee, SuppressionLookupResult};
+use belfry_core::worker::WorkerContext;
 use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::{ChannelKind, Key, UnixMs};
 use futures::future::join_all;
@@ -25,7 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ReceiptService;
 use crate::accept::Intake;
-use crate::background::{catch_panic, sleep};
+use crate::background::sleep;
 use crate::request::address;
 
 type Result<T> = std::result::Result<T, StoreError>;
@@ -162,18 +163,12 @@ impl OptOutService {
     }
 
     /// Runs the worker.
-    pub async fn run(self) {
-        let ReceiptService { clock, telemetry, .. } = &self.receipts;
+    pub async fn run(self: Arc<Self>, context: WorkerContext) {
         loop {
-            sleep(&**clock, POLL_INTERVAL).await;
-            let run_due_work = async {
-                let apply_result = self.apply_abandoned().await;
-                let index_result = self.update_phone_index().await;
-                Ok(apply_result.and(index_result))
-            };
-            if let Ok(result) = catch_panic(&**telemetry, run_due_work).await {
-                self.report_store_error(result);
-            }
+            context.sleep(POLL_INTERVAL).await;
+            let apply_result = self.apply_abandoned().await;
+            let index_result = self.update_phone_index().await;
+            self.report_store_error(apply_result.and(index_result));
         }
     }
 

@@ -15,9 +15,11 @@ use belfry_domain::{ChannelKind, UnixMs};
 use belfry_templates::inputs;
 
 use crate::accept::canonical::Secret;
-use crate::request::fields::{FieldProblem, Problems};
+use crate::request::address;
+use crate::request::fields::FieldProblem;
 use crate::request::json::Node;
-use crate::request::{address, recipient};
+use crate::request::object::RequestObject as _;
+use crate::request::recipient::{DeviceRequest, ProfileRequest, token_format_error};
 
 /// Result of a create-or-update operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,9 +126,9 @@ impl RecipientService {
 /// # Errors
 /// Every invalid field.
 pub fn read_profile(node: &Node<'_>) -> Result<Profile, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let profile = recipient::read_profile_fields(node, &mut problems);
-    if problems.is_empty() { Ok(profile) } else { Err(problems.into_sorted()) }
+    ProfileRequest::parse_with(node, |ProfileRequest { email, phone, locale, time_zone, attributes }, _| {
+        Some(Profile { email, phone, locale, time_zone, attributes: attributes.unwrap_or_default() })
+    })
 }
 
 /// Parses a device.
@@ -134,19 +136,17 @@ pub fn read_profile(node: &Node<'_>) -> Result<Profile, Vec<FieldProblem>> {
 /// # Errors
 /// Every invalid field.
 pub fn read_device(node: &Node<'_>) -> Result<inputs::Device, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let device = recipient::read_device_fields(node, "", &mut problems);
-    if device.as_ref().is_some_and(|device| device.kind == ChannelKind::WebPush) && node.member("token").is_some() {
-        problems.add(
-            "/token",
-            "is not allowed for web_push; pass the result of PushSubscription.toJSON() in `subscription`",
-        );
-    }
-    match device {
-        Some(device) if problems.is_empty() => match recipient::token_format_error(&device) {
-            None => Ok(device),
-            Some((pointer, detail)) => Err(vec![FieldProblem::new(pointer, detail)]),
-        },
-        _ => Err(problems.into_sorted()),
+    let device = DeviceRequest::parse_with(node, |request, problems| {
+        let has_token = request.token.is_present();
+        let device = request.validate(problems)?;
+        if device.kind == ChannelKind::WebPush && has_token {
+            let detail = "is not allowed for web_push; pass the result of PushSubscription.toJSON() in `subscription`";
+            problems.add("/token", detail);
+        }
+        Some(device)
+    })?;
+    match token_format_error(&device) {
+        None => Ok(device),
+        Some((pointer, detail)) => Err(vec![FieldProblem::new(pointer, detail)]),
     }
 }

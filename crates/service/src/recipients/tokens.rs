@@ -6,22 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
-use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
 
 use crate::accept::Intake;
-use crate::request::fields::{ObjectReader, Problems};
 
 /// Prefix of a token that lists its scopes.
 const RECIPIENT_TOKEN_PREFIX: &str = "rcp_";
 /// Prefix of an inbox token, which has the scope [`TokenScope::Inbox`] and no other.
 const INBOX_TOKEN_PREFIX: &str = "inb_";
 
-pub const TOKEN_REQUEST_MEMBERS: &[&str] = &["can", "lasts"];
 pub const DEFAULT_TOKEN_LIFETIME: Duration = Duration::from_secs(15 * 60);
 
 /// A part of a recipient's data that a token can read and change.
@@ -87,20 +85,23 @@ impl RecipientTokens {
     }
 
     /// Returns what `token` allows, if it was issued for this recipient and has not expired.
-    #[must_use]
-    pub fn verify(&self, token: &str, recipient: &str) -> Option<TokenGrant> {
-        let (tenant, environment, expires_at, scopes) = match token.strip_prefix(INBOX_TOKEN_PREFIX) {
-            Some(ciphertext) => {
-                let (tenant, environment, expires_at) =
-                    self.vault.open_token(inbox_token_key(recipient), ciphertext)?;
+    ///
+    /// # Errors
+    /// [`StoreError::Newer`] if the token has a claim that this version does not know, which may restrict it.
+    pub fn verify(&self, token: &str, recipient: &str) -> Result<Option<TokenGrant>, StoreError> {
+        let claims = if let Some(ciphertext) = token.strip_prefix(INBOX_TOKEN_PREFIX) {
+            let claims = self.vault.try_open_token(inbox_token_key(recipient), ciphertext)?;
+            claims.map(|(tenant, environment, expires_at)| {
                 (tenant, environment, expires_at, BTreeSet::from([TokenScope::Inbox]))
-            }
-            None => {
-                self.vault.open_token(recipient_token_key(recipient), token.strip_prefix(RECIPIENT_TOKEN_PREFIX)?)?
-            }
+            })
+        } else if let Some(ciphertext) = token.strip_prefix(RECIPIENT_TOKEN_PREFIX) {
+            self.vault.try_open_token(recipient_token_key(recipient), ciphertext)?
+        } else {
+            None
         };
+        let Some((tenant, environment, expires_at, scopes)) = claims else { return Ok(None) };
         let grant = TokenGrant { owner: Owner { tenant, environment }, scopes, expires_at };
-        (self.clock.now() < grant.expires_at).then_some(grant)
+        Ok((self.clock.now() < grant.expires_at).then_some(grant))
     }
 }
 
@@ -110,28 +111,4 @@ fn recipient_token_key(recipient: &str) -> Key {
 
 fn inbox_token_key(recipient: &str) -> Key {
     derive_key(KeyKind::Document, &[b"inbox token", recipient.as_bytes()])
-}
-
-/// Reads the lifetime (the `lasts` member) of a token request.
-pub fn read_lifetime(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> Duration {
-    let is_in_range = |duration: &ConfigDuration| {
-        (ConfigDuration::from_secs(1)..=ConfigDuration::from_secs(3_600)).contains(duration)
-    };
-    let parse = |text: &str| text.parse().ok().filter(is_in_range).ok_or("must be from 1s to 1h, such as 15m");
-    request.parse_text("lasts", problems, parse).map_or(DEFAULT_TOKEN_LIFETIME, |duration| duration.0)
-}
-
-/// Reads the scopes (the `can` member) of a token request.
-pub fn read_scopes(request: &ObjectReader<'_, '_>, problems: &mut Problems) -> BTreeSet<TokenScope> {
-    let mut scopes = BTreeSet::new();
-    for (pointer, node) in request.list("can", TokenScope::ALL.len(), problems) {
-        match TokenScope::ALL.into_iter().find(|scope| node.text() == Some(scope.name())) {
-            Some(scope) => scopes.extend([scope]),
-            None => problems.add(pointer, "must be inbox, preferences or topics"),
-        }
-    }
-    if scopes.is_empty() && !problems.permanent.iter().any(|problem| problem.pointer.starts_with("/can")) {
-        problems.add("/can", "must list at least one of inbox, preferences and topics");
-    }
-    scopes
 }

@@ -2,8 +2,12 @@
 
 pub mod address;
 pub mod caller;
+pub mod closed_sets;
 pub mod fields;
 pub mod instant;
 pub mod json;
+pub mod object;
 pub mod phone;
 pub mod recipient;
+pub mod rules;
+pub mod schema;

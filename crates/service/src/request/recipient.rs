@@ -4,22 +4,21 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use belfry_core::message::locale::{INVALID_TAG_MESSAGE, is_language_tag};
 use belfry_core::message::{Address, Mailbox, mail};
-use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile};
+use belfry_core::ports::recipients::MAX_ATTRIBUTES;
 use belfry_domain::ChannelKind;
-use belfry_domain::zone::Zone;
 use belfry_templates::inputs::{Destinations, Device};
 
 use super::address;
-use super::fields::{FieldProblem, ObjectReader, Problems, read_text, single_line};
-use super::json::{Node, Value};
+use super::fields::{FieldProblem, Problems};
+use super::json::Node;
 use crate::accept::canonical::to_canonical_json;
+use crate::request::json::{RawJson, child_pointer};
+use crate::request::object::{Field, members, request, require_object};
+use crate::request::rules::{Reader, Rule};
+use crate::request::schema::Kind;
+use crate::request::{closed_sets, rules};
 
-pub const TO_MEMBERS: &[&str] = &["recipient", "email", "phone", "devices", "webhook", "chat", "locale", "time_zone"];
-pub const DEVICE_MEMBERS: &[&str] = &["kind", "token", "subscription", "app", "environment"];
-/// Members of a stored recipient's profile, which excludes devices.
-pub const PROFILE_MEMBERS: &[&str] = &["email", "phone", "locale", "time_zone", "attributes"];
 /// Maximum length of an attribute's name, in characters.
 pub const MAX_ATTRIBUTE_NAME_CHARS: usize = 64;
 /// Maximum length of an attribute's value, in characters.
@@ -37,137 +36,140 @@ pub struct ParsedRecipient {
     pub time_zone: Option<String>,
 }
 
-pub fn read_to(node: Option<&Node<'_>>, problems: &mut Problems) -> ParsedRecipient {
-    let Some(node) = node else {
-        problems.add("/to", "is required");
-        return ParsedRecipient::default();
-    };
-    let Some(object) = ObjectReader::open(node, "/to", TO_MEMBERS, problems) else { return ParsedRecipient::default() };
-    let to = Destinations {
-        recipient: object.text("recipient", single_line(255), problems),
-        email: object.get("email").and_then(|node| read_mailbox(node, "/to/email", problems)),
-        cc: Vec::new(),
-        bcc: Vec::new(),
-        phone: read_address(&object, "phone", address::parse_phone, problems),
-        devices: object
-            .list("devices", MAX_DEVICES, problems)
-            .into_iter()
-            .filter_map(|(pointer, node)| read_device_fields(node, &pointer, problems))
-            .collect(),
-        webhook: read_address(&object, "webhook", address::parse_webhook_target, problems),
-        chat: object.text("chat", single_line(2048), problems).map(Address),
-    };
-    ParsedRecipient { to, locale: read_locale(&object, problems), time_zone: read_time_zone(&object, problems) }
-}
+const LOCALE_PATTERN: &str = "^[A-Za-z0-9]{1,8}([-_][A-Za-z0-9]{1,8})*$";
 
-/// Parses a recipient's profile.
-pub fn read_profile_fields(node: &Node<'_>, problems: &mut Problems) -> Profile {
-    let Some(object) = ObjectReader::open(node, "", PROFILE_MEMBERS, problems) else { return Profile::default() };
-    Profile {
-        email: object.get("email").and_then(|node| read_mailbox(node, "/email", problems)),
-        phone: read_address(&object, "phone", address::parse_phone, problems),
-        locale: read_locale(&object, problems),
-        time_zone: read_time_zone(&object, problems),
-        attributes: read_attributes(&object, problems),
+request! {
+    /// The recipient and their addresses. At least one address must be usable by a channel.
+    pub struct RecipientRequest as Recipient {
+        /// Your own id for the recipient; also the address for the inbox channel.
+        pub recipient: Option<String> = text(255),
+        /// `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
+        pub email: Option<Mailbox> = mailbox().example("ann@example.com"),
+        /// A phone number in E.164 format.
+        pub phone: Option<Address> = phone_number(),
+        pub devices: Vec<Device> = list(MAX_DEVICES, nested().then(DeviceRequest::validate)),
+        /// A URL, or `endpoint:` followed by the name of a registered endpoint.
+        pub webhook: Option<Address> =
+            string(address::parse_webhook_target).doc_pattern("^(https?://|endpoint:)").doc_bounds(..=2048),
+        pub chat: Option<String> = text(2048),
+        /// A language tag.
+        pub locale: Option<String> = language_tag().doc_pattern(LOCALE_PATTERN),
+        /// An IANA time zone.
+        pub time_zone: Option<String> = time_zone(),
+    }
+
+    /// A recipient's stored details, excluding devices.
+    pub struct ProfileRequest as Profile {
+        /// `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
+        pub email: Option<Mailbox> = mailbox().example("ann@example.com"),
+        /// A phone number in E.164 format.
+        pub phone: Option<Address> = phone_number(),
+        /// A language tag.
+        pub locale: Option<String> = language_tag().doc_pattern(LOCALE_PATTERN),
+        /// An IANA time zone.
+        pub time_zone: Option<String> = time_zone(),
+        /// Custom string attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
+        pub attributes: Option<BTreeMap<String, String>> = custom(Kind::StringMap, read_attributes),
+    }
+
+    /// A push device: a `token` or, for `web_push`, the `subscription` object from the browser.
+    pub struct DeviceRequest<'a> as Device {
+        pub kind: Option<ChannelKind> = text(16)
+            .parse(one_of(&ChannelKind::PUSH, ChannelKind::name, "must be apns, fcm, web_push or expo"))
+            .required()
+            .doc_as::<closed_sets::DeviceKind>(),
+        pub token: Field<String> = text(MAX_TOKEN_CHARS),
+        pub subscription: Field<RawJson<'a>> = raw_object(),
+        pub app: Option<String> = text(255),
+        pub environment: Option<String> = text(64),
     }
 }
 
+impl From<RecipientRequest> for ParsedRecipient {
+    fn from(request: RecipientRequest) -> Self {
+        let RecipientRequest { recipient, email, phone, devices, webhook, chat, locale, time_zone } = request;
+        let chat = chat.map(Address);
+        let to = Destinations { recipient, email, cc: Vec::new(), bcc: Vec::new(), phone, devices, webhook, chat };
+        Self { to, locale, time_zone }
+    }
+}
+
+/// Parses a `to` that is not part of a request yet, such as that of an audience's row.
+pub fn read_to(node: Option<&Node<'_>>, problems: &mut Problems) -> ParsedRecipient {
+    let rule = rules::nested::<RecipientRequest>().required();
+    problems.within("to", |problems| rule.read_optional(node, problems)).map(Into::into).unwrap_or_default()
+}
+
+fn phone_number<'a>() -> Rule<impl Reader<'a, Address>> {
+    rules::string(address::parse_phone).doc_pattern("^\\+[1-9][0-9]{6,14}$")
+}
+
 /// Parses the name-value attributes by which audiences are selected.
-pub fn read_attributes(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> BTreeMap<String, String> {
-    let Some(node) = object.get("attributes") else { return BTreeMap::new() };
-    let pointer = object.pointer_to("attributes");
-    let Some(attribute_object) = ObjectReader::open_any(node, &pointer, problems) else { return BTreeMap::new() };
+pub fn read_attributes(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, String>> {
+    require_object(node, problems)?;
+    let value_rule = rules::text(MAX_ATTRIBUTE_VALUE_CHARS);
     let mut attributes = BTreeMap::new();
-    for (name, value) in attribute_object.members() {
-        let member_pointer = attribute_object.pointer_to(name);
+    for (name, value) in members(node) {
         let length = name.chars().count();
         if length == 0 || length > MAX_ATTRIBUTE_NAME_CHARS || name.chars().any(char::is_control) {
-            problems.add(&member_pointer, format!("must have a name of 1 to {MAX_ATTRIBUTE_NAME_CHARS} characters"));
-        } else if let Some(value) = read_text(value, &member_pointer, single_line(MAX_ATTRIBUTE_VALUE_CHARS), problems)
-        {
+            problems.add(
+                child_pointer("", name),
+                format!("must have a name of 1 to {MAX_ATTRIBUTE_NAME_CHARS} characters"),
+            );
+        } else if let Some(value) = problems.within(name, |problems| value_rule.read(value, problems)) {
             attributes.insert(name.to_owned(), value);
         }
     }
     if attributes.len() > MAX_ATTRIBUTES {
-        problems.add(pointer, format!("must have at most {MAX_ATTRIBUTES} members, got {}", attributes.len()));
+        problems.add("", format!("must have at most {MAX_ATTRIBUTES} members, got {}", attributes.len()));
     }
-    attributes
+    Some(attributes)
 }
 
-/// Parses the mailbox at `pointer`.
-pub fn read_mailbox(node: &Node<'_>, pointer: &str, problems: &mut Problems) -> Option<Mailbox> {
-    let Some(text) = node.text() else {
-        problems.add(pointer, "must be a string");
-        return None;
-    };
+/// An email address, with or without a display name.
+pub fn mailbox<'a>() -> Rule<impl Reader<'a, Mailbox>> {
+    rules::custom(Kind::String, read_mailbox).doc_bounds(..=512)
+}
+
+fn read_mailbox(node: &Node<'_>, problems: &mut Problems) -> Option<Mailbox> {
+    let text = rules::require_string(node, problems)?;
     match address::parse_stored_mailbox(text) {
         Ok(mailbox) => {
             // The problem is transient, because an earlier release may have accepted such an address, and a retry of
             // that request must still be recognized as a duplicate.
             if mail::is_address_list(text) {
-                problems.add_transient(FieldProblem::new(pointer, mail::ADDRESS_LIST_MESSAGE));
+                problems.add_transient(FieldProblem::new("", mail::ADDRESS_LIST_MESSAGE));
             }
             Some(mailbox)
         }
         Err(detail) => {
-            problems.add(pointer, if mail::is_address_list(text) { mail::ADDRESS_LIST_MESSAGE } else { detail });
+            problems.add("", if mail::is_address_list(text) { mail::ADDRESS_LIST_MESSAGE } else { detail });
             None
         }
     }
 }
 
-fn read_address(
-    object: &ObjectReader<'_, '_>,
-    name: &str,
-    parse: fn(&str) -> Result<Address, &'static str>,
-    problems: &mut Problems,
-) -> Option<Address> {
-    let Some(text) = object.get(name)?.text() else {
-        problems.add(object.pointer_to(name), "must be a string");
-        return None;
-    };
-    parse(text).map_err(|detail| problems.add(object.pointer_to(name), detail)).ok()
-}
-
-/// Parses the device at `pointer`. Token syntax is left to the provider, so that a malformed token fails only its own
-/// delivery, not the whole request and its other recipients.
-pub fn read_device_fields(node: &Node<'_>, pointer: &str, problems: &mut Problems) -> Option<Device> {
-    let object = ObjectReader::open(node, pointer, DEVICE_MEMBERS, problems)?;
-    let kind = object.text("kind", single_line(16), problems).and_then(|name| match name.parse() {
-        Ok(kind @ (ChannelKind::Apns | ChannelKind::Fcm | ChannelKind::WebPush | ChannelKind::Expo)) => Some(kind),
-        _ => {
-            problems.add(object.pointer_to("kind"), "must be apns, fcm, web_push or expo");
-            None
+impl DeviceRequest<'_> {
+    /// Token syntax is left to the provider, so that a malformed token fails only its own delivery, not the whole
+    /// request and its other recipients.
+    pub fn validate(self, problems: &mut Problems) -> Option<Device> {
+        let Self { kind, mut token, mut subscription, app, environment } = self;
+        match (kind, environment.as_deref()) {
+            (None, _) | (_, None) | (Some(ChannelKind::Apns), Some("production" | "sandbox")) => {}
+            (Some(ChannelKind::Apns), _) => problems.add("/environment", "must be production or sandbox"),
+            _ => problems.add("/environment", "is allowed only for apns"),
         }
-    });
-    if !object.has("kind") {
-        problems.add(object.pointer_to("kind"), "is required");
-    }
-    let token = match (object.get("token"), object.get("subscription")) {
-        (Some(_), Some(_)) => {
-            problems.add(pointer, "must have token or subscription, not both");
-            None
-        }
-        (Some(_), None) => object.text("token", single_line(MAX_TOKEN_CHARS), problems).map(Address),
-        (None, Some(subscription)) => {
-            self::read_subscription(subscription, kind, &object.pointer_to("subscription"), problems)
-        }
-        (None, None) => {
-            problems.add(pointer, "must have a token, or for web_push a subscription");
-            None
-        }
-    };
-    let app = object.text("app", single_line(255), problems);
-    let environment = object.text("environment", single_line(64), problems);
-    if let (Some(environment), Some(kind)) = (&environment, kind) {
-        let detail = match (kind, environment.as_str()) {
-            (ChannelKind::Apns, "production" | "sandbox") => None,
-            (ChannelKind::Apns, _) => Some("must be production or sandbox"),
-            _ => Some("is allowed only for apns"),
+        let token = match (token.is_present(), subscription.is_present()) {
+            (true, true) => problems.check("", Err("must have token or subscription, not both")),
+            (true, false) => token.take(problems).map(Address),
+            (false, true) => {
+                let node = Node::from(subscription.take(problems)?);
+                problems.check("/subscription", parse_subscription(&node, kind))
+            }
+            (false, false) => problems.check("", Err("must have a token, or for web_push a subscription")),
         };
-        detail.into_iter().for_each(|detail| problems.add(object.pointer_to("environment"), detail));
+        Some(Device { kind: kind?, token: token?, app, environment, id: None })
     }
-    Some(Device { kind: kind?, token: token?, app, environment, id: None })
 }
 
 /// Checks a token's format and returns the pointer and detail of any error. Used at device registration, where the
@@ -214,19 +216,9 @@ fn subscription_format_error(text: &str) -> Option<(&'static str, &'static str)>
     None
 }
 
-fn read_subscription(
-    node: &Node<'_>,
-    kind: Option<ChannelKind>,
-    pointer: &str,
-    problems: &mut Problems,
-) -> Option<Address> {
-    if !matches!(node.value, Value::Object(_)) {
-        problems.add(pointer, "must be an object");
-        return None;
-    }
+fn parse_subscription(node: &Node<'_>, kind: Option<ChannelKind>) -> Result<Address, String> {
     if kind.is_some_and(|kind| kind != ChannelKind::WebPush) {
-        problems.add(pointer, "is allowed only for web_push");
-        return None;
+        return Err("is allowed only for web_push".into());
     }
     // Keep only the endpoint and keys: the other fields a browser adds vary over time, and one browser must not become
     // two devices.
@@ -238,27 +230,7 @@ fn read_subscription(
         _ => to_canonical_json(node),
     };
     if text.len() > MAX_TOKEN_CHARS {
-        problems.add(pointer, format!("must have at most {MAX_TOKEN_CHARS} bytes"));
-        return None;
+        return Err(format!("must have at most {MAX_TOKEN_CHARS} bytes"));
     }
-    Some(Address(text))
-}
-
-fn read_locale(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<String> {
-    let tag = object.text("locale", single_line(35), problems)?;
-    if is_language_tag(&tag) {
-        return Some(tag);
-    }
-    problems.add(object.pointer_to("locale"), INVALID_TAG_MESSAGE);
-    None
-}
-
-fn read_time_zone(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<String> {
-    let zone = object.text("time_zone", single_line(64), problems)?;
-    // Uses the same time zone database as quiet hours, so any zone accepted here is known there.
-    if zone.parse::<Zone>().is_ok() {
-        return Some(zone);
-    }
-    problems.add(object.pointer_to("time_zone"), "must be an IANA time zone such as Europe/Stockholm");
-    None
+    Ok(Address(text))
 }

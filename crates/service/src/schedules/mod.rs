@@ -1,6 +1,7 @@
 //! Schedule management: validates a schedule and its notification, stores it, and reports its next runs. A slot is one
 //! time at which a schedule is due.
 
+pub mod request;
 pub mod trigger;
 pub mod worker;
 
@@ -14,22 +15,20 @@ use belfry_core::ports::schedules::{
     Schedule, SchedulePage, SchedulePause, ScheduleRecord, ScheduleStore, WriteScheduleResult,
 };
 use belfry_domain::UnixMs;
-use belfry_domain::schedule::{Cron, MAX_CATCH_UP_SLOTS, MAX_CRON_LENGTH, MissedSlotPolicy, Recurrence};
+use belfry_domain::schedule::{MissedSlotPolicy, Recurrence};
 
+use self::request::NewSchedule;
 use self::trigger::ScheduledTrigger;
 use crate::accept::Intake;
 use crate::accept::stored_recipients::RequestContext;
 use crate::deliveries::MAX_CAS_ATTEMPTS;
 use crate::recipients::Upserted;
 use crate::request::caller::Caller;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use crate::request::json::{Node, Value};
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::Node;
+use crate::request::object::RequestObject as _;
 use crate::workflows::DerivedOutcome;
 
-pub const SCHEDULE_MEMBERS: &[&str] =
-    &["cron", "time_zone", "missed", "until", "enabled", "notification", "topic", "workflow", "trigger"];
-pub const MISSED_MEMBERS: &[&str] = &["policy", "most"];
-pub const MISSED_POLICIES: &[&str] = &["skip", "catch_up"];
 /// Members that set a notification's timing or id. They are not allowed in a schedule, whose slot determines both.
 pub const FORBIDDEN_NOTIFICATION_MEMBERS: &[&str] = &["unique", "send_at", "expires_at", "intent_at"];
 /// Maximum size of the notification's JSON, as written.
@@ -83,38 +82,28 @@ impl ScheduleService {
         name: &str,
         node: &Node<'_>,
     ) -> Result<ScheduleSpec, Vec<FieldProblem>> {
-        let mut problems = Problems::default();
-        let Some(object) = ObjectReader::open(node, "", SCHEDULE_MEMBERS, &mut problems) else {
-            return Err(problems.into_sorted());
-        };
-        for required_member in ["cron", "time_zone"] {
-            if !object.has(required_member) {
-                problems.add(object.pointer_to(required_member), "is required");
-            }
-        }
-        let now = self.clock.now();
-        let (recurrence, time_zone) = read_recurrence(&object, now, &mut problems).unzip();
-        let missed_policy = read_missed_policy(&object, &mut problems);
-        let enabled = read_enabled(&object, &mut problems);
-        let notification = if object.has("topic") || object.has("workflow") {
-            ScheduledTrigger::read(&object, &mut problems).map(|trigger| trigger.to_stored())
-        } else {
-            if object.has("trigger") {
-                problems.add("/workflow", "is required together with `trigger`");
-            } else if !object.has("notification") {
-                problems.add("/notification", "is required");
-            }
-            object.get("notification").map(|node| {
-                self.validate_notification((context, name), node, &mut problems);
-                node.raw.to_owned()
+        NewSchedule::parse_with(node, |mut request, problems| {
+            let recurrence = request.take_recurrence(self.clock.now(), problems);
+            let notification_json = if request.topic.is_present() || request.workflow.is_present() {
+                ScheduledTrigger::read(&mut request, problems)?.to_stored()
+            } else {
+                if request.trigger.is_some() {
+                    problems.add("/workflow", "is required together with `trigger`");
+                } else if request.notification.is_none() {
+                    problems.add("/notification", "is required");
+                }
+                let notification = Node::from(request.notification?);
+                self.validate_notification((context, name), &notification, problems);
+                notification.raw.to_owned()
+            };
+            Some(ScheduleSpec {
+                recurrence: recurrence?,
+                time_zone: request.time_zone?,
+                missed_policy: request.missed.unwrap_or(MissedSlotPolicy::Skip),
+                enabled: request.enabled,
+                notification_json,
             })
-        };
-        match (recurrence, time_zone, notification) {
-            (Some(recurrence), Some(time_zone), Some(notification)) if problems.is_empty() => {
-                Ok(ScheduleSpec { recurrence, time_zone, missed_policy, enabled, notification_json: notification })
-            }
-            _ => Err(problems.into_sorted()),
-        }
+        })
     }
 
     /// Returns the problems of a schedule's trigger, which is validated as it will be at each slot.
@@ -156,7 +145,7 @@ impl ScheduleService {
         let candidate = self.intake.prepare_slot(context, name, self.clock.now(), node);
         for problem in candidate.problems() {
             let pointer = format!("/notification{}", problem.pointer);
-            if !problems.permanent.iter().any(|existing| existing.pointer == pointer) {
+            if !problems.has_any_at(&pointer) {
                 problems.permanent.push(FieldProblem { pointer, ..problem.clone() });
             }
         }
@@ -365,72 +354,4 @@ pub fn limit_reached_message() -> String {
 
 fn contention_error() -> StoreError {
     StoreError::Unavailable("too many concurrent updates to this schedule".into())
-}
-
-/// Parses the recurrence, and also returns the time zone name as written.
-fn read_recurrence(
-    object: &ObjectReader<'_, '_>,
-    now: UnixMs,
-    problems: &mut Problems,
-) -> Option<(Recurrence, String)> {
-    let cron = object
-        .text("cron", single_line(MAX_CRON_LENGTH), problems)
-        .and_then(|text| text.parse::<Cron>().map_err(|error| problems.add("/cron", error.to_string())).ok());
-    let zone = object.text("time_zone", single_line(64), problems).and_then(|zone_name| match zone_name.parse() {
-        Ok(zone) => Some((zone, zone_name)),
-        Err(_) => {
-            problems.add("/time_zone", "must be an IANA time zone such as Europe/Stockholm");
-            None
-        }
-    });
-    let until = object.instant("until", problems);
-    let (cron, (zone, zone_name)) = (cron?, zone?);
-    let recurrence = Recurrence { cron, zone, until };
-    if recurrence.next_after(now).is_none() {
-        problems.add(if until.is_some() { "/until" } else { "/cron" }, "leaves no future runs");
-    }
-    Some((recurrence, zone_name))
-}
-
-fn read_missed_policy(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> MissedSlotPolicy {
-    let Some(node) = object.get("missed") else { return MissedSlotPolicy::Skip };
-    let Some(missed_object) = ObjectReader::open(node, "/missed", MISSED_MEMBERS, problems) else {
-        return MissedSlotPolicy::Skip;
-    };
-    let policy = missed_object.text("policy", single_line(16), problems);
-    let max_runs = missed_object.integer("most", problems);
-    match policy.as_deref() {
-        Some("skip") => {
-            if missed_object.has("most") {
-                problems.add("/missed/most", "is allowed only with the catch_up policy");
-            }
-            MissedSlotPolicy::Skip
-        }
-        Some("catch_up") => {
-            let valid_max = max_runs
-                .and_then(|max_runs| u16::try_from(max_runs).ok())
-                .filter(|max_runs| (1..=MAX_CATCH_UP_SLOTS).contains(max_runs));
-            if valid_max.is_none() {
-                problems.add(
-                    "/missed/most",
-                    format!("must be from 1 to {MAX_CATCH_UP_SLOTS}: the maximum number of missed runs to catch up on"),
-                );
-            }
-            MissedSlotPolicy::CatchUp { max_slots: valid_max.unwrap_or(1) }
-        }
-        Some(_) | None => {
-            problems.add("/missed/policy", format!("must be one of {}", MISSED_POLICIES.join(", ")));
-            MissedSlotPolicy::Skip
-        }
-    }
-}
-
-fn read_enabled(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<bool> {
-    match &object.get("enabled")?.value {
-        Value::Bool(value) => Some(*value),
-        _ => {
-            problems.add("/enabled", "must be true or false");
-            None
-        }
-    }
 }

@@ -7,10 +7,11 @@ use belfry_domain::UnixMs;
 use belfry_domain::workflow::{TriggerId, check_workflow_name};
 use serde_json::json;
 
+use super::request::NewSchedule;
 use super::{FORBIDDEN_NOTIFICATION_MEMBERS, MAX_NOTIFICATION_BYTES};
 use crate::accept::Intake;
 use crate::request::caller::Caller;
-use crate::request::fields::{ObjectReader, Problems, single_line};
+use crate::request::fields::Problems;
 use crate::request::json::{Node, Value, parse};
 use crate::workflows::{DerivedOutcome, DerivedTrigger, TriggerTarget};
 
@@ -25,27 +26,28 @@ pub struct ScheduledTrigger {
 
 impl ScheduledTrigger {
     /// Parses `topic` with `notification`, or `workflow` with `trigger`.
-    pub(super) fn read(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<Self> {
-        let is_topic = !object.has("workflow");
-        let (name_member, body_member, conflicting_members) = match is_topic {
-            true => ("topic", "notification", &["trigger"][..]),
-            false => ("workflow", "trigger", &["topic", "notification"][..]),
-        };
-        for member in conflicting_members.iter().filter(|member| object.has(member)) {
-            problems.add(object.pointer_to(member), format!("cannot be combined with `{name_member}`"));
+    pub(super) fn read(request: &mut NewSchedule<'_>, problems: &mut Problems) -> Option<Self> {
+        let is_topic = !request.workflow.is_present();
+        let name_member = if is_topic { "topic" } else { "workflow" };
+        let conflicts = [
+            ("/trigger", is_topic && request.trigger.is_some()),
+            ("/topic", !is_topic && request.topic.is_present()),
+            ("/notification", !is_topic && request.notification.is_some()),
+        ];
+        for (pointer, _) in conflicts.into_iter().filter(|(_, is_conflict)| *is_conflict) {
+            problems.add(pointer, format!("cannot be combined with `{name_member}`"));
         }
-        let name = object.text(name_member, single_line(255), problems)?;
+        let name = if is_topic { request.topic.take(problems)? } else { request.workflow.take(problems)? };
         let name_error = match is_topic {
             true => (!is_valid_id(&name)).then(|| INVALID_ID_MESSAGE.to_owned()),
             false => check_workflow_name(&name).err(),
         };
         if let Some(detail) = name_error {
-            problems.add(object.pointer_to(name_member), detail);
+            problems.add(format!("/{name_member}"), detail);
         }
-        let (pointer, Some(body)) = (object.pointer_to(body_member), object.get(body_member)) else {
-            problems.add(object.pointer_to(body_member), "is required");
-            return None;
-        };
+        let pointer = if is_topic { "/notification" } else { "/trigger" };
+        let body = if is_topic { request.notification } else { request.trigger };
+        let body = Node::from(problems.check(pointer, body.ok_or("is required"))?);
         for member in FORBIDDEN_NOTIFICATION_MEMBERS.iter().filter(|member| body.member(member).is_some()) {
             problems.add(
                 format!("{pointer}/{member}"),

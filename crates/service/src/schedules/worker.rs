@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Clock, TaskSpawner};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::schedules::{
     MAX_DUE_SCHEDULES, Schedule, ScheduleRecord, ScheduleRun, ScheduleRunOutcome, ScheduleStore, WriteScheduleResult,
 };
+use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use belfry_domain::schedule::DueRuns;
 use futures::future::join_all;
@@ -24,6 +25,7 @@ use crate::accept::brands::find_brand_id;
 use crate::accept::response::AcceptOutcome;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients, may_name_recipient, recipient_id};
 use crate::accept::templates::find_template_name;
+use crate::background::with_store_timeout;
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
 use crate::request::json;
@@ -49,12 +51,8 @@ pub struct SchedulerDeps {
     pub telemetry: Arc<dyn TelemetrySink>,
 }
 
-/// Starts the schedule runner, which runs until `tasks` shut down.
-pub fn start(deps: SchedulerDeps, tasks: &dyn TaskSpawner) {
-    tasks.spawn("schedules", Box::pin(run(deps)));
-}
-
-async fn run(deps: SchedulerDeps) {
+/// Runs the worker.
+pub async fn run(deps: SchedulerDeps, context: WorkerContext) {
     let mut was_unavailable = false;
     loop {
         let started_at = deps.clock.monotonic();
@@ -71,7 +69,7 @@ async fn run(deps: SchedulerDeps) {
             }
             Err(_) => POLL_INTERVAL,
         };
-        deps.clock.sleep_until(started_at + delay).await;
+        context.sleep_until(started_at + delay).await;
     }
 }
 
@@ -79,16 +77,10 @@ async fn with_timeout<T>(
     deps: &SchedulerDeps,
     call: impl Future<Output = Result<T, StoreError>> + Send,
 ) -> Result<T, StoreError> {
-    tokio::select! {
-        biased;
-        result = call => result,
-        () = deps.clock.sleep_until(deps.clock.monotonic() + STORE_TIMEOUT) => {
-            Err(StoreError::Unavailable("timed out".into()))
-        }
-    }
+    with_store_timeout(&*deps.clock, STORE_TIMEOUT, call).await
 }
 
-/// Claims and runs the schedules that are due, and returns when to poll again. [`start`] calls this in a loop.
+/// Claims and runs the schedules that are due, and returns when to poll again. [`run`] calls this in a loop.
 ///
 /// # Errors
 /// [`StoreError`]: the next poll picks up what is left.

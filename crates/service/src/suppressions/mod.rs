@@ -18,17 +18,47 @@ use belfry_domain::{ChannelKind, UnixMs};
 use crate::accept::PolicySource;
 use crate::accept::canonical::Secret;
 use crate::recipients::Upserted;
-use crate::request::address;
-use crate::request::fields::{FieldProblem, ObjectReader, Problems, single_line};
-use crate::request::json::{Node, Value};
+use crate::request::fields::{FieldProblem, Problems};
+use crate::request::json::Node;
+use crate::request::object::{RequestObject as _, request};
+use crate::request::rules::{Reader, Rule};
+use crate::request::{address, closed_sets, rules};
 
-pub const SUPPRESSION_MEMBERS: &[&str] = &["channel", "address", "kind", "category", "until", "note", "keep_longer"];
-pub const ADDRESS_MEMBERS: &[&str] = &["channel", "address"];
 /// Maximum length of a note, in characters.
 pub const MAX_NOTE_CHARS: usize = 255;
 /// The kinds that can be set through the API; the others come only from providers.
 pub const SETTABLE_KINDS: &[SuppressionKind] =
     &[SuppressionKind::Manual, SuppressionKind::HardBounce, SuppressionKind::Complaint, SuppressionKind::Unsubscribe];
+const INVALID_KIND_MESSAGE: &str = "must be manual, hard_bounce, complaint or unsubscribe";
+
+request! {
+    /// Blocks all messages, or those of one category, to an address.
+    pub struct SuppressionRequest as NewSuppression {
+        pub channel: Option<ChannelKind> = suppressed_channel(),
+        /// An email address without a display name, a phone number in E.164 format, a webhook address, or a chat
+        /// identifier.
+        pub address: Option<String> = text(2048).required().example("ann@example.com"),
+        /// Defaults to `manual`. `manual` and `hard_bounce` block every class; `complaint` and `unsubscribe` block all
+        /// except the classes that cannot be turned off.
+        pub kind: Option<SuppressionKind> = text(32)
+            .parse(one_of(SETTABLE_KINDS, SuppressionKind::name, INVALID_KIND_MESSAGE))
+            .doc_as::<closed_sets::SuppressionAsked>(),
+        /// A class name: only messages of this class are blocked. Not allowed with `hard_bounce`.
+        pub category: Option<String> = text(64).example("marketing"),
+        /// When the suppression expires.
+        pub until: Option<UnixMs> = timestamp(),
+        /// A free-text note.
+        pub note: Option<String> = text(MAX_NOTE_CHARS),
+        /// If true, an existing suppression that lasts longer stays unchanged, so that requests may arrive in any order.
+        pub keep_longer: Option<bool> = boolean(),
+    }
+
+    /// The address to look up.
+    pub struct SuppressionQuery {
+        pub channel: Option<ChannelKind> = suppressed_channel(),
+        pub address: Option<String> = text(2048).required().example("ann@example.com"),
+    }
+}
 
 /// An address on a channel.
 #[derive(Debug)]
@@ -166,57 +196,35 @@ pub fn limit_reached_message() -> String {
 /// # Errors
 /// Every invalid field.
 pub fn parse_lookup_request(node: &Node<'_>) -> Result<ChannelAddress, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let target = ObjectReader::open(node, "", ADDRESS_MEMBERS, &mut problems)
-        .and_then(|object| self::read_channel_address(&object, &mut problems));
-    match target {
-        Some(target) if problems.is_empty() => Ok(target),
-        _ => Err(problems.into_sorted()),
-    }
+    SuppressionQuery::parse_with(node, |query, problems| validate_address(query.channel, query.address?, problems))
 }
 
 fn parse_new_suppression(node: &Node<'_>, policy: &Policy, now: UnixMs) -> Result<NewSuppression, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let Some(object) = ObjectReader::open(node, "", SUPPRESSION_MEMBERS, &mut problems) else {
-        return Err(problems.into_sorted());
-    };
-    let target = self::read_channel_address(&object, &mut problems);
-    let kind = read_kind(&object, &mut problems);
-    let category = read_category(&object, (kind, policy), &mut problems);
-    let until = object.instant("until", &mut problems);
-    if until.is_some_and(|until| until <= now) {
-        problems.add("/until", "must be in the future");
-    }
-    let note = object.text("note", single_line(MAX_NOTE_CHARS), &mut problems);
-    let on_conflict = read_on_conflict(&object, &mut problems);
-    match target {
-        Some(target) if problems.is_empty() => Ok(NewSuppression { target, kind, category, until, note, on_conflict }),
-        _ => Err(problems.into_sorted()),
-    }
+    SuppressionRequest::parse_with(node, |request, problems| {
+        let SuppressionRequest { channel, address, kind, category, until, note, keep_longer } = request;
+        let kind = kind.unwrap_or(SuppressionKind::Manual);
+        if let Some(detail) = category.as_deref().and_then(|name| category_error(name, kind, policy)) {
+            problems.add("/category", detail);
+        }
+        if until.is_some_and(|until| until <= now) {
+            problems.add("/until", "must be in the future");
+        }
+        let on_conflict = if keep_longer == Some(true) { OnConflict::KeepLonger } else { OnConflict::Replace };
+        let target = validate_address(channel, address?, problems)?;
+        Some(NewSuppression { target, kind, category, until, note, on_conflict })
+    })
 }
 
-fn read_channel_address(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Option<ChannelAddress> {
-    for name in ADDRESS_MEMBERS {
-        if !object.has(name) {
-            problems.add(object.pointer_to(name), "is required");
-        }
-    }
-    let channel = object.text("channel", single_line(16), problems).and_then(|name| match name.parse() {
-        Ok(channel) if supports_suppression(channel) => Some(channel),
-        Ok(ChannelKind::Inbox) => {
-            problems.add("/channel", "must be email, sms, webhook or chat; the inbox has no addresses");
-            None
-        }
-        Ok(_) => {
-            problems.add("/channel", "must be email, sms, webhook or chat; for push, remove the device instead");
-            None
-        }
-        Err(_) => {
-            problems.add("/channel", "must be email, sms, webhook or chat");
-            None
-        }
-    });
-    let text = object.text("address", single_line(2048), problems)?;
+fn suppressed_channel<'a>() -> Rule<impl Reader<'a, ChannelKind>> {
+    rules::text(16).required().doc_as::<closed_sets::SuppressedChannel>().parse(|name| match name.parse() {
+        Ok(channel) if supports_suppression(channel) => Ok(channel),
+        Ok(ChannelKind::Inbox) => Err("must be email, sms, webhook or chat; the inbox has no addresses"),
+        Ok(_) => Err("must be email, sms, webhook or chat; for push, remove the device instead"),
+        Err(_) => Err("must be email, sms, webhook or chat"),
+    })
+}
+
+fn validate_address(channel: Option<ChannelKind>, text: String, problems: &mut Problems) -> Option<ChannelAddress> {
     // Some masked addresses look valid, but suppressing them would have no effect: `a…@example.com`, `+46…67`.
     let local_part = text.split('@').next().unwrap_or_default();
     if text.contains('…') && (channel != Some(ChannelKind::Email) || local_part.chars().nth(1) == Some('…')) {
@@ -233,40 +241,12 @@ fn read_channel_address(object: &ObjectReader<'_, '_>, problems: &mut Problems) 
         ChannelKind::Webhook => address::parse_webhook_url(&text),
         _ => Ok(Address(text)),
     };
-    let address = address.map_err(|detail| problems.add("/address", detail)).ok()?;
-    Some(ChannelAddress { channel: channel?, address })
+    Some(ChannelAddress { channel: channel?, address: problems.check("/address", address)? })
 }
 
-fn read_on_conflict(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> OnConflict {
-    match object.get("keep_longer").map(|node| &node.value) {
-        Some(Value::Bool(true)) => OnConflict::KeepLonger,
-        None | Some(Value::Bool(false)) => OnConflict::Replace,
-        Some(_) => {
-            problems.add("/keep_longer", "must be true or false");
-            OnConflict::Replace
-        }
-    }
-}
-
-fn read_kind(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> SuppressionKind {
-    let kind_name = object.text("kind", single_line(32), problems);
-    let matched_kind = kind_name.as_ref().map(|name| SETTABLE_KINDS.iter().find(|kind| kind.name() == name));
-    if matched_kind == Some(None) {
-        problems.add("/kind", "must be manual, hard_bounce, complaint or unsubscribe");
-    }
-    matched_kind.flatten().copied().unwrap_or(SuppressionKind::Manual)
-}
-
-/// Reads the category. A category that would have no effect is rejected, so that nobody wrongly believes they have
-/// turned something off.
-fn read_category(
-    object: &ObjectReader<'_, '_>,
-    (kind, policy): (SuppressionKind, &Policy),
-    problems: &mut Problems,
-) -> Option<String> {
-    let name = object.text("category", single_line(64), problems)?;
-    let class = policy.classes.get(&name);
-    let detail = match class {
+/// Rejects a category that would have no effect, so that nobody wrongly believes they have turned something off.
+fn category_error(name: &str, kind: SuppressionKind, policy: &Policy) -> Option<String> {
+    match policy.classes.get(name) {
         None => {
             let class_names: Vec<_> = policy.classes.keys().map(String::as_str).collect();
             Some(format!("is not a configured class; must be one of {}", class_names.join(", ")))
@@ -278,7 +258,5 @@ fn read_category(
             Some("is a required class; only a manual suppression can block it".into())
         }
         Some(_) => None,
-    };
-    detail.into_iter().for_each(|detail| problems.add("/category", detail));
-    Some(name)
+    }
 }

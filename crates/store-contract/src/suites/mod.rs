@@ -48,11 +48,7 @@ macro_rules! on_every_store {
         }
 
         mod in_valkey_with_fsync {
-            $(#[tokio::test] async fn $name() {
-                if let Some(harness) = crate::harness::in_valkey_with_fsync() {
-                    super::$name(harness).await;
-                }
-            })+
+            $(#[tokio::test] async fn $name() { super::$name(crate::harness::in_valkey_with_fsync()).await; })+
         }
     };
 }

@@ -21,7 +21,7 @@ use belfry_store_redis::keys::KeyNames;
 use belfry_store_redis::{Clocks, RedisStore, StoreClock};
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::postgres::PostgresServer;
-use belfry_test_support::redis::{shared, unique_instance_id};
+use belfry_test_support::redis::{shared, unique_instance_id, unique_prefix};
 use futures::FutureExt as _;
 
 use super::{deliveries, journal, retention, support, with_every_record_moved};
@@ -65,11 +65,11 @@ async fn the_suites_pass_on_redis_with_history_in_postgres() {
     let sharded_cases = suites.iter().chain(deliveries::HISTORY_SUITES).copied().flatten().map(|case| (case, 4));
     let one_shard_cases = deliveries::ONE_SHARD_HISTORY_CASES.iter().map(|case| (case, 1));
     let mut failed_names = Vec::new();
-    for (index, ((name, run), shard_count)) in sharded_cases.chain(one_shard_cases).enumerate() {
+    for ((name, run), shard_count) in sharded_cases.chain(one_shard_cases) {
         let clock = ManualClock::new();
         let live = RedisStore::new(
             RedisClient::from_url(&shared()).unwrap(),
-            KeyNames::new(format!("moved{index}"), shard_count),
+            KeyNames::new(unique_prefix(), shard_count),
             Clocks { node: clock.clone(), store: StoreClock::Custom(clock.clone()) },
             Arc::new(NoopHealthListener),
             unique_instance_id(),

@@ -1,6 +1,6 @@
-//! Encoding of a delivery's body, the part that only Belfry reads. It is CBOR with numeric field keys, so that two
-//! versions running side by side can read each other's data: unknown fields are skipped, and a missing field behaves as
-//! it did before the field existed. Numbers are never reused, and every added field is optional.
+//! Encoding of a delivery's body, the part that only Belfry reads. It is CBOR with numeric field keys. Numbers are
+//! never reused, and every added field is optional and omitted when unused. A body with an unknown field, name or code
+//! was written by a newer version, and is not decoded.
 //!
 //! Fields that are in the header are not repeated.
 
@@ -21,7 +21,7 @@ use minicbor::{Decode, Encode};
 
 use super::event::StoredTimelineEntry;
 use super::hex::Hex;
-use super::{Result, corrupt};
+use super::{NEWER_RECORD, Result, corrupt};
 
 #[derive(Encode, Decode)]
 #[cbor(map)]
@@ -219,7 +219,7 @@ pub(super) fn to_millis(time: Option<UnixMs>) -> Option<i64> {
 
 /// Parses an enum value from its name.
 pub(super) fn parse_name<T: FromStr>(name: &str) -> Result<T> {
-    name.parse().map_err(|_| corrupt("a name"))
+    name.parse().map_err(|_| NEWER_RECORD)
 }
 
 pub(super) fn to_cbor<T: Encode<()>>(value: &T) -> Vec<u8> {
@@ -227,6 +227,26 @@ pub(super) fn to_cbor<T: Encode<()>>(value: &T) -> Vec<u8> {
     // Writing to a vector cannot fail.
     minicbor::encode(value, &mut out).unwrap_or_default();
     out
+}
+
+/// Decodes a body. The decoder skips unknown fields at any depth, so they show as bytes that the result does not need.
+pub(super) fn from_cbor<'a, T: Decode<'a, ()> + Encode<()>>(what: &str, body: &'a [u8]) -> Result<T> {
+    let mut decoder = minicbor::Decoder::new(body);
+    let value: T = decoder.decode().map_err(|_| corrupt(what))?;
+    let mut known_bytes = ByteCount(0);
+    minicbor::encode(&value, &mut known_bytes).map_err(|_| corrupt(what))?;
+    if known_bytes.0 < decoder.position() { Err(NEWER_RECORD) } else { Ok(value) }
+}
+
+struct ByteCount(usize);
+
+impl minicbor::encode::Write for ByteCount {
+    type Error = std::convert::Infallible;
+
+    fn write_all(&mut self, bytes: &[u8]) -> std::result::Result<(), Self::Error> {
+        self.0 += bytes.len();
+        Ok(())
+    }
 }
 
 pub fn encode_delivery_body(delivery: &Delivery) -> Vec<u8> {
@@ -280,7 +300,7 @@ pub fn encode_delivery_body(delivery: &Delivery) -> Vec<u8> {
 }
 
 pub fn decode_delivery_body(body: &[u8], header: DeliveryHeader) -> Result<Delivery> {
-    let stored: StoredDelivery<'_> = minicbor::decode(body).map_err(|_| corrupt("a delivery"))?;
+    let stored: StoredDelivery<'_> = from_cbor("a delivery", body)?;
     Ok(Delivery {
         id: belfry_domain::DeliveryId(Key::from_bytes(stored.id.into())),
         notification: header.notification,
@@ -317,23 +337,20 @@ pub fn decode_delivery_body(body: &[u8], header: DeliveryHeader) -> Result<Deliv
         address_hash: stored.address_hash.0.into_owned(),
         original_address_hash: stored.original_address_hash.map(|hash| hash.0.into_owned()),
         device: DeviceApp::from_parts(stored.device_app, stored.device_environment),
-        last_reason: stored.last_reason.map(|reason| reason.decode()),
-        suppressed_at_accept: stored.suppressed_at_accept.map(|code| code.parse().unwrap_or(ReasonCode::Unrecognised)),
+        last_reason: stored.last_reason.map(|reason| reason.decode()).transpose()?,
+        suppressed_at_accept: stored.suppressed_at_accept.map(parse_name).transpose()?,
         manual_resolution: stored.manual_resolution.map(|resolution| ManualResolution {
             resolved_by: resolution.by.to_owned(),
             reason: resolution.reason.to_owned(),
         }),
         actions: stored.actions.unwrap_or_default().into_iter().map(StoredAction::decode).collect::<Result<_>>()?,
-        timeline: decode_timeline(stored.timeline, stored.omitted_entry_count.unwrap_or_default()),
+        timeline: decode_timeline(stored.timeline, stored.omitted_entry_count.unwrap_or_default())?,
     })
 }
 
-/// Decodes the timeline. Entries that only a newer version understands are omitted and counted.
-fn decode_timeline(stored_entries: Vec<StoredTimelineEntry<'_>>, omitted_count: u32) -> Timeline {
-    let stored_count = stored_entries.len();
-    let entries: Vec<_> = stored_entries.into_iter().filter_map(StoredTimelineEntry::into_entry).collect();
-    let unknown_count = u32::try_from(stored_count - entries.len()).unwrap_or(u32::MAX);
-    Timeline { entries, dropped_count: omitted_count.saturating_add(unknown_count) }
+fn decode_timeline(stored_entries: Vec<StoredTimelineEntry<'_>>, dropped_count: u32) -> Result<Timeline> {
+    let entries: Option<Vec<_>> = stored_entries.into_iter().map(StoredTimelineEntry::into_entry).collect();
+    Ok(Timeline { entries: entries.ok_or(NEWER_RECORD)?, dropped_count })
 }
 
 impl<'a> StoredReason<'a> {
@@ -341,10 +358,8 @@ impl<'a> StoredReason<'a> {
         Self { code: reason.code.name(), response: reason.detail.as_deref() }
     }
 
-    /// A code from a newer version is decoded as unrecognised.
-    pub fn decode(&self) -> Reason {
-        let code = self.code.parse().unwrap_or(ReasonCode::Unrecognised);
-        Reason { code, detail: self.response.map(str::to_owned) }
+    pub fn decode(&self) -> Result<Reason> {
+        Ok(Reason { code: parse_name(self.code)?, detail: self.response.map(str::to_owned) })
     }
 }
 

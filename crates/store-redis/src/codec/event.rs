@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use belfry_domain::delivery::{DeferReason, ParkReason, StateName};
+use belfry_domain::delivery::StateName;
 use belfry_domain::report::DeliveryReport;
 use belfry_domain::timeline::{ClaimRef, TimelineEntry, TimelineEvent};
 use belfry_domain::{State, UnixMs};
 use minicbor::bytes::ByteArray;
 use minicbor::{Decode, Encode};
 
-use super::delivery_body::{StoredReason, decode_notification_id, encode_notification_id};
+use super::delivery_body::{StoredReason, decode_notification_id, encode_notification_id, parse_name};
 use super::{Result, corrupt};
 
 /// A stored timeline entry: its kind, and whichever of the optional fields that kind uses. `by`, `text` and `flag` are
@@ -151,7 +151,7 @@ impl<'a> StoredTimelineEntry<'a> {
         let name = self.name.unwrap_or_default();
         let (by, text) = (to_owned_or_empty(self.by), to_owned_or_empty(self.text));
         let claim = || ClaimRef { worker: to_owned_or_empty(self.worker), fence: self.fence.unwrap_or_default() };
-        let decode_reason = || Some(self.reason.as_ref()?.decode());
+        let decode_reason = || self.reason.as_ref()?.decode().ok();
         let (send, flag) = (self.send.unwrap_or_default(), self.flag.unwrap_or_default());
         let event = match self.kind {
             RECEIVED => TimelineEvent::Received { entry_point: name.parse().ok()? },
@@ -205,11 +205,7 @@ pub fn decode_state(name: StateName, fence: u64, until: Option<i64>, reason: Opt
     Ok(match name {
         StateName::Scheduled => State::Scheduled { until: until()? },
         StateName::Queued => State::Queued,
-        // An unknown reason comes from a newer version. A deferral still ends at `until`, and a parked delivery still
-        // needs an operator.
-        StateName::Deferred => {
-            State::Deferred { until: until()?, reason: reason.parse().unwrap_or(DeferReason::Retry) }
-        }
+        StateName::Deferred => State::Deferred { until: until()?, reason: parse_name(reason)? },
         StateName::Sending => State::Sending { fence },
         StateName::Accepted => State::Accepted,
         StateName::Delivered => State::Delivered,
@@ -220,6 +216,6 @@ pub fn decode_state(name: StateName, fence: u64, until: Option<i64>, reason: Opt
         StateName::Cancelled => State::Cancelled,
         StateName::Superseded => State::Superseded,
         StateName::Unknown => State::Unknown,
-        StateName::Parked => State::Parked { reason: reason.parse().unwrap_or(ParkReason::UnrecognisedAnswer) },
+        StateName::Parked => State::Parked { reason: parse_name(reason)? },
     })
 }

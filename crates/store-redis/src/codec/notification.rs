@@ -10,9 +10,9 @@ use belfry_domain::{Key, NotificationId, UnixMs};
 use minicbor::bytes::ByteArray;
 use minicbor::{Decode, Encode};
 
-use super::delivery_body::{decode_notification_id, encode_notification_id, parse_name, to_cbor, to_millis};
+use super::delivery_body::{decode_notification_id, encode_notification_id, from_cbor, parse_name, to_cbor, to_millis};
 use super::hex::Hex;
-use super::{Result, corrupt};
+use super::{NEWER_RECORD, Result};
 
 #[derive(Encode, Decode)]
 #[cbor(map)]
@@ -167,7 +167,7 @@ pub fn encode_notification_body(notification: &Notification) -> Vec<u8> {
 
 /// Decodes a notification's body. `fingerprint` is the hash of the whole request, which is stored in the header.
 pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Notification> {
-    let stored: StoredNotification<'_> = minicbor::decode(body).map_err(|_| corrupt("a notification"))?;
+    let stored: StoredNotification<'_> = from_cbor("a notification", body)?;
     let decode_part = |part: StoredFingerprintPart<'_>| (part.pointer.to_owned(), part.hash.0.into_owned());
     let to_owned = |text: Option<&str>| text.map(str::to_owned);
     Ok(Notification {
@@ -201,8 +201,8 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
             .excluded_devices
             .unwrap_or_default()
             .into_iter()
-            .filter_map(StoredExcludedDevice::decode)
-            .collect(),
+            .map(StoredExcludedDevice::decode)
+            .collect::<Result<_>>()?,
         digest_key: to_owned(stored.digest),
         requested_by: to_owned(stored.requested_by),
         event_id: to_owned(stored.event_id),
@@ -213,7 +213,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
             Some(2) => MessageIdVersion::V2,
             Some(3) => MessageIdVersion::V2LoginCode,
             // Reject an unknown version: guessing could give two attempts of one send different Message-IDs.
-            Some(_) => return Err(corrupt("a Message-ID version")),
+            Some(_) => return Err(NEWER_RECORD),
         },
         digest_items: stored.digest_item_ids.unwrap_or_default().into_iter().map(decode_notification_id).collect(),
     })
@@ -240,13 +240,12 @@ impl<'a> StoredExcludedDevice<'a> {
         }
     }
 
-    /// Returns `None` for a reason that only a newer version knows.
-    fn decode(self) -> Option<SkippedDevice> {
+    fn decode(self) -> Result<SkippedDevice> {
         let Self { device, kind, reason, since } = self;
-        Some(SkippedDevice {
+        Ok(SkippedDevice {
             device_id: device.to_owned(),
-            channel: kind.parse().ok()?,
-            reason: reason.parse().ok()?,
+            channel: parse_name(kind)?,
+            reason: parse_name(reason)?,
             since: UnixMs(since),
         })
     }

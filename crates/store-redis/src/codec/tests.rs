@@ -147,10 +147,7 @@ fn recipient_and_excluded_devices_round_trip_and_take_no_space_when_absent() {
     let (mut value, _) = stored_values(&with_recipient);
     let offset = value.windows(4).position(|part| part == b"dead").unwrap();
     value[offset..offset + 4].copy_from_slice(b"lost");
-    assert_eq!(
-        read_notification(&value).unwrap().notification.skipped_devices,
-        with_recipient.notification.skipped_devices[1..]
-    );
+    assert_eq!(read_notification(&value).err(), Some(NEWER_RECORD));
 }
 
 #[test]
@@ -319,7 +316,7 @@ fn every_delivery_field_round_trips() {
 }
 
 #[test]
-fn fields_added_by_a_newer_version_are_skipped() {
+fn fields_added_by_a_newer_version_are_noticed() {
     let delivery = &sample_new_notification().deliveries[0];
     let body = encode_body(delivery);
     // Append one entry to the CBOR map: key 99 with the value "new".
@@ -330,14 +327,12 @@ fn fields_added_by_a_newer_version_are_skipped() {
         [&[0xa0 + u8::try_from(field_count).unwrap() + 1][..], map_entries, &[0x18, 99, 0x63], b"new"].concat();
     let value = EncodedDelivery::new(delivery, 0, None).unwrap().value;
     let body_offset = value.len() - body.len();
-    let decoded =
-        read_delivery(&[&[0; DELIVERY_PREFIX_LEN][..], &value[..body_offset], &newer_body].concat()).unwrap().delivery;
-    assert_eq!(decoded, *delivery);
+    let decoded = read_delivery(&[&[0; DELIVERY_PREFIX_LEN][..], &value[..body_offset], &newer_body].concat());
+    assert_eq!(decoded.err(), Some(NEWER_RECORD));
 }
 
-/// When running beside a newer version, values that this version does not know must not prevent decoding.
 #[test]
-fn unknown_kinds_reasons_and_codes_do_not_prevent_decoding() {
+fn unknown_kinds_reasons_and_nested_fields_are_noticed() {
     let mut delivery = sample_new_notification().deliveries.remove(0);
     let created_at = delivery.created_at;
     let reason = Reason::new(ReasonCode::RateLimited);
@@ -345,23 +340,18 @@ fn unknown_kinds_reasons_and_codes_do_not_prevent_decoding() {
     delivery.timeline.push(created_at, TimelineEvent::Redriven { actor: "key \"night\"".into() });
     delivery.last_reason = Some(reason.clone());
     delivery.state = State::Parked { reason: ParkReason::Drift };
-    let mut value = EncodedDelivery::new(&delivery, 0, None).unwrap().value;
-    let replace_bytes = |value: &mut Vec<u8>, from: &[u8], to: &[u8]| {
-        assert_eq!(from.len(), to.len());
-        let offset = value.windows(from.len()).position(|part| part == from).unwrap();
-        value[offset..offset + to.len()].copy_from_slice(to);
-    };
-    replace_bytes(&mut value, b"rate_limited", b"rate_by_moon");
-    replace_bytes(&mut value, b"drift", b"storm");
-    // Key 1 holds an entry's kind. Replace the lookup kind (5) with one that does not exist yet.
-    replace_bytes(&mut value, &[0x01, 0x05], &[0x01, 0x17]);
-    let decoded = read_delivery(&[&[0; DELIVERY_PREFIX_LEN][..], &value].concat()).unwrap().delivery;
-    assert_eq!(decoded.last_reason.unwrap().code, ReasonCode::Unrecognised);
-    assert_eq!(decoded.state, State::Parked { reason: ParkReason::UnrecognisedAnswer });
-    let entries: Vec<_> = decoded.timeline.entries.iter().map(|entry| entry.event.clone()).collect();
-    assert_eq!(
-        entries,
-        [delivery.timeline.entries[0].event.clone(), TimelineEvent::Redriven { actor: "key \"night\"".into() }]
-    );
-    assert_eq!(decoded.timeline.dropped_count, 1);
+    let value = [&[0; DELIVERY_PREFIX_LEN][..], &EncodedDelivery::new(&delivery, 0, None).unwrap().value].concat();
+    assert_eq!(read_delivery(&value).unwrap().delivery, delivery);
+    let replacements: [(&[u8], &[u8]); 4] = [
+        (b"rate_limited", b"rate_by_moon"),
+        (b"drift", b"storm"),
+        // Key 1 holds an entry's kind, and 5 is a lookup. Key 12 holds its result.
+        (&[1, 5, 12], &[1, 23, 12]),
+        (&[1, 5, 12], &[1, 5, 23]),
+    ];
+    for (known, unknown) in replacements {
+        let offset = value.windows(known.len()).position(|part| part == known).unwrap();
+        let newer_value = [&value[..offset], unknown, &value[offset + known.len()..]].concat();
+        assert_eq!(read_delivery(&newer_value).err(), Some(NEWER_RECORD), "{unknown:?}");
+    }
 }

@@ -18,5 +18,10 @@ local function find()
   return found
 end
 
-local verbs = { write = write, find = find }
+-- KEYS: recipient.
+local function remove()
+  return call('DEL', KEYS[1])
+end
+
+local verbs = { write = write, remove = remove, find = find }
 return { verbs[ARGV[1]]() }

@@ -80,5 +80,10 @@ local function list()
   return ${reply.STALE}
 end
 
-local verbs = { put = put, lift = lift, find = find, list = list }
+-- KEYS: address, list. ARGV[2]: the field. Returns the stored value, or an empty string.
+local function get()
+  return call('HGET', KEYS[1], ARGV[2]) or ''
+end
+
+local verbs = { get = get, put = put, lift = lift, find = find, list = list }
 return { verbs[ARGV[1]]() }

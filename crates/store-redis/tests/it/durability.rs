@@ -117,7 +117,7 @@ async fn fsynced_writes_survive_a_kill() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_newer_server_supports_fsync_durability_with_appendfsync_everysec() {
-    let Some(options) = valkey_options() else { return };
+    let options = valkey_options();
     let mut server =
         RedisServer::start(options.with_config_line("appendonly yes").with_config_line("appendfsync everysec"));
     let script_client =

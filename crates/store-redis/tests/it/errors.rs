@@ -273,9 +273,7 @@ fn real_server_errors_match_known_texts() {
 
 #[test]
 fn valkey_errors_match_known_texts() {
-    if let Some(options) = valkey_options() {
-        provoke_on_single_server(options);
-    }
+    provoke_on_single_server(valkey_options());
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn the_documented_acl_has_exactly_the_required_commands() {
 
 #[tokio::test]
 async fn health_check_and_script_errors_name_the_refused_command() {
-    for options in [RedisOptions::default()].into_iter().chain(valkey_options()) {
+    for options in [RedisOptions::default(), valkey_options()] {
         let server = RedisServer::start(options.with_config_line("rename-command HVALS \"\""));
         let url = format!("redis://belfry:word@{}", server.address());
         let () = server.query(&["ACL", "SETUSER", "belfry", "on", ">word", "~*", "&*", "+@all", "-hsetnx", "-lpop"]);

@@ -87,11 +87,12 @@ pub fn client_settings(url: &str, durability: Durability) -> RedisClientSettings
 /// Retries `call` until it succeeds. Panics after `timeout`.
 pub async fn retry_until_ok<T>(timeout: Duration, mut call: impl AsyncFnMut() -> Result<T, StoreError>) -> T {
     let deadline = std::time::Instant::now() + timeout;
+    let mut poll_interval = tokio::time::interval(Duration::from_millis(5));
     loop {
         match call().await {
             Ok(value) => return value,
             Err(error) => assert!(std::time::Instant::now() < deadline, "no success within {timeout:?}: {error}"),
         }
-        tokio::task::yield_now().await;
+        poll_interval.tick().await;
     }
 }

@@ -94,7 +94,7 @@ impl ReadQueries<'_> {
         let mut records = Vec::with_capacity(seqs.len());
         for seq in seqs {
             match self.export_record(*seq) {
-                Err(DbError::Corrupt(_)) => {}
+                Err(DbError::Corrupt(_) | DbError::Newer(_)) => {}
                 whole => records.extend(whole?),
             }
         }

@@ -29,6 +29,7 @@ const CELLS_GLOBAL: &str = "belfry cells";
 /// Marks the strings at the top level of a message's data as table cells. Their parsed values are stored when the
 /// request is accepted, so rendering does not depend on how a later release parses tables.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
 pub struct Cells {
     /// The parsed value of each cell that is not plain text, by column name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

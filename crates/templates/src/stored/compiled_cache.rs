@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, Weak};
 
-use belfry_core::ports::StoreError;
 use tokio::sync::Semaphore;
 
 use super::{Result, lock};
@@ -59,7 +58,7 @@ impl CompiledCache {
         let bytes = BYTES_PER_VERSION + BYTES_PER_SOURCE_BYTE * files.total_bytes();
         let catalog = match crate::compile_stored(files) {
             Ok(template) => Arc::new(TemplateCatalog::new(vec![Arc::new(template)])),
-            Err(TemplateImportError::TimedOut(reason)) => return Err(StoreError::Unavailable(reason)),
+            Err(TemplateImportError::Retryable(error)) => return Err(error),
             Err(TemplateImportError::Invalid(_)) => return Ok(None),
         };
         lock(&self.entries).insert(version, Arc::clone(&catalog), bytes);

@@ -169,7 +169,11 @@ impl StoredTemplates {
     /// # Errors
     /// [`StoreError`].
     pub async fn purge(&self, owner: &Owner, name: &str) -> Result<()> {
-        let record = self.pointers.update_as(owner, name, Option::<TemplateRecord>::take).await?;
+        let record = match self.pointers.update_as(owner, name, Option::<TemplateRecord>::take).await {
+            // The list of versions cannot be read, so they stay in the store, unreferenced.
+            Err(StoreError::Newer(_)) => return self.pointers.remove(owner, name).await.map(drop),
+            record => record?,
+        };
         self.delete_versions(owner, &record.unwrap_or_default().versions).await
     }
 

@@ -26,9 +26,9 @@ use belfry_core::ports::installation::InstallationStore;
 use belfry_domain::Key;
 use tokio::sync::watch;
 
-use crate::TemplateCatalog;
 use crate::files::TemplateFiles;
 use crate::folder::is_valid_template_name;
+use crate::{TemplateCatalog, TemplateImportError};
 use authoring::AuthoringLimiter;
 use compiled_cache::CompiledCache;
 use record::LivePointer;
@@ -136,7 +136,10 @@ impl StoredTemplates {
         }
         let load_files = async {
             let snapshot = self.installation.get_template(version).await?;
-            Ok(snapshot.and_then(|snapshot| TemplateFiles::import(&snapshot).ok()))
+            match snapshot.as_ref().map(TemplateFiles::import).transpose() {
+                Err(TemplateImportError::Retryable(error)) => Err(error),
+                files => Ok(files.unwrap_or_default()),
+            }
         };
         Box::pin(self.compiled.load(version, load_files)).await
     }

@@ -1,7 +1,8 @@
 //! A template's record: its history and which version is live. It is one document, so every change is atomic.
 
 use belfry_core::crypto::vault::Document;
-use belfry_domain::{ChannelKind, UnixMs};
+use belfry_core::ports::StoreError;
+use belfry_domain::{ChannelKind, Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of versions in a template's history.
@@ -58,6 +59,10 @@ impl Document for TemplateRecord {
 impl Document for LivePointer {
     fn retain_until(&self) -> Option<UnixMs> {
         None
+    }
+
+    fn decode(json: &[u8]) -> Result<(Key, Self), StoreError> {
+        TemplateRecord::decode(json).map(|(key, record)| (key, Self { live: record.live }))
     }
 }
 

@@ -12,13 +12,6 @@ pub fn python() -> String {
     std::env::var("BELFRY_TEST_PYTHON").unwrap_or_else(|_| "python3".to_owned())
 }
 
-/// Whether the interpreter can verify DKIM. Panics if `BELFRY_TEST_PYTHON` names one that cannot.
-pub fn can_verify_dkim() -> bool {
-    let has_modules = Command::new(python()).args(["-c", "import dkim, nacl"]).output().unwrap().status.success();
-    assert!(has_modules || std::env::var("BELFRY_TEST_PYTHON").is_err(), "BELFRY_TEST_PYTHON lacks dkimpy and pynacl");
-    has_modules
-}
-
 /// Returns the values that Python's parser should find in `mail`. `key` is the local part of its `Message-ID`.
 pub fn expected_fields(name: &str, key: Key, mail: &EmailMessage) -> Value {
     let mailboxes_json = |mailboxes: &[Mailbox]| -> Value {

@@ -14,14 +14,18 @@ impl Cluster {
     /// Starts the cluster, which takes about two seconds: Redis keeps a new primary read-only for that long, and has no
     /// setting for it.
     pub fn start() -> Self {
+        Self::start_with(&RedisOptions::default().with_config_line("cluster-node-timeout 2000"))
+    }
+
+    pub fn start_with(options: &RedisOptions) -> Self {
         let bus_ports: [u16; 3] = free_ports();
         let servers: Vec<RedisServer> = bus_ports
             .iter()
             .map(|bus_port| {
-                let options = RedisOptions::default()
+                let options = options
+                    .clone()
                     .with_config_line("cluster-enabled yes")
                     .with_config_line("cluster-config-file nodes.conf")
-                    .with_config_line("cluster-node-timeout 2000")
                     .with_config_line(&format!("cluster-port {bus_port}"));
                 RedisServer::start(options)
             })

@@ -7,7 +7,7 @@ pub mod shared;
 pub mod valkey;
 
 pub use server::RedisServer;
-pub use shared::{shared, shared_cluster, shared_valkey};
+pub use shared::{shared, shared_cluster, shared_valkey, unique_prefix};
 
 /// Returns an `instance_id` for `RedisStore::new` that is unique within this process.
 pub fn unique_instance_id() -> u64 {

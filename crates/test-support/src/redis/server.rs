@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write as _};
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::Duration;
@@ -21,12 +22,12 @@ pub const REDIS_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_START_ATTEMPTS: usize = 5;
 
 /// Starts the server and prints its pid. When stdin yields a line or closes, kills the server and deletes its folder,
-/// unless that line is `keep`.
+/// unless that line is `keep`. With `OWNER_PID`, waits for that process to exit instead of reading stdin.
 const WATCHDOG_SCRIPT: &str = "\
 folder=$1; shift
 \"$@\" >>\"$folder/log\" 2>&1 </dev/null &
 echo $!
-read -r word
+if [ -n \"$OWNER_PID\" ]; then tail -f -s 0.2 --pid=\"$OWNER_PID\" /dev/null >/dev/null; else read -r word; fi
 kill -9 $! 2>/dev/null
 wait
 [ \"$word\" = keep ] || rm -rf \"$folder\"";
@@ -43,6 +44,8 @@ pub struct RedisOptions {
     pub environment: Vec<(String, String)>,
     /// Whether the server's clock can be stepped.
     pub has_fake_clock: bool,
+    /// The process with which the server exits, if it outlives its test. Such a server must not be dropped.
+    pub owner_pid: Option<u32>,
 }
 
 impl Default for RedisOptions {
@@ -61,6 +64,7 @@ impl Default for RedisOptions {
             .to_vec(),
             environment: Vec::new(),
             has_fake_clock: false,
+            owner_pid: None,
         }
     }
 }
@@ -71,6 +75,10 @@ impl RedisOptions {
     #[must_use]
     pub fn with_fake_clock(self) -> Self {
         Self { has_fake_clock: true, ..self }
+    }
+
+    pub(super) fn with_owner(self, pid: u32) -> Self {
+        Self { owner_pid: Some(pid), ..self }
     }
 
     /// Appends `line` to the configuration, where it overrides earlier lines.
@@ -127,6 +135,10 @@ impl RedisServer {
             fs::write(&config_path, base_config + &self.options.config_lines.join("\n") + "\n").unwrap();
         }
         let mut watchdog = Command::new("sh");
+        if let Some(pid) = self.options.owner_pid {
+            // nextest kills the process group of a test that times out.
+            watchdog.env("OWNER_PID", pid.to_string()).process_group(0);
+        }
         if self.options.has_fake_clock {
             self.step_clock(0);
             watchdog
@@ -242,7 +254,9 @@ impl RedisServer {
 
 impl Drop for RedisServer {
     fn drop(&mut self) {
-        self.kill();
+        if self.options.owner_pid.is_none() {
+            self.kill();
+        }
     }
 }
 
@@ -277,7 +291,7 @@ fn data_survives_a_kill_and_drop_cleans_up() {
 
 #[test]
 fn server_clock_can_be_stepped_forward_and_back() {
-    let Some(options) = super::valkey::valkey_options() else { return };
+    let options = super::valkey::valkey_options();
     let server = RedisServer::start(options.with_fake_clock());
     let server_time = || {
         let [seconds, _]: [i64; 2] = server.query(&["TIME"]);
@@ -304,4 +318,16 @@ fn the_watchdog_kills_a_server_that_is_never_dropped() {
     assert!(!is_running(pid));
     assert!(!server.folder().exists());
     server.process = None;
+}
+
+#[test]
+fn a_server_with_an_owner_outlives_its_test_and_exits_with_the_owner() {
+    let mut owner = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+    let mut server = RedisServer::start(RedisOptions::default().with_owner(owner.id()));
+    let mut process = server.process.take().unwrap();
+    process.watchdog_stdin = None;
+    assert_eq!(server.query::<Option<String>>(&["BLPOP", "empty", "0.3"]), None);
+    owner.wait().unwrap();
+    process.watchdog.wait().unwrap();
+    assert!(!is_running(process.pid));
 }

@@ -221,7 +221,7 @@ impl Definitions {
 
     /// Deletes a stored workflow. Its runs continue, and new triggers use the folder's workflow of that name, if any.
     pub async fn delete(&self, owner: &Owner, name: &str) -> Result<DeleteResult> {
-        let was_stored = self.stored.update(owner, name, |stored| stored.take().is_some()).await?;
+        let was_stored = self.stored.remove(owner, name).await?;
         lock(&self.channels).remove(owner);
         Ok(match (was_stored, self.folder().get(name)) {
             (true, _) => DeleteResult::Deleted,
@@ -237,7 +237,12 @@ impl Definitions {
         let by_class = match cached {
             Some((by_class, _)) => by_class,
             None => {
-                let by_class = Arc::new(channels_by_class(&self.list(owner).await?));
+                let workflows = match self.list(owner).await {
+                    // People must be able to see and change their preferences whatever a workflow uses.
+                    Err(StoreError::Newer(_)) => self.list_except_newer(owner).await?,
+                    workflows => workflows?,
+                };
+                let by_class = Arc::new(channels_by_class(&workflows));
                 lock(&self.channels).insert(owner.clone(), (by_class.clone(), now + MAX_STALENESS));
                 by_class
             }
@@ -246,6 +251,20 @@ impl Definitions {
         Ok(step_channels
             .flat_map(|channel| channel.map_or_else(|| class.channels.clone(), |channel| vec![channel]))
             .collect())
+    }
+
+    /// Returns the folder's workflows, and the stored ones that this version can read.
+    async fn list_except_newer(&self, owner: &Owner) -> Result<Vec<CurrentWorkflow>> {
+        let mut workflows: Vec<CurrentWorkflow> = self.folder().workflows().map(from_folder).collect();
+        // Concurrent saves can exceed the limit slightly.
+        for key in self.vault.documents.list_document_keys(self.stored.list_key(owner), None, 2 * MAX_WORKFLOWS).await?
+        {
+            match self.vault.get(key).await.and_then(|stored| stored.map(StoredWorkflow::into_current).transpose()) {
+                Err(StoreError::Newer(_)) => {}
+                workflow => workflows.extend(workflow?),
+            }
+        }
+        Ok(workflows)
     }
 
     async fn store_version(&self, owner: &Owner, workflow: &Arc<Workflow>) -> Result<()> {
@@ -282,9 +301,10 @@ fn from_folder(workflow: &Arc<Workflow>) -> CurrentWorkflow {
     CurrentWorkflow { workflow: workflow.clone(), last_change: None }
 }
 
+/// Compiles a stored definition. It was valid when it was saved, so an error means that a newer version allows more.
 fn compile(name: &str, definition: Definition) -> Result<Arc<Workflow>> {
     let workflow = Workflow::new(name, definition);
-    workflow.map(Arc::new).map_err(|_| StoreError::Corrupt("a stored workflow definition is not valid".into()))
+    workflow.map(Arc::new).map_err(|_| StoreError::Newer("a workflow definition"))
 }
 
 fn version_key(owner: &Owner, name: &str, version: Key) -> Key {

@@ -1,10 +1,11 @@
 //! The stored form of a run. It is binary because millions of runs may be stored in Redis while they wait in a delay.
 
+use belfry_core::ports::StoreError;
 use belfry_domain::workflow::{RunState, TriggerId};
 use belfry_domain::{Key, UnixMs};
 
 use super::record::Run;
-use crate::records::Record;
+use crate::records::{Record, Result};
 
 /// The format version, which is the first byte of a stored run.
 const FORMAT_VERSION: u8 = 1;
@@ -34,9 +35,19 @@ impl Record for Run {
         bytes
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    fn decode(bytes: &[u8]) -> Result<Self> {
+        if bytes.starts_with(b"{") {
+            return Err(StoreError::Corrupt("a JSON record in place of a run".into()));
+        }
+        // Records are authenticated when they are decrypted, so an unknown version, flag or tag is not damage.
+        Self::from_bytes(bytes).ok_or(StoreError::Newer("a workflow run"))
+    }
+}
+
+impl Run {
+    fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (&[format, flags, recipient_length], rest) = bytes.split_first_chunk::<3>()?;
-        if format != FORMAT_VERSION {
+        if format != FORMAT_VERSION || flags & !(BULK_FLAG | DISCARDED_FLAG | UUID_FLAG) != 0 {
             return None;
         }
         let (item_count, rest) = rest.split_first_chunk::<2>()?;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::workflow::{ActionResult, RunError, SendStep, StepKind};
@@ -141,14 +142,15 @@ impl WorkflowService {
     }
 
     /// Accepts notifications of one caller.
-    async fn accept_batch(&self, sends: Vec<PendingSend>) -> Result<(Vec<ActiveRun>, Vec<Lane>)> {
+    async fn accept_batch(&self, mut sends: Vec<PendingSend>) -> Result<(Vec<ActiveRun>, Vec<Lane>)> {
         let Some(caller) = sends.first().map(|send| send.run.trigger.caller()) else { return Ok(Default::default()) };
-        let recipient_ids: BTreeSet<String> = sends.iter().map(|send| send.run.recipient().to_owned()).collect();
-        let recipients = self.deps.intake.load_stored_recipients(&caller, recipient_ids).await?;
-        let template_names: BTreeSet<&str> =
-            sends.iter().filter_map(|send| Some(send.send_step()?.1.template.as_str())).collect();
-        let template_names: BTreeSet<String> = template_names.into_iter().map(str::to_owned).collect();
-        let templates = self.load_templates(&caller, template_names).await?.with_render_cache();
+        let (recipients, templates) = match self.load_send_inputs(&caller, &sends).await {
+            Err(StoreError::Newer(_)) => {
+                sends = self.retain_loadable_sends(&caller, sends).await;
+                self.load_send_inputs(&caller, &sends).await?
+            }
+            inputs => inputs?,
+        };
         let (mut candidates, mut valid_sends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
         for (index, send) in sends.into_iter().enumerate() {
             // Yield regularly: preparing all these sends takes as long as serving many API requests, and sockets may
@@ -184,6 +186,32 @@ impl WorkflowService {
             runs.extend(run?);
         }
         Ok((runs, lanes))
+    }
+
+    async fn load_send_inputs(
+        &self,
+        caller: &Caller,
+        sends: &[PendingSend],
+    ) -> Result<(StoredRecipients, LoadedTemplates)> {
+        let recipient_ids: BTreeSet<String> = sends.iter().map(|send| send.run.recipient().to_owned()).collect();
+        let recipients = self.deps.intake.load_stored_recipients(caller, recipient_ids).await?;
+        let template_names: BTreeSet<&str> =
+            sends.iter().filter_map(|send| Some(send.send_step()?.1.template.as_str())).collect();
+        let template_names: BTreeSet<String> = template_names.into_iter().map(str::to_owned).collect();
+        let templates = self.load_templates(caller, template_names).await?.with_render_cache();
+        Ok((recipients, templates))
+    }
+
+    /// Omits and reports the sends whose recipient or template cannot be loaded, so that they do not block the others.
+    async fn retain_loadable_sends(&self, caller: &Caller, sends: Vec<PendingSend>) -> Vec<PendingSend> {
+        let mut loadable_sends = Vec::new();
+        for send in sends {
+            match self.load_send_inputs(caller, std::slice::from_ref(&send)).await {
+                Ok(_) => loadable_sends.push(send),
+                Err(error) => self.records.report(error),
+            }
+        }
+        loadable_sends
     }
 
     /// Loads the caller's published versions of these templates. A step with inline content has the empty name.

@@ -7,12 +7,21 @@ use belfry_core::policy::regions::Regions;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::{MAX_SUBSCRIBER_CHANGES, MAX_TOPIC_PAGE_SIZE, SubscriberChanges, TopicStore};
-use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems};
+use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::Node;
+use belfry_service::request::object::{Field, RequestObject as _, request};
+use belfry_service::request::rules;
 
-/// The members of a request that changes a topic's subscribers.
-pub const SUBSCRIBER_CHANGE_MEMBERS: &[&str] = &["add", "remove"];
+request! {
+    /// Recipient IDs to subscribe and to unsubscribe, at most 1,000 in total. Requires at least one of the two lists, and
+    /// no ID can be in both.
+    pub struct SubscriberChangesRequest as SubscriberChanges {
+        /// The recipients to subscribe. They do not have to be stored yet.
+        pub add: Field<Vec<Option<String>>> = sparse_list(MAX_SUBSCRIBER_CHANGES, string(parse_id)),
+        /// The recipients to unsubscribe.
+        pub remove: Field<Vec<Option<String>>> = sparse_list(MAX_SUBSCRIBER_CHANGES, string(parse_id)),
+    }
+}
 
 /// Whether the recipient subscribes to the topic or has muted it.
 ///
@@ -50,50 +59,31 @@ pub fn read_subscriber_changes(
     tenant: &str,
     regions: &Regions,
 ) -> Result<SubscriberChanges, Vec<FieldProblem>> {
-    let mut problems = Problems::default();
-    let Some(request) = ObjectReader::open(node, "", SUBSCRIBER_CHANGE_MEMBERS, &mut problems) else {
-        return Err(problems.into_sorted());
-    };
-    if !request.has("add") && !request.has("remove") {
-        problems.add("/add", "is required when `remove` is not given");
-    }
-    let (add, remove) = (read_ids(&request, "add", &mut problems), read_ids(&request, "remove", &mut problems));
-    let total_count = add.len() + remove.len();
-    if total_count > MAX_SUBSCRIBER_CHANGES {
-        let detail =
-            format!("must contain at most {MAX_SUBSCRIBER_CHANGES} items together with `add`, got {total_count}");
-        problems.add("/remove", detail);
-    }
-    for (pointer, id) in &add {
-        if let Some(home_region) = regions.intent_home(tenant, Some(id)) {
-            problems.add(
-                pointer,
-                format!("belongs to region {}; subscribe this recipient at {}", home_region.region, home_region.url),
-            );
+    SubscriberChangesRequest::parse_with(node, |mut request, problems| {
+        if !request.add.is_present() && !request.remove.is_present() {
+            problems.add("/add", "is required when `remove` is not given");
         }
-    }
-    let added_ids: BTreeSet<String> = add.into_iter().map(|(_, id)| id).collect();
-    for (pointer, _) in remove.iter().filter(|(_, id)| added_ids.contains(id)) {
-        problems.add(pointer, "is also in `add`");
-    }
-    if !problems.is_empty() {
-        return Err(problems.into_sorted());
-    }
-    let removed_ids: BTreeSet<String> = remove.into_iter().map(|(_, id)| id).collect();
-    Ok(SubscriberChanges { add: added_ids.into_iter().collect(), remove: removed_ids.into_iter().collect() })
-}
-
-/// Returns the valid recipient ids of a list, each paired with its JSON pointer.
-fn read_ids(request: &ObjectReader<'_, '_>, name: &str, problems: &mut Problems) -> Vec<(String, String)> {
-    let mut ids = Vec::new();
-    for (pointer, item) in request.list(name, MAX_SUBSCRIBER_CHANGES, problems) {
-        match item.text() {
-            Some(id) if is_valid_id(id) => ids.push((pointer, id.to_owned())),
-            Some(_) => problems.add(pointer, INVALID_ID_MESSAGE),
-            None => problems.add(pointer, "must be a string"),
+        let add = Vec::from_iter(rules::valid_items(request.add.take(problems).unwrap_or_default()));
+        let remove = Vec::from_iter(rules::valid_items(request.remove.take(problems).unwrap_or_default()));
+        let total_count = add.len() + remove.len();
+        if total_count > MAX_SUBSCRIBER_CHANGES {
+            let detail =
+                format!("must contain at most {MAX_SUBSCRIBER_CHANGES} items together with `add`, got {total_count}");
+            problems.add("/remove", detail);
         }
-    }
-    ids
+        for (index, id) in &add {
+            if let Some(home) = regions.intent_home(tenant, Some(id)) {
+                let detail = format!("belongs to region {}; subscribe this recipient at {}", home.region, home.url);
+                problems.add(format!("/add/{index}"), detail);
+            }
+        }
+        let added_ids: BTreeSet<String> = add.into_iter().map(|(_, id)| id).collect();
+        for (index, _) in remove.iter().filter(|(_, id)| added_ids.contains(id)) {
+            problems.add(format!("/remove/{index}"), "is also in `add`");
+        }
+        let removed_ids: BTreeSet<String> = remove.into_iter().map(|(_, id)| id).collect();
+        Some(SubscriberChanges { add: added_ids.into_iter().collect(), remove: removed_ids.into_iter().collect() })
+    })
 }
 
 #[cfg(test)]

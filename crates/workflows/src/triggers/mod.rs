@@ -17,5 +17,8 @@ pub use belfry_service::workflows::TriggerTarget;
 pub use cancellation::{CancelCounts, CancelOutcome, MAX_CANCELLED_RECIPIENTS};
 pub use fan_out::MAX_SMALL_AUDIENCE;
 pub use record::TOPIC_NOTIFICATION_WORKFLOW;
-pub use request::{CancelRequest, MAX_DATA_BYTES, MAX_RECIPIENTS, MAX_TOPICS, SINGLE_INTENT_MEMBERS, TRIGGER_MEMBERS};
+pub use request::{
+    CancelRequest, MAX_DATA_BYTES, MAX_RECIPIENTS, MAX_TOPICS, NewTopicNotification, NewTrigger,
+    NewWorkflowCancellation,
+};
 pub use status::TriggerStatus;

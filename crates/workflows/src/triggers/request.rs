@@ -3,10 +3,14 @@
 use std::collections::BTreeSet;
 
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
-use belfry_domain::ChannelKind;
-use belfry_service::accept::submission::{MAX_NAME_CHARS, REQUEST_MEMBERS};
-use belfry_service::request::fields::{FieldProblem, ObjectReader, Problems, read_text, single_line};
-use belfry_service::request::json::{MAX_DEPTH, Node, Value};
+use belfry_service::accept::channels::channel_list;
+use belfry_service::accept::request::NewNotification;
+use belfry_service::accept::submission::MAX_NAME_CHARS;
+use belfry_service::request::fields::{FieldProblem, Problems};
+use belfry_service::request::json::{MAX_DEPTH, Node};
+use belfry_service::request::object::{Field, RequestObject as _, members, request, require_object};
+use belfry_service::request::rules;
+use belfry_service::request::schema::{Components, Kind, Object, named_schema, without};
 
 use super::audience::Audience;
 use super::record::TopicNotification;
@@ -20,11 +24,72 @@ pub const MAX_DATA_BYTES: usize = 128 * 1024;
 /// the data.
 const MAX_DATA_DEPTH: usize = MAX_DEPTH - 4;
 
-pub const TRIGGER_MEMBERS: &[&str] = &["to", "actor", "exclude", "data", "brand", "cancel_key"];
 /// Request fields that apply only to a single-recipient notification, and so are not allowed in a topic notification.
-pub const SINGLE_INTENT_MEMBERS: &[&str] = &["to", "unique", "intent_at"];
-/// Fields of a topic notification that are parsed here. The others are copied to each recipient's notification.
-const INTERPRETED_MEMBERS: &[&str] = &["class", "template", "channels", "data", "brand", "actor", "exclude"];
+const SINGLE_INTENT_MEMBERS: &[&str] = &["to", "unique", "intent_at"];
+/// The fields of a trigger that a topic notification has too.
+const EXCLUSION_MEMBERS: [&str; 2] = ["actor", "exclude"];
+
+request! {
+    /// A request to run a workflow once for each person in an audience.
+    pub struct NewTrigger {
+        pub to: Field<TriggerAudience> = nested::<TriggerAudience>().required(),
+        /// The recipient who caused the event. They get no run.
+        pub actor: Option<String> = identifier(parse_id).doc_pattern(ID_PATTERN),
+        /// Other recipients who get no run.
+        pub exclude: Vec<String> = list(MAX_RECIPIENTS, identifier(parse_id)),
+        /// The data for the workflow's templates, conditions and keys. At most 128 KiB.
+        pub data: Option<String> = custom(Kind::Object, read_data),
+        /// The id of a stored brand. Every message of the trigger uses the brand as it is now.
+        pub brand: Option<String> = text(MAX_NAME_CHARS),
+        /// Your name for cancelling the trigger's runs later. Several triggers can share one.
+        pub cancel_key: Field<String> = text(MAX_NAME_CHARS),
+    }
+
+    /// At least one topic or recipient. A person who is reached in several ways gets one run.
+    pub struct TriggerAudience {
+        pub topics: Vec<String> = list(MAX_TOPICS, identifier(parse_id)),
+        /// Recipient ids. An invalid one is reported in the trigger's status and does not affect the others.
+        pub recipients: Vec<Option<String>> =
+            sparse_list(MAX_RECIPIENTS, custom(Kind::String, |node, _| parse_id(node.text()?).ok())),
+    }
+
+    /// The fields of a topic notification that become a trigger and its step. The others are copied to each
+    /// recipient's notification.
+    struct TopicTrigger {
+        #[flatten]
+        trigger: NewTrigger,
+        class: Option<String> = text(64).required(),
+        template: Field<String> = text(128),
+        channels: Vec<Option<String>> = channel_list(text(64)),
+    }
+
+    pub struct NewWorkflowCancellation {
+        /// The `cancel_key` of the triggers.
+        pub cancel_key: Option<String> = text(MAX_NAME_CHARS).required(),
+        /// Cancels only these recipients' runs. Omit it to cancel all.
+        pub recipients: Option<Vec<String>> = list(MAX_RECIPIENTS, identifier(parse_id)).doc_bounds(1..=MAX_RECIPIENTS),
+    }
+}
+
+named_schema!(NewTopicNotification = topic_notification_schema);
+
+fn topic_notification_schema(components: &mut Components) -> Object {
+    let description = "The body of `POST /v1/notifications` without `to`, `unique` and `intent_at`, and with `actor` \
+        and `exclude`. `data` and `content` can have at most 128 KiB.";
+    let mut object = without(NewNotification::object_schema(components), SINGLE_INTENT_MEMBERS, description);
+    let trigger_fields = NewTrigger::object_schema(components).properties.into_iter();
+    object.properties.extend(trigger_fields.filter(|(name, _)| EXCLUSION_MEMBERS.contains(&name.as_str())));
+    object
+}
+
+fn read_data(node: &Node<'_>, problems: &mut Problems) -> Option<String> {
+    require_object(node, problems);
+    if belfry_templates::json::validate(node.raw, MAX_DATA_DEPTH).is_err() {
+        problems.add("", format!("must be nested at most {MAX_DATA_DEPTH} levels deep"));
+    }
+    rules::check_size(node.raw, MAX_DATA_BYTES, problems);
+    Some(node.raw.to_owned())
+}
 
 pub(super) struct TriggerRequest {
     pub audience: Audience,
@@ -39,71 +104,61 @@ pub(super) struct TriggerRequest {
 
 impl TriggerRequest {
     pub fn parse(node: &Node<'_>) -> Result<Self, Vec<FieldProblem>> {
-        let mut problems = Problems::default();
-        let Some(object) = ObjectReader::open(node, "", TRIGGER_MEMBERS, &mut problems) else {
-            return Err(problems.into_sorted());
-        };
-        let mut request = Self::read_common_members(&object, &mut problems);
-        request.cancel_key = object.text("cancel_key", single_line(MAX_NAME_CHARS), &mut problems);
-        match object.get("to") {
-            Some(to) => request.read_audience(to, &mut problems),
-            None => problems.add("/to", "is required"),
-        }
-        if problems.is_empty() { Ok(request) } else { Err(problems.into_sorted()) }
+        NewTrigger::parse_with(node, |mut trigger, problems| {
+            let cancel_key = trigger.cancel_key.take(problems);
+            let to = trigger.to.take(problems)?;
+            let mut request = Self { cancel_key, ..Self::without_audience(trigger) };
+            request.set_audience(to, problems);
+            Some(request)
+        })
     }
 
     pub fn parse_topic_notification(topic: &str, node: &Node<'_>) -> Result<Self, Vec<FieldProblem>> {
-        let mut problems = Problems::default();
-        let shared_members = REQUEST_MEMBERS.iter().copied().filter(|name| !SINGLE_INTENT_MEMBERS.contains(name));
-        let known_members: Vec<&str> = shared_members.chain(["actor", "exclude"]).collect();
-        let Some(object) = ObjectReader::open(node, "", &known_members, &mut problems) else {
-            return Err(problems.into_sorted());
-        };
-        if !is_valid_id(topic) {
-            problems.add("", format!("the topic's name {INVALID_ID_MESSAGE}"));
-        }
-        let mut request = Self::read_common_members(&object, &mut problems);
-        request.audience.topics.push(topic.to_owned());
-        request.notification = Some(read_notification(&object, &mut problems));
-        if problems.is_empty() { Ok(request) } else { Err(problems.into_sorted()) }
+        let mut known_names = NewNotification::field_names_except(SINGLE_INTENT_MEMBERS);
+        known_names.extend(EXCLUSION_MEMBERS);
+        Problems::collect(|problems| {
+            let TopicTrigger { trigger, class, mut template, channels } =
+                TopicTrigger::read_known(node, &known_names, problems)?;
+            if !is_valid_id(topic) {
+                problems.add("", format!("the topic's name {INVALID_ID_MESSAGE}"));
+            }
+            if trigger.data.is_some() && !template.is_present() {
+                problems.add("/data", "is allowed only with template, not with inline content");
+            }
+            if let Some(content) = node.member("content") {
+                problems.within("content", |problems| rules::check_size(content.raw, MAX_DATA_BYTES, problems));
+            }
+            let forwarded_members = members(node).filter(|(name, _)| !TopicTrigger::field_names().contains(name));
+            let mut request = Self::without_audience(trigger);
+            request.audience.topics.push(topic.to_owned());
+            request.notification = Some(TopicNotification {
+                template: template.take(problems),
+                class: class?,
+                channels: channels.into_iter().flatten().collect(),
+                members: forwarded_members.map(|(name, node)| (name.to_owned(), node.raw.to_owned())).collect(),
+            });
+            Some(request)
+        })
     }
 
-    fn read_common_members(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> Self {
-        let actor = object.get("actor").and_then(|node| read_id(node, "/actor", problems));
-        let mut excluded = read_ids(object, "exclude", MAX_RECIPIENTS, problems);
-        excluded.extend(actor.clone());
-        let data = object.get("data");
-        if data.is_some_and(|data| !matches!(data.value, Value::Object(_))) {
-            problems.add("/data", "must be an object");
-        }
-        if data.is_some_and(|data| belfry_templates::json::validate(data.raw, MAX_DATA_DEPTH).is_err()) {
-            problems.add("/data", format!("must be nested at most {MAX_DATA_DEPTH} levels deep"));
-        }
-        check_size(object, "data", problems);
+    fn without_audience(NewTrigger { actor, exclude, data, brand, .. }: NewTrigger) -> Self {
         Self {
-            audience: Audience { excluded, ..Audience::default() },
+            audience: Audience { excluded: exclude.into_iter().chain(actor.clone()).collect(), ..Audience::default() },
             invalid_recipients: Vec::new(),
             actor,
-            data: data.map_or("{}", |data| data.raw).to_owned(),
-            brand: object.text("brand", single_line(MAX_NAME_CHARS), problems),
+            data: data.unwrap_or_else(|| "{}".into()),
+            brand,
             cancel_key: None,
             notification: None,
         }
     }
 
-    /// Reads `to`. An invalid recipient id is recorded and skipped; it is an error only if the audience is otherwise
-    /// empty.
-    fn read_audience(&mut self, node: &Node<'_>, problems: &mut Problems) {
-        let Some(to) = ObjectReader::open(node, "/to", &["topics", "recipients"], problems) else { return };
-        self.audience.topics = read_ids(&to, "topics", MAX_TOPICS, problems).into_iter().collect();
-        let mut recipients = BTreeSet::new();
-        for (index, (_, node)) in (0_u16..).zip(to.list("recipients", MAX_RECIPIENTS, problems)) {
-            match node.text().filter(|id| is_valid_id(id)) {
-                Some(id) => recipients.extend([id.to_owned()]),
-                None => self.invalid_recipients.push(index),
-            }
-        }
-        self.audience.recipients = recipients.into_iter().collect();
+    /// An invalid recipient id is recorded and skipped; it is an error only if the audience is otherwise empty.
+    fn set_audience(&mut self, TriggerAudience { topics, recipients }: TriggerAudience, problems: &mut Problems) {
+        let invalid_recipients = (0_u16..).zip(&recipients).filter(|(_, id)| id.is_none());
+        self.invalid_recipients = invalid_recipients.map(|(index, _)| index).collect();
+        self.audience.topics = BTreeSet::from_iter(topics).into_iter().collect();
+        self.audience.recipients = BTreeSet::from_iter(recipients).into_iter().flatten().collect();
         if !self.audience.is_empty() {
             return;
         }
@@ -114,46 +169,6 @@ impl TriggerRequest {
             problems.add("/to", "must name at least one topic or recipient");
         }
     }
-}
-
-fn read_notification(object: &ObjectReader<'_, '_>, problems: &mut Problems) -> TopicNotification {
-    if object.has("data") && !object.has("template") {
-        problems.add("/data", "is allowed only with template, not with inline content");
-    }
-    check_size(object, "content", problems);
-    let channels = object.list("channels", ChannelKind::ALL.len() + 1, problems);
-    if channels.is_empty() && matches!(object.get("channels").map(|node| &node.value), Some(Value::List(_))) {
-        problems.add("/channels", "must name at least one channel, or be omitted");
-    }
-    let forwarded_members = object.members().filter(|(name, _)| !INTERPRETED_MEMBERS.contains(name));
-    TopicNotification {
-        class: object.required_text("class", single_line(64), problems).unwrap_or_default(),
-        template: object.text("template", single_line(128), problems),
-        channels: (channels.into_iter())
-            .filter_map(|(pointer, node)| read_text(node, &pointer, single_line(64), problems))
-            .collect(),
-        members: forwarded_members.map(|(name, node)| (name.to_owned(), node.raw.to_owned())).collect(),
-    }
-}
-
-fn check_size(object: &ObjectReader<'_, '_>, name: &str, problems: &mut Problems) {
-    let size = object.get(name).map_or(0, |node| node.raw.len());
-    if size > MAX_DATA_BYTES {
-        problems.add(object.pointer_to(name), format!("must be at most {MAX_DATA_BYTES} bytes of JSON, got {size}"));
-    }
-}
-
-fn read_id(node: &Node<'_>, pointer: &str, problems: &mut Problems) -> Option<String> {
-    let id = node.text().filter(|id| is_valid_id(id));
-    if id.is_none() {
-        problems.add(pointer, INVALID_ID_MESSAGE);
-    }
-    id.map(str::to_owned)
-}
-
-fn read_ids(object: &ObjectReader<'_, '_>, name: &str, max_ids: usize, problems: &mut Problems) -> BTreeSet<String> {
-    let items = object.list(name, max_ids, problems);
-    items.into_iter().filter_map(|(pointer, node)| read_id(node, &pointer, problems)).collect()
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -169,19 +184,11 @@ impl CancelRequest {
     /// # Errors
     /// Every invalid field.
     pub fn parse(node: &Node<'_>) -> Result<Self, Vec<FieldProblem>> {
-        let mut problems = Problems::default();
-        let Some(object) = ObjectReader::open(node, "", &["cancel_key", "recipients"], &mut problems) else {
-            return Err(problems.into_sorted());
-        };
-        let cancel_key = object.required_text("cancel_key", single_line(MAX_NAME_CHARS), &mut problems);
-        let recipients =
-            object.has("recipients").then(|| read_ids(&object, "recipients", MAX_RECIPIENTS, &mut problems));
-        if problems.is_empty() && recipients.as_ref().is_some_and(BTreeSet::is_empty) {
-            problems.add("/recipients", "must name at least one recipient, or be omitted to cancel for all");
-        }
-        match cancel_key {
-            Some(cancel_key) if problems.is_empty() => Ok(Self { cancel_key, recipients }),
-            _ => Err(problems.into_sorted()),
-        }
+        NewWorkflowCancellation::parse_with(node, |NewWorkflowCancellation { cancel_key, recipients }, problems| {
+            if problems.is_empty() && recipients.as_ref().is_some_and(Vec::is_empty) {
+                problems.add("/recipients", "must name at least one recipient, or be omitted to cancel for all");
+            }
+            Some(Self { cancel_key: cancel_key?, recipients: recipients.map(BTreeSet::from_iter) })
+        })
     }
 }

@@ -1,13 +1,15 @@
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner};
 use belfry_core::ports::topics::TopicStore as _;
+use belfry_core::system::SystemTasks;
+use belfry_core::worker::Supervisor;
 use belfry_domain::workflow::RunId;
 use belfry_workflows::triggers::{SkippedRecipients, TriggerOutcome, TriggerTarget};
 use belfry_workflows::worker;
 use serde_json::json;
-use tokio::sync::watch;
 
 use crate::harness::{Harness, WORKFLOW, counts, owner, send, to};
 
@@ -151,18 +153,15 @@ async fn a_topic_notification_reaches_those_who_have_an_address() {
 #[tokio::test(start_paused = true)]
 async fn a_trigger_wakes_the_worker_without_a_poll() {
     let harness = in_app_harness().await;
-    let (_stop, stopping) = watch::channel(false);
-    let scenario = async {
-        let id = harness.trigger("k", &to(&["ann"])).await;
-        // Virtual time stands still while this task is runnable, so no poll comes due.
-        for _ in 0..1_000 {
-            tokio::task::yield_now().await;
-        }
-        assert_eq!(harness.status(id).await.state_name, "done");
-    };
-    tokio::select! {
-        biased;
-        () = worker::run(harness.service.clone(), stopping) => panic!("the worker stopped"),
-        () = scenario => {}
+    let supervisor =
+        Supervisor::new(Arc::new(SystemTasks::default()), harness.clock.clone(), harness.telemetry_spy.clone());
+    worker::start(harness.service.clone(), &supervisor);
+    // Let the first poll find nothing.
+    tokio::task::yield_now().await;
+    let id = harness.trigger("k", &to(&["ann"])).await;
+    // Virtual time stands still while this task is runnable, so no poll comes due.
+    for _ in 0..1_000 {
+        tokio::task::yield_now().await;
     }
+    assert_eq!(harness.status(id).await.state_name, "done");
 }

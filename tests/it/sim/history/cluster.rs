@@ -94,8 +94,9 @@ impl HistoryCluster {
         let accept_path = run.node_accept_path(node);
         let record_retention = accept_path.policy.record_retention;
         let mover = Mover::new(store.clone(), accept_path.vault, self.plan.move_after, move || record_retention);
-        run.world.sim.spawn(node, Box::pin(store.clone().monitor()));
-        run.world.sim.spawn(node, Box::pin(mover.run()));
+        let supervisor = run.world.supervisor(node);
+        supervisor.spawn("history monitor", store.clone(), CombinedStore::monitor);
+        supervisor.spawn("history mover", Arc::new(mover), Mover::run);
         store
     }
 

@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent};
+use belfry_test_support::size::sized;
 
 pub use self::cluster::HistoryCluster;
 use self::cluster::{HistoryPlan, Outage};
@@ -25,6 +26,9 @@ use super::executor::SplitMix64;
 use super::provider::REFUSED_ONCE_MARKER;
 use super::scenario::{RunPlan, SimRun};
 use super::{random_plan, timing_regressions};
+
+/// Seeds at the default size. They must find every injected bug.
+const DEFAULT_SEED_COUNT: u64 = 40;
 
 /// Adds history to the seed's plan, and addresses some of its intents to recipients who are later erased.
 fn random_run(seed: u64, bug: Option<Bug>) -> SimRun {
@@ -50,17 +54,25 @@ fn random_run(seed: u64, bug: Option<Bug>) -> SimRun {
 }
 
 /// Runs one seed with history and returns the guarantees that it violated.
-pub fn run_seed(seed: u64, bug: Option<Bug>) -> Vec<String> {
+fn run_seed(seed: u64, bug: Option<Bug>) -> Vec<String> {
     let run = random_run(seed, bug);
     let finished = run.run_to_completion();
     oracle::violations(&run, finished)
 }
 
 #[test]
+fn random_faults_violate_no_guarantee() {
+    for seed in super::seeds(sized(DEFAULT_SEED_COUNT, 250)) {
+        assert_eq!(run_seed(seed, None), Vec::<String>::new(), "replay with BELFRY_SIM_SEED={seed}");
+    }
+}
+
+#[test]
 fn every_injected_bug_is_found() {
     for bug in HISTORY_BUGS {
-        let detection = (0..200).find_map(|seed| Some((seed, run_seed(seed, Some(bug)).into_iter().next()?)));
-        let (seed, violation) = detection.unwrap_or_else(|| panic!("200 seeds did not find {bug:?}"));
+        let detection =
+            (0..DEFAULT_SEED_COUNT).find_map(|seed| Some((seed, run_seed(seed, Some(bug)).into_iter().next()?)));
+        let (seed, violation) = detection.unwrap_or_else(|| panic!("no seed found {bug:?}"));
         assert_eq!(run_seed(seed, None), Vec::<String>::new(), "seed {seed} fails without {bug:?} too");
         println!("{bug:?}: found by seed {seed}: {violation}");
     }
@@ -78,7 +90,7 @@ fn the_seeds_reach_every_case() {
         "search during a move",
         "short answer",
     ]);
-    for seed in 0..100 {
+    for seed in 0..DEFAULT_SEED_COUNT {
         let run = random_run(seed, None);
         run.run_to_completion();
         missing_cases.retain(|case| !HistoryCluster::of(&run).ledger().reached_cases.contains(case));

@@ -24,7 +24,7 @@ use belfry_workflows::triggers::{
 };
 use belfry_workflows::{MAX_PAGE_SIZE, WorkflowDeps, WorkflowService, worker};
 use futures::FutureExt as _;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 
 use super::faults::WorkflowFaults;
 use super::plan::{
@@ -178,7 +178,7 @@ impl WorkflowCluster {
         let main = service_with_bug(bug.filter(|bug| *bug != Bug::CancellationNotStored));
         let for_cancellations =
             if bug == Some(Bug::CancellationNotStored) { service_with_bug(bug) } else { main.clone() };
-        self.world.sim.spawn(node, Box::pin(worker::run(main.clone(), watch::channel(false).1)));
+        worker::start(main.clone(), &self.world.supervisor(node));
         self.nodes.lock().unwrap().insert(node, NodeServices { main, for_cancellations });
     }
 

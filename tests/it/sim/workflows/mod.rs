@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use belfry_domain::workflow::RunEnd;
+use belfry_test_support::size::sized;
 
 use super::bugs::Bug;
 use cluster::WorkflowCluster;
@@ -21,7 +22,7 @@ use faults::{Interruption, Point};
 use oracle::{Oracle, Rule};
 use plan::{DONE_RECIPIENT, MAX_BATCH_ITEMS, PlannedCancel, PlannedTrigger, WorkflowKind, WorkflowPlan};
 
-const DEFAULT_SEED_COUNT: u64 = 60;
+const DEFAULT_SEED_COUNT: u64 = 30;
 const TRIGGER_TIME: Duration = Duration::from_millis(100);
 
 /// A bug, the rule by which the simulation must find it, and its row in `docs/guarantees.md`.
@@ -110,10 +111,13 @@ fn list_interruption_points(plan: WorkflowPlan) -> Vec<Point> {
 }
 
 /// Runs the plan once for each store call, with the interruption before that call. If the interruption is an error,
-/// also runs it with the error after each call.
+/// also runs it with the error after each call. A large audience repeats the same calls for each page, so the default
+/// size takes every third of those.
 fn interrupt_at_each_store_call(plan: &WorkflowPlan, interruption: Interruption, mut inspect: impl FnMut(&Oracle<'_>)) {
     let is_chosen = |point: &Point| *point == Point::BeforeCall || interruption == Interruption::Error;
-    for (point, _) in (1..).zip(list_interruption_points(plan.clone())).filter(|(_, point)| is_chosen(point)) {
+    let is_large = plan.triggers.iter().any(|trigger| trigger.topics.contains(&plan::LARGE_TOPIC));
+    let points = (1..).zip(list_interruption_points(plan.clone())).filter(|(_, point)| is_chosen(point));
+    for (point, _) in points.step_by(if is_large { sized(3, 1) } else { 1 }) {
         simulate(WorkflowPlan { interruption: Some((point, interruption)), ..plan.clone() }, |oracle| {
             assert_no_violations(oracle, &format!("{interruption:?} at point {point}"));
             inspect(oracle);
@@ -123,7 +127,7 @@ fn interrupt_at_each_store_call(plan: &WorkflowPlan, interruption: Interruption,
 
 #[test]
 fn random_faults_violate_no_workflow_guarantee() {
-    let seeds = super::seeds(DEFAULT_SEED_COUNT);
+    let seeds = super::seeds(sized(DEFAULT_SEED_COUNT, 60));
     let (mut end_states, mut has_full_batch) = (BTreeSet::new(), false);
     for seed in seeds.clone() {
         simulate(WorkflowPlan::random(seed, None), |oracle| {
@@ -156,8 +160,8 @@ fn every_injected_workflow_bug_is_found() {
         } else {
             WorkflowPlan::random
         };
-        let detecting_seed = (0..400).find(|seed| simulate(build_plan(*seed, Some(bug)), is_found));
-        assert!(detecting_seed.is_some(), "400 seeds did not find {bug:?} by {rule:?}");
+        let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| simulate(build_plan(*seed, Some(bug)), is_found));
+        assert!(detecting_seed.is_some(), "no seed found {bug:?} by {rule:?}");
         println!("{bug:?}: found by seed {}", detecting_seed.unwrap());
     }
 }

@@ -24,7 +24,7 @@ pub const RECIPIENT_WITHOUT_ADDRESS: &str = "cat";
 pub const DONE_RECIPIENT: &str = "bob";
 
 /// The topic whose fan-out takes several pages.
-const LARGE_TOPIC: &str = "everyone";
+pub const LARGE_TOPIC: &str = "everyone";
 const LARGE_TOPIC_SIZE: usize = 140;
 /// Indexes of the large topic's members who get a run, spread over its pages. The rest are excluded, for speed.
 const LARGE_TOPIC_RECIPIENTS: [usize; 4] = [2, 60, 131, 139];

@@ -11,25 +11,8 @@ use serde_json::{Value, json};
 
 use super::*;
 
-/// Returns the directory that holds node-apn, or `None` to skip the test. Panics if `BELFRY_TEST_NODE_MODULES` is set
-/// and the client is missing.
-fn find_node_modules() -> Option<String> {
-    let configured_dir = std::env::var("BELFRY_TEST_NODE_MODULES");
-    let modules_dir = configured_dir.clone().unwrap_or_default();
-    let probe = Command::new("node").args(["-e", "require('@parse/node-apn')"]).env("NODE_PATH", &modules_dir).output();
-    let is_installed = probe.is_ok_and(|output| output.status.success());
-    assert!(
-        is_installed || configured_dir.is_err(),
-        "node is missing, or BELFRY_TEST_NODE_MODULES does not contain @parse/node-apn"
-    );
-    if !is_installed {
-        eprintln!("skipped: @parse/node-apn not found; set BELFRY_TEST_NODE_MODULES to a directory that contains it");
-    }
-    is_installed.then_some(modules_dir)
-}
-
 /// Runs node-apn and returns its result for each push: the devices it was sent to and those that failed.
-async fn run_node_apn(modules_dir: &str, fixture: &ApnsFixture, key: &SimKey, pushes: &[Value]) -> Vec<Value> {
+async fn run_node_apn(fixture: &ApnsFixture, key: &SimKey, pushes: &[Value]) -> Vec<Value> {
     let token = json!({"key": key.pem, "keyId": key.id, "teamId": key.team_id});
     let script_input =
         json!({"url": fixture.sim.url(), "ca": fixture.sim.tls().ca_pem, "token": token, "pushes": pushes});
@@ -38,7 +21,7 @@ async fn run_node_apn(modules_dir: &str, fixture: &ApnsFixture, key: &SimKey, pu
     std::fs::write(&file, script_input.to_string()).unwrap();
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/apns/node.cjs");
     let mut node = Command::new("node");
-    node.arg(script).arg(&file).env("NODE_PATH", modules_dir);
+    node.arg(script).arg(&file).env("NODE_PATH", std::env::var("BELFRY_TEST_NODE_MODULES").unwrap_or_default());
     let output = tokio::task::spawn_blocking(move || node.output()).await.unwrap().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     serde_json::from_slice(&output.stdout).unwrap()
@@ -90,11 +73,10 @@ fn failure_entry(token: &str, status: u16, response: Value) -> Value {
 
 #[tokio::test]
 async fn the_simulator_accepts_requests_from_an_independent_client() {
-    let Some(modules_dir) = find_node_modules() else { return };
     let fixture = fixture_at_system_time().await;
     let tokens = [1, 2, 3].map(device_token);
     let pushes: Vec<Value> = (0..20).map(|index| push_with_every_option(index, &tokens)).collect();
-    let results = run_node_apn(&modules_dir, &fixture, &fixture.key, &pushes).await;
+    let results = run_node_apn(&fixture, &fixture.key, &pushes).await;
     for (index, result) in results.iter().enumerate() {
         let sent = tokens.each_ref().map(|token| json!({"device": token, "apns-id": apns_id(index)}));
         assert_eq!(*result, json!({"sent": sent, "failed": []}));
@@ -123,7 +105,6 @@ async fn the_simulator_accepts_requests_from_an_independent_client() {
 
 #[tokio::test]
 async fn an_independent_client_understands_the_simulators_rejections() {
-    let Some(modules_dir) = find_node_modules() else { return };
     let fixture = fixture_at_system_time().await;
     let tokens = [1, 2, 3, 4].map(device_token);
     let gone_at = 1_700_000_000_123_i64;
@@ -139,7 +120,7 @@ async fn an_independent_client_understands_the_simulators_rejections() {
             failure_entry(&tokens[2], 429, json!({"reason": "TooManyRequests"})),
         ],
     });
-    assert_eq!(run_node_apn(&modules_dir, &fixture, &fixture.key, &pushes).await, [expected]);
+    assert_eq!(run_node_apn(&fixture, &fixture.key, &pushes).await, [expected]);
     assert_eq!((fixture.sim.rejections(), fixture.sim.requests().len(), fixture.sim.accepted_count()), (vec![], 4, 1));
     // A different key with the same team id and key id.
     let wrong_key = SimKey::new(TEAM_ID, KEY_ID);
@@ -147,6 +128,6 @@ async fn an_independent_client_understands_the_simulators_rejections() {
         "sent": [],
         "failed": tokens.each_ref().map(|token| failure_entry(token, 403, json!({"reason": "InvalidProviderToken"}))),
     });
-    assert_eq!(run_node_apn(&modules_dir, &fixture, &wrong_key, &pushes).await, [expected]);
+    assert_eq!(run_node_apn(&fixture, &wrong_key, &pushes).await, [expected]);
     assert_eq!((fixture.sim.rejections(), fixture.sim.accepted_count()), (vec![(403, "InvalidProviderToken"); 4], 1));
 }

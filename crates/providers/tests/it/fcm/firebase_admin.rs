@@ -1,11 +1,11 @@
 //! Cross-checks the FCM simulator with Google's own client. The client's requests must pass, and it must interpret
 //! every response as Belfry does.
 
-use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use belfry_domain::Outcome;
 use belfry_test_support::fcm_sim::{FcmAction, FcmSim, START_TIME_SECS};
+use belfry_test_support::programs::python;
 use serde_json::{Value, json};
 
 use super::{FcmFixture, push_to};
@@ -39,31 +39,17 @@ for token in plan["tokens"]:
 print(json.dumps(results))
 "#;
 
-/// Returns the Python interpreter if it has firebase-admin. Panics if `BELFRY_TEST_PYTHON` is set and lacks it.
-fn find_python() -> Option<String> {
-    let configured_python = std::env::var("BELFRY_TEST_PYTHON");
-    let python = configured_python.clone().unwrap_or_else(|_| "python3".to_owned());
-    let probe = Command::new(&python).args(["-c", "import firebase_admin.messaging"]).output().unwrap();
-    assert!(
-        probe.status.success() || configured_python.is_err(),
-        "firebase-admin is not installed for BELFRY_TEST_PYTHON"
-    );
-    probe.status.success().then_some(python)
-}
-
-fn run_script(python: &str, script_input: &Value, ca_path: &std::path::Path) -> Value {
+fn run_script(script_input: &Value, ca_path: &std::path::Path) -> Value {
     let stdin = tempfile::tempfile().unwrap();
     std::io::Write::write_all(&mut &stdin, script_input.to_string().as_bytes()).unwrap();
     std::io::Seek::rewind(&mut &stdin).unwrap();
-    let output =
-        Command::new(python).args(["-c", SCRIPT]).env("REQUESTS_CA_BUNDLE", ca_path).stdin(stdin).output().unwrap();
+    let output = python(SCRIPT).env("REQUESTS_CA_BUNDLE", ca_path).stdin(stdin).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn googles_own_client_interprets_the_simulator_as_belfry_does() {
-    let Some(python) = find_python() else { return };
     let sim = FcmSim::start().await;
     // Google's client uses the system clock.
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
@@ -88,7 +74,7 @@ async fn googles_own_client_interprets_the_simulator_as_belfry_does() {
     std::fs::write(&ca_path, &fixture.sim.ca_pem).unwrap();
     let tokens: Vec<&str> = rows.iter().map(|row| row.0).chain(["good"]).collect();
     let script_input = json!({"url": fixture.sim.url(), "key": fixture.sim.key_file(), "tokens": tokens});
-    let results = tokio::task::spawn_blocking(move || run_script(&python, &script_input, &ca_path)).await.unwrap();
+    let results = tokio::task::spawn_blocking(move || run_script(&script_input, &ca_path)).await.unwrap();
     for (token, .., error) in rows {
         assert_eq!(results[token], error);
     }

@@ -1,26 +1,18 @@
 //! Compares the simulator's message schema with the one that Google publishes.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 
 use belfry_test_support::fcm_sim::{fields, types};
+use belfry_test_support::programs::{python, stdout_of};
 use serde_json::Value;
 
-/// Loads Google's discovery document for `fcm` v1 from the PyPI package google-api-python-client. Panics if
-/// `BELFRY_TEST_PYTHON` is set and lacks the package.
-fn load_discovery_document() -> Option<Value> {
-    let configured_python = std::env::var("BELFRY_TEST_PYTHON");
+/// Loads Google's discovery document for `fcm` v1 from the PyPI package google-api-python-client.
+fn load_discovery_document() -> Value {
     let locate_package_script =
         "import importlib.util as u; print(list(u.find_spec('googleapiclient').submodule_search_locations)[0])";
-    let python = configured_python.clone().unwrap_or_else(|_| "python3".to_owned());
-    let output = Command::new(python).args(["-c", locate_package_script]).output().unwrap();
-    if !output.status.success() {
-        assert!(configured_python.is_err(), "google-api-python-client is not installed for BELFRY_TEST_PYTHON");
-        return None;
-    }
-    let folder = String::from_utf8(output.stdout).unwrap();
-    let text = std::fs::read(format!("{}/discovery_cache/documents/fcm.v1.json", folder.trim())).unwrap();
-    Some(serde_json::from_slice(&text).unwrap())
+    let folder = stdout_of(&mut python(locate_package_script));
+    let text = std::fs::read(format!("{folder}/discovery_cache/documents/fcm.v1.json")).unwrap();
+    serde_json::from_slice(&text).unwrap()
 }
 
 /// Describes a property's type in the simulator's notation: `@Ref`, `A|B` (enum), `{map}`, `[list]` or `type/format`.
@@ -42,7 +34,7 @@ fn describe_type(property: &Value) -> String {
 
 #[test]
 fn the_simulator_schema_matches_googles_exactly() {
-    let Some(document) = load_discovery_document() else { return };
+    let document = load_discovery_document();
     let mut visited_types = BTreeSet::new();
     let mut pending_types = vec!["SendMessageRequest".to_owned()];
     while let Some(name) = pending_types.pop() {

@@ -18,13 +18,12 @@ use std::time::Duration;
 use belfry_core::observe::{BroadcastEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{BroadcastStore, MAX_ACTIVE_PAGE_SIZE};
-use belfry_core::ports::clock::{BoxFuture, Clock, MonotonicTime, TaskSpawner};
+use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::holds::HoldStore;
+use belfry_core::worker::WorkerContext;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
 use belfry_domain::{BroadcastId, UnixMs};
-use futures::FutureExt as _;
-use tokio::sync::watch;
 
 use super::row_service::RowService;
 use crate::accept::PolicySource;
@@ -52,50 +51,19 @@ pub struct FanOutDeps {
     pub holds: Arc<dyn HoldStore>,
     pub rows: RowService,
     pub clock: Arc<dyn Clock>,
-    pub tasks: Arc<dyn TaskSpawner>,
     pub telemetry: Arc<dyn TelemetrySink>,
     pub policy: PolicySource,
     /// This node's name, which is new at every start.
     pub node: String,
 }
 
-/// Handle to a running fan-out worker.
-pub struct FanOutWorker {
-    shutdown: watch::Sender<bool>,
-}
-
-impl FanOutWorker {
-    #[must_use]
-    pub fn start(deps: FanOutDeps) -> Self {
-        let shutdown = watch::Sender::new(false);
-        let shutdown_receiver = shutdown.subscribe();
-        let tasks = deps.tasks.clone();
-        let task: BoxFuture = Box::pin(async move {
-            let mut stop_signal = shutdown_receiver.clone();
-            tokio::select! {
-                biased;
-                // Dropping the handle leaves the worker running.
-                Ok(_) = stop_signal.wait_for(|stopping| *stopping) => {}
-                () = run_with_restart(&deps) => {}
-            }
-        });
-        tasks.spawn("walker", task);
-        Self { shutdown }
-    }
-
-    /// Stops the worker before its next step; another node takes over.
-    pub fn stop(&self) {
-        self.shutdown.send_replace(true);
-    }
-}
-
-/// Restarts the loop after a panic, since a fan-out that stopped silently would never finish.
-async fn run_with_restart(deps: &FanOutDeps) {
-    loop {
-        let mut fan_out_loop = FanOutLoop { deps, fan_outs: BTreeMap::new(), backpressure: Backpressure::default() };
-        drop(std::panic::AssertUnwindSafe(fan_out_loop.run()).catch_unwind().await);
-        deps.telemetry.record(&TelemetryEvent::TaskPanicked { task: "walker" });
-        deps.clock.sleep_until(deps.clock.monotonic() + POLL_INTERVAL).await;
+/// Runs the worker. At shutdown it stops at once, and another node takes over.
+pub async fn run(deps: FanOutDeps, context: WorkerContext) {
+    let mut fan_out_loop = FanOutLoop { deps: &deps, fan_outs: BTreeMap::new(), backpressure: Backpressure::default() };
+    tokio::select! {
+        biased;
+        () = context.wait_for_stop() => {}
+        () = fan_out_loop.run(&context) => {}
     }
 }
 
@@ -107,13 +75,14 @@ struct FanOutLoop<'d> {
 }
 
 impl FanOutLoop<'_> {
-    async fn run(&mut self) {
+    async fn run(&mut self, context: &WorkerContext) {
         loop {
             let next_poll = self.deps.clock.monotonic() + POLL_INTERVAL;
             if let Err(error) = self.poll().await {
                 self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "active_broadcasts", error });
             }
             self.step_until(next_poll).await;
+            context.report_progress();
         }
     }
 

@@ -13,9 +13,10 @@ use super::opt_outs::warn_of_opt_outs;
 use super::table_rows::{data_columns, field_columns, row_cells};
 use super::{RowResult, SCHEMA};
 use crate::broadcasts::row::AudienceRow;
-use crate::request::fields::{ObjectReader, Problems};
+use crate::request::fields::Problems;
 use crate::request::json::{Node, ParseJsonError, Value, parse};
-use crate::request::recipient::{TO_MEMBERS, read_to};
+use crate::request::object::{RequestObject as _, check_fields};
+use crate::request::recipient::{RecipientRequest, read_to};
 
 const ROW_MEMBERS: &[&str] = &["id", "to", "data"];
 
@@ -114,7 +115,7 @@ fn scalar_text<'n>(node: &'n Node<'_>) -> Option<&'n str> {
 /// Parses a record of the form `{"id": …, "to": …, "data": …}`.
 fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> RowResult {
     let mut problems = Problems::default();
-    ObjectReader::open(node, "", ROW_MEMBERS, &mut problems);
+    check_fields(node, ROW_MEMBERS, &mut problems);
     if let Some(first_problem) = problems.into_sorted().first() {
         return Err(row_problem(line, &first_problem.pointer, &first_problem.detail));
     }
@@ -137,7 +138,9 @@ fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> Row
 fn collect_destination_cells<'n>(members: Members<'n, '_>, cells: &mut RowCells<'n>) -> Result<(), RowProblem> {
     for (name, value) in members.iter().filter(|(_, value)| !value.is_null()) {
         let name: &str = name;
-        if let Some(text) = scalar_text(value).filter(|_| name != "devices" && TO_MEMBERS.contains(&name)) {
+        if let Some(text) =
+            scalar_text(value).filter(|_| name != "devices" && RecipientRequest::field_names().contains(&name))
+        {
             cells.fields.push(FieldCell { field: name, column: name, text });
             continue;
         }

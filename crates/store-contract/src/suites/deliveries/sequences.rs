@@ -8,6 +8,7 @@ use belfry_core::ports::deliveries::{
 };
 use belfry_domain::delivery::{DeferReason, ParkReason};
 use belfry_domain::{Delivery, Lane, Priority, State, UnixMs};
+use belfry_test_support::size::sized;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
@@ -327,7 +328,7 @@ fn ops_strategy(max_len: usize) -> impl Strategy<Value = Vec<(Op, bool)>> {
 }
 
 proptest! {
-    #![proptest_config(Config { cases: 400, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+    #![proptest_config(Config { cases: sized(100, 400), rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
 
     #[test]
     fn in_memory_store_matches_the_model(ops in ops_strategy(80)) {

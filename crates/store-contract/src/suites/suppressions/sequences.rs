@@ -7,6 +7,7 @@ use belfry_core::ports::suppressions::{PutSuppressionResult, SuppressionEntry, S
 use belfry_domain::UnixMs;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_test_support::rng::SplitMix64;
+use belfry_test_support::size::sized;
 
 use super::{list_all_suppressions, manual_suppression};
 use crate::fixture::acme;
@@ -59,7 +60,7 @@ fn put_in_model(model: &mut Model, owner: &Owner, entry: &SuppressionEntry) -> P
 #[tokio::test]
 async fn all_stores_match_the_model() {
     let (mut refused_count, mut max_entries) = (0, 0);
-    for seed in 0..4 {
+    for seed in 0..sized(2, 4) {
         let stores = [in_memory(), in_a_file(), in_redis(), in_a_cluster()];
         let mut owners = [acme(), other_owner()].map(|owner| (owner, Model::default()));
         let mut rng = SplitMix64(seed);

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use serde::Serialize;
 use utoipa::ToSchema;
 
 /// A push notification. Requires at least one of `title`, `body`, `data` or a platform-specific part. It becomes APNs'
 /// `aps`, FCM's message, or for web push the JSON that the service worker receives. Belfry adds a per-delivery `belfry`
 /// object (`id`, and `seen` for `POST /v1/deliveries/{id}/seen`); for FCM, these are `belfry_id` and `belfry_seen` in
 /// the data. The whole payload may be at most 4096 bytes for APNs and FCM (5120 for VoIP) and 3993 for web push.
-#[derive(ToSchema)]
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 pub struct Push {
     #[schema(min_length = 1, max_length = 1000, nullable = false, required = false)]
     pub title: Option<String>,
@@ -71,7 +73,8 @@ pub struct Push {
     pub expo: Option<()>,
 }
 
-#[derive(ToSchema)]
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
 pub struct PushAction {
     #[schema(min_length = 1, max_length = 64)]
     pub id: String,
@@ -85,8 +88,8 @@ pub struct PushAction {
 
 /// Defaults to high if the notification shows something, otherwise normal. Maps to APNs priority 10, 5 or 1, to FCM
 /// priority high or normal, and to the web push Urgency header.
-#[derive(ToSchema)]
-#[schema(rename_all = "snake_case")]
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
 pub enum PushUrgency {
     High,
     Normal,

@@ -1,7 +1,6 @@
 //! OpenAPI string enums whose values are derived from the domain's enums.
 
-use std::borrow::Cow;
-
+use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::suppressions::supports_suppression;
 use belfry_domain::ChannelKind;
 use belfry_domain::broadcast::HaltReason;
@@ -13,31 +12,28 @@ use belfry_domain::login_code::CodeVerdict;
 use belfry_domain::outcome::{OutcomeKind, ReasonCode};
 use belfry_domain::suppression::SuppressionKind as DomainSuppressionKind;
 use belfry_domain::timeline::Resolution;
-use belfry_service::recipients::tokens;
-use belfry_service::suppressions::SETTABLE_KINDS;
-use utoipa::openapi::RefOr;
-use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
-use utoipa::{PartialSchema, ToSchema};
+use utoipa::openapi::schema::{ObjectBuilder, Type};
+
+use crate::recipients::tokens;
+use crate::request::schema::named_schema;
+use crate::schedules::request::MISSED_POLICIES;
+use crate::suppressions::SETTABLE_KINDS;
 
 /// Declares a unit struct whose OpenAPI schema is a string enum with the given values.
 macro_rules! closed_set {
-    ($(#[$doc:meta])* $name:ident = $values:expr) => {
-        $(#[$doc])*
-        pub struct $name;
-
-        impl PartialSchema for $name {
-            fn schema() -> RefOr<Schema> {
-                let values: Vec<&str> = $values;
-                ObjectBuilder::new().schema_type(Type::String).enum_values(Some(values)).into()
-            }
-        }
-
-        impl ToSchema for $name {
-            fn name() -> Cow<'static, str> {
-                Cow::Borrowed(stringify!($name))
-            }
-        }
+    ($(#[$doc:meta])* $name:ident = $values:expr $(, $description:literal)?) => {
+        named_schema!($(#[$doc])* $name = |_| {
+            let values: Vec<&str> = $values;
+            let schema = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(values));
+            schema$(.description(Some($description)))?.build()
+        });
     };
+}
+
+/// Returns the JSON name of a unit variant. The views that the CLI reads hold names rather than enums, so that it can
+/// show the values that a newer server adds.
+pub fn json_name(variant: impl serde::Serialize) -> String {
+    serde_json::json!(variant).as_str().unwrap_or_default().to_owned()
 }
 
 fn variant_names<T: Copy>(variants: &[T], name: fn(T) -> &'static str) -> Vec<&'static str> {
@@ -67,7 +63,7 @@ closed_set!(
 closed_set!(
     /// A channel that a request may name, or `push` for all devices.
     ChannelAsked =
-        [variant_names(ChannelKind::ALL, ChannelKind::name), vec![belfry_service::accept::channels::ALL_PUSH_CHANNELS]]
+        [variant_names(ChannelKind::ALL, ChannelKind::name), vec![crate::accept::channels::ALL_PUSH_CHANNELS]]
             .concat()
 );
 closed_set!(
@@ -112,7 +108,7 @@ closed_set!(
 );
 closed_set!(
     /// The channels on which a one-time code can be sent.
-    CodeChannel = vec!["email", "sms", belfry_service::accept::channels::ALL_PUSH_CHANNELS]
+    CodeChannel = vec!["email", "sms", crate::accept::channels::ALL_PUSH_CHANNELS]
 );
 closed_set!(
     /// How webhooks are signed.
@@ -129,4 +125,13 @@ closed_set!(
 closed_set!(
     /// The state of an inbox message.
     InboxState = variant_names(MessageState::ALL, MessageState::name)
+);
+closed_set!(
+    /// The channels of devices.
+    DeviceKind = variant_names(&ChannelKind::PUSH, ChannelKind::name)
+);
+closed_set!(Permission = variant_names(&KeyPermission::ALL, KeyPermission::name), "A permission of an API key.");
+closed_set!(
+    MissedPolicy = MISSED_POLICIES.to_vec(),
+    "`skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again."
 );

@@ -1,0 +1,74 @@
+//! Records that a release moved to Postgres can still be read, found, recognised as duplicates and sent again.
+
+use std::fs;
+use std::process::Command;
+
+use belfry_test_support::programs::stdout_of;
+use serde_json::{Value, json};
+
+use crate::api::expect_str;
+use crate::fixture::Fixture;
+use crate::installation::{Installation, Store};
+use crate::json::{differences, stable_part};
+use crate::scenario::{email_request, full_email_request};
+use crate::wait::wait_for;
+
+const DUMP: &str = "postgres.sql";
+const REPLAY_TIMES: [&str; 2] = ["2026-01-15T12:05:00Z", "2026-01-15T12:10:30Z"];
+
+pub fn record(fixture: &Fixture) {
+    let mut installation = Installation::new(Store::History, &fixture.inputs());
+    let api = installation.start("2026-01-15T12:00:00Z");
+    let templated = json!({"class": "receipt", "to": {"email": "templated@example.com"}, "template": "greeting",
+        "data": {"name": "Ann"}});
+    let requests = json!({"plain": email_request("receipt", "plain", json!({})), "full": full_email_request("full"),
+        "templated": templated});
+    for (key, request) in requests.as_object().unwrap() {
+        api.with_idempotency_key(key).call("POST /v1/notifications", request.clone());
+    }
+    wait_for("the records to move", || {
+        api.metrics().contains("belfry_history_moved_records_total 3\n").then_some(()).ok_or_else(String::new)
+    });
+    installation.stop();
+    fixture.write_store(Store::History, &installation.store_file());
+    fixture.write_json(Store::History, "manifest", &requests);
+    let url = installation.postgres.as_ref().unwrap().url();
+    let dump = stdout_of(Command::new("pg_dump").args(["--inserts", "--no-owner", &url]));
+    // Session settings and psql commands depend on the version of Postgres.
+    let is_statement =
+        |line: &&str| !line.is_empty() && !["--", "SET ", "\\"].iter().any(|start| line.starts_with(start));
+    let statements: Vec<&str> = dump.lines().filter(is_statement).collect();
+    fs::write(fixture.path(Store::History, DUMP), statements.join("\n") + "\n").unwrap();
+    let [first, second] = REPLAY_TIMES.map(|time| replay(fixture, time));
+    fixture.write_json(Store::History, "read", &stable_part(&first, &second));
+}
+
+fn replay(fixture: &Fixture, time: &str) -> Value {
+    let mut installation = fixture.open(Store::History);
+    installation.postgres.as_ref().unwrap().sql(&fs::read_to_string(fixture.path(Store::History, DUMP)).unwrap());
+    let api = installation.start(time);
+    let mut results = json!({});
+    for (key, request) in fixture.read_json(Store::History, "manifest").as_object().unwrap() {
+        let address = format!("{key}@example.com");
+        let page = api.call("POST /v1/notifications/search", json!({"address": address}));
+        let notification = api.get(&format!("/v1/notifications/{}", expect_str(&page["data"][0]["id"])));
+        let duplicate = api.with_idempotency_key(key).exchange("POST /v1/notifications", request);
+        assert_eq!(duplicate["replayed"], true, "{key} was not recognised: {duplicate}");
+        let route = format!("POST /v1/deliveries/{}/send-again", expect_str(&notification["deliveries"][0]["id"]));
+        api.with_idempotency_key("again").call(&route, json!({"after_send": 1}));
+        results[format!("messages to {key}")] = api.wait_for_message_contents(&address, 2);
+        results[key] = notification;
+    }
+    results
+}
+
+#[test]
+fn moved_records_read_back_and_can_be_sent_again() {
+    let mut fixtures = Fixture::fixtures();
+    fixtures.retain(|fixture| fixture.path(Store::History, DUMP).exists());
+    assert!(!fixtures.is_empty());
+    for fixture in fixtures {
+        let changes = differences("", &fixture.read_json(Store::History, "read"), &replay(&fixture, REPLAY_TIMES[0]));
+        assert!(changes.is_empty(), "{}:\n{}", fixture.directory.display(), changes.join("\n"));
+    }
+}
