@@ -79,28 +79,15 @@ fn every_snapshot_belongs_to_a_test() {
     assert_no_findings(&unused_files::find_stray_snapshots(&snapshots, &source::files(".rs")));
 }
 
+/// One test, because reading the files takes most of its time.
 #[test]
-fn no_unbounded_queues_discarded_results_or_placeholders() {
-    assert_no_findings(&check_rust_files(constructs::find_forbidden_constructs));
-}
-
-#[test]
-fn tests_wait_for_conditions_and_never_sleep() {
-    assert_no_findings(&check_rust_files(constructs::find_sleeps_in_tests));
-}
-
-#[test]
-fn only_the_system_layer_uses_the_clock_randomness_and_environment() {
-    assert_no_findings(&check_rust_files(constructs::find_system_access));
-}
-
-#[test]
-fn every_exception_is_needed_and_says_why() {
+fn forbidden_constructs_appear_only_where_an_exception_says_why() {
     let findings = check_rust_files(|file| {
         let checks =
             [constructs::find_forbidden_constructs, constructs::find_sleeps_in_tests, constructs::find_system_access];
         checks.iter().flat_map(|check| check(file)).collect()
     });
+    assert_no_findings(&findings);
     for exception in exceptions::EXCEPTIONS {
         assert!(exception.reason.len() > 20, "{exception:?} needs a reason");
         assert!(findings.iter().any(|finding| exception.covers(finding)), "{exception:?} is no longer needed");

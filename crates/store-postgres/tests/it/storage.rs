@@ -114,7 +114,10 @@ async fn a_damaged_row_fails_only_its_own_lookup(database: &Database<'_>) {
     let store = &database.store;
     put(store, &[entry(1), entry(2)]).await;
     database.sql(r#"UPDATE belfry_records SET body = '\x00'::bytea || '"ann@example.com"'::bytea WHERE position = 2"#);
-    assert_eq!(store.get(&[id(2)]).await, Err(StoreError::Corrupt("a record in Postgres".into())));
+    assert_eq!(
+        store.get(&[id(2)]).await,
+        Err(StoreError::Corrupt("a record in Postgres: Data error at column 17".into()))
+    );
     assert_eq!(find(store, |_| ()).await, [1]);
     store.erase(&[marker(&entry(2))]).await.unwrap();
     assert_eq!(load(store, 2).await, None);
