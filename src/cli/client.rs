@@ -54,7 +54,7 @@ impl ServerArgs {
     }
 }
 
-/// Calls the API. Its methods return a response of any status, and fail only if there is none.
+/// Calls the API. Its methods return a response of any status, and fail only if the API gave none.
 pub struct Client {
     server: Arc<Server>,
     retries: bool,
@@ -201,7 +201,7 @@ impl Client {
         let to_command_error = |error| self.endpoint().to_command_error(&error);
         let (client, request) = self.endpoint().prepare(request).map_err(to_command_error)?;
         let result = client.upload(&request, tokio::fs::File::from_std(file), on_progress).await;
-        result.map(ApiResponse::from).map_err(to_command_error)
+        result.map_err(to_command_error)?.try_into()
     }
 
     pub async fn call(&self, request: &Request) -> Result<ApiResponse, CommandError> {
@@ -220,7 +220,7 @@ impl Client {
                 result = fallback_result;
             }
         }
-        result.map(ApiResponse::from).map_err(|error| self.endpoint().to_command_error(&error))
+        result.map_err(|error| self.endpoint().to_command_error(&error))?.try_into()
     }
 
     async fn call_endpoint(&self, endpoint: &Endpoint, request: &Request) -> Result<Answer, Error> {

@@ -53,9 +53,13 @@ impl Endpoint {
         match error {
             Error::Usage(message) => CommandError::new(Exit::Usage, message),
             Error::NoAnswer(_) => {
-                let error = anyhow::Error::from(error.clone());
-                let message =
-                    format!("no response from {} ({}). Is `belfry serve` running?", self.url, error.root_cause());
+                let cause = anyhow::Error::from(error.clone()).root_cause().to_string();
+                let hint = if cause.contains("certificate") {
+                    "Check the host name, and for a private CA that SSL_CERT_FILE names its PEM file."
+                } else {
+                    "Is `belfry serve` running?"
+                };
+                let message = format!("no response from {} ({cause}). {hint}", self.url);
                 CommandError::new(Exit::RetryLater, message)
             }
             _ => CommandError::new(Exit::Failed, error.to_string()),

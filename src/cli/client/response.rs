@@ -26,15 +26,23 @@ pub(super) fn status_of(answer: &Answer) -> StatusCode {
     StatusCode::from_u16(answer.status).unwrap_or(StatusCode::BAD_GATEWAY)
 }
 
-impl From<Answer> for ApiResponse {
-    fn from(answer: Answer) -> Self {
-        Self {
+impl TryFrom<Answer> for ApiResponse {
+    type Error = CommandError;
+
+    /// Refuses a successful HTML response, such as a proxy's sign-in page, which would pass for an empty result.
+    fn try_from(answer: Answer) -> Result<Self, CommandError> {
+        let is_html =
+            answer.headers.get("content-type").is_some_and(|value| value.as_bytes().starts_with(b"text/html"));
+        if is_html && status_of(&answer).is_success() {
+            return Err(CommandError::new(Exit::Failed, "the server's response is a web page; is it a Belfry server?"));
+        }
+        Ok(Self {
             status: status_of(&answer),
             problem: answer.problem(),
             replayed: answer.replayed(),
             body: answer.json().unwrap_or_default(),
             text: String::from_utf8_lossy(&answer.body).into_owned(),
-        }
+        })
     }
 }
 
@@ -101,7 +109,12 @@ impl ApiResponse {
 
 /// Formats a problem as text, with one line per invalid field.
 fn format_problem(problem: &Problem, flag_for_pointer: &dyn Fn(&str) -> Option<String>) -> String {
-    let title = if problem.title.is_empty() { "the server rejected the request" } else { &problem.title };
+    let title = match problem.status {
+        _ if !problem.title.is_empty() => problem.title.as_str(),
+        300..400 => "the server redirected the request; give the final URL with --server",
+        502 | 504 => "a proxy got no response from the server",
+        _ => "the server rejected the request",
+    };
     let mut text = format!("{}: {title}", problem.status);
     if !problem.detail.is_empty() {
         text.push_str(&format!(". {}", problem.detail));

@@ -100,3 +100,19 @@ fn values_that_only_a_newer_server_knows_are_shown() {
         assert!(output.code == 0 && output.stdout.contains("novel"), "{command}: {output:?}");
     }
 }
+
+#[test]
+fn a_web_page_from_a_proxy_is_never_a_success() {
+    for (command, status, exit_code, message) in [
+        ("health", 200, 1, "is it a Belfry server?"),
+        ("topics add news ann", 200, 1, "is it a Belfry server?"),
+        ("erase --recipient ann --yes", 200, 1, "is it a Belfry server?"),
+        ("topics list", 308, 1, "give the final URL"),
+        ("topics list", 502, 75, "a proxy got no response"),
+    ] {
+        let output = run_against_mock(command, |stub| {
+            stub.next_request().respond_with(status, &[("content-type", "text/html")], "<p>Sign in");
+        });
+        assert!(output.code == exit_code && output.stderr.contains(message), "{command}: {output:?}");
+    }
+}
