@@ -17,7 +17,7 @@ use belfry_service::accept::canonical::Secret;
 use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::phone;
-use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, Device, RenderInputs};
+use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, DeviceSummary, RenderInputs};
 use belfry_templates::stored::StoredTemplates;
 use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog, TemplateImportError, hash};
 use tokio::sync::watch;
@@ -139,9 +139,8 @@ impl MessageRenderer for Templates {
 
     fn planned_device(&self, inputs: &str, slot: &str) -> Option<PlannedDevice> {
         let device_id = slot.strip_prefix(DEVICE_SLOT_PREFIX)?;
-        let to = RenderInputs::json_destinations(inputs)?;
-        let Device { app, environment, .. } = to.device(slot)?.clone();
-        let device = DeviceRef { recipient: to.recipient?, device: device_id.to_owned() };
+        let (recipient, DeviceSummary { app, environment, .. }) = RenderInputs::json_device(inputs, slot)?;
+        let device = DeviceRef { recipient: recipient?, device: device_id.to_owned() };
         Some(PlannedDevice { device, app, environment })
     }
 
@@ -161,8 +160,7 @@ impl MessageRenderer for Templates {
         if !slot.starts_with("device") {
             return None;
         }
-        let to = RenderInputs::json_destinations(inputs)?;
-        let Device { app, environment, .. } = to.device(slot)?.clone();
+        let (_, DeviceSummary { app, environment, .. }) = RenderInputs::json_device(inputs, slot)?;
         Some((app, environment))
     }
 }

@@ -9,12 +9,19 @@ use serde_json::{Value, json};
 
 use crate::ports::StoreError;
 
-/// How long a delivery that needs a newer version waits before any node can claim it again.
-pub const NEWER_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// The upper limit of [`newer_retry_delay`].
+pub const MAX_NEWER_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// How serde's messages start for a field, a variant, an untagged variant or a tuple element that a type lacks.
 const NEWER_FORMAT_MESSAGES: [&str; 4] =
     ["unknown field", "unknown variant", "data did not match any variant", "trailing characters"];
+
+/// How long a delivery that needs a newer version waits before any node can claim it again. The delay doubles with the
+/// claim's `fence`, which grows with every claim and is stored outside the body.
+#[must_use]
+pub fn newer_retry_delay(fence: u64) -> Duration {
+    Duration::from_secs(1 << fence.clamp(1, 16)).min(MAX_NEWER_RETRY_DELAY)
+}
 
 /// Decodes a whole record. `what` names its kind in errors, such as "a recipient".
 ///

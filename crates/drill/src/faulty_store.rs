@@ -12,7 +12,7 @@ use belfry_core::ports::clock::{Clock, TaskSpawner};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
     NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
-    WriteResult,
+    SmsSummary, WriteResult,
 };
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_core::system::SystemTasks;
@@ -249,7 +249,7 @@ impl DeliveryStore for FaultyStore {
         self.call_while_running(self.inner.search(query)).await
     }
 
-    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>> {
+    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, SmsSummary)>> {
         self.call_while_running(self.inner.latest_sms_to(address_hash)).await
     }
 

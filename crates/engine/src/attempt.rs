@@ -14,7 +14,7 @@ use belfry_core::policy::{ConfiguredProvider, DeviceScope, Policy, Route};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{Claim, MarkAttemptedRequest, Owner, WriteResult};
 use belfry_core::ports::provider::{CallContext, UpstreamService};
-use belfry_core::stored::NEWER_RETRY_DELAY;
+use belfry_core::stored::newer_retry_delay;
 use belfry_domain::admission::{AdmissionVerdict, check_expiry_and_stop_requests};
 use belfry_domain::caps::Cap;
 use belfry_domain::delivery::{DeferReason, ParkReason, State};
@@ -187,9 +187,19 @@ impl EngineState {
     }
 
     /// Reports a [`StoreError::Newer`], and defers the delivery so that an upgraded node can take it.
-    pub(super) fn defer_for_newer_version(&self, error: StoreError) -> DeliveryEvent {
+    pub(super) fn defer_for_newer_version(&self, claim: &Claim, error: StoreError) -> DeliveryEvent {
         self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "read", error });
-        self.defer_for(NEWER_RETRY_DELAY, DeferReason::Retry)
+        self.defer_for(self.yield_claim(claim), DeferReason::Retry)
+    }
+
+    /// If `error` is [`StoreError::Newer`], gives upgraded nodes their turn and returns how long the delivery waits.
+    pub(super) fn yield_if_newer(&self, claim: &Claim, error: &StoreError) -> Option<std::time::Duration> {
+        matches!(error, StoreError::Newer(_)).then(|| self.yield_claim(claim))
+    }
+
+    fn yield_claim(&self, claim: &Claim) -> std::time::Duration {
+        self.deps.deliveries.yield_to_upgraded_nodes();
+        newer_retry_delay(claim.token.fence)
     }
 
     pub(super) fn defer_for(&self, delay: std::time::Duration, reason: DeferReason) -> DeliveryEvent {
@@ -352,7 +362,8 @@ impl<'a> Attempt<'a> {
     /// Returns the event to settle if the data read with the claim forbids a call now.
     fn check_admission(&self, delivery: &Delivery, consents: &BatchConsent) -> Option<DeliveryEvent> {
         let Some(consent) = consents.get(delivery.id) else {
-            return Some(self.engine.defer_for(CONSENT_RETRY_DELAY, DeferReason::Retry));
+            let delay = consents.error(delivery.id).and_then(|error| self.engine.yield_if_newer(self.claim, error));
+            return Some(self.engine.defer_for(delay.unwrap_or(CONSENT_RETRY_DELAY), DeferReason::Retry));
         };
         match self.admission_verdict(delivery, consent) {
             AdmissionVerdict::Call if self.is_idempotency_window_over(delivery) => {
@@ -451,7 +462,7 @@ impl<'a> Attempt<'a> {
             }
         };
         if let Some(error) = call.newer_record.get() {
-            return self.engine.defer_for_newer_version(error.clone());
+            return self.engine.defer_for_newer_version(self.claim, error.clone());
         }
         let duration = clock.monotonic().saturating_sub(started_at);
         tracer.inspect(|tracer| tracer.record_call(self.claim, duration, &outcome));

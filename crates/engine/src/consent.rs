@@ -6,6 +6,7 @@ use std::sync::{Arc, LazyLock};
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::consent::{self, Consent, ConsentQuery};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Claim;
 use belfry_domain::DeliveryId;
 use futures::FutureExt;
@@ -15,18 +16,22 @@ use crate::settle::SharedState;
 
 static DEFAULT_CONSENT: LazyLock<Consent> = LazyLock::new(Consent::default);
 
-/// Consent by delivery. Has entries only for deliveries with non-default consent (`Some`) or whose lookup failed
-/// (`None`).
+/// Consent by delivery. Has entries only for deliveries with non-default consent or whose lookup failed.
 #[derive(Default)]
-pub(super) struct BatchConsent(BTreeMap<DeliveryId, Option<Consent>>);
+pub(super) struct BatchConsent(BTreeMap<DeliveryId, Result<Consent, StoreError>>);
 
 impl BatchConsent {
     /// Returns the delivery's consent, or `None` if it could not be read.
     pub(super) fn get(&self, delivery: DeliveryId) -> Option<&Consent> {
         match self.0.get(&delivery) {
             None => Some(&DEFAULT_CONSENT),
-            Some(consent) => consent.as_ref(),
+            Some(consent) => consent.as_ref().ok(),
         }
+    }
+
+    /// Returns why the delivery's consent could not be read.
+    pub(super) fn error(&self, delivery: DeliveryId) -> Option<&StoreError> {
+        self.0.get(&delivery)?.as_ref().err()
     }
 }
 
@@ -52,9 +57,9 @@ pub(super) fn load_for_claims<'a>(engine: &SharedState, claims: impl Iterator<It
         {
             match consent {
                 Ok(consent) if consent == *DEFAULT_CONSENT => {}
-                Ok(consent) => drop(consents.0.insert(id, Some(consent))),
+                Ok(consent) => drop(consents.0.insert(id, Ok(consent))),
                 Err(error) => {
-                    consents.0.insert(id, None);
+                    consents.0.insert(id, Err(error.clone()));
                     last_error = Some(error);
                 }
             }

@@ -48,8 +48,9 @@ impl<'a> Attempt<'a> {
         let device = match deps.recipients.get_device(&self.owner(), &planned_device.device).await {
             Ok(device) => device,
             Err(error) => {
+                let delay = self.engine.yield_if_newer(self.claim, &error).unwrap_or(DEVICE_RETRY_DELAY);
                 deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "device", error });
-                return Err(self.engine.defer_for(DEVICE_RETRY_DELAY, DeferReason::Retry));
+                return Err(self.engine.defer_for(delay, DeferReason::Retry));
             }
         };
         let Some(device) = device else { return Err(DeliveryEvent::Undeliverable(UndeliverableReason::Removed)) };

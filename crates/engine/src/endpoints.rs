@@ -52,8 +52,9 @@ impl Attempt<'_> {
         let deps = &self.engine.deps;
         let (Some(name), Some(endpoints)) = (delivery.endpoint_name(), &deps.endpoints) else { return Ok(None) };
         let stored_endpoint = endpoints.get_endpoint(&self.owner(), name).await.map_err(|error| {
+            let delay = self.engine.yield_if_newer(self.claim, &error).unwrap_or(STORE_RETRY_DELAY);
             deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "endpoint", error });
-            self.engine.defer_for(STORE_RETRY_DELAY, DeferReason::Retry)
+            self.engine.defer_for(delay, DeferReason::Retry)
         })?;
         let endpoint = stored_endpoint.ok_or(Endpoint::removed_event())?;
         let now = deps.clock.now();

@@ -15,9 +15,11 @@ const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl EngineState {
     /// Returns the event to settle instead of calling, if the escalation does not allow this stage to be sent now.
-    pub(super) async fn check_escalation(&self, Claim { delivery, notification, .. }: &Claim) -> Option<DeliveryEvent> {
+    pub(super) async fn check_escalation(&self, claim: &Claim) -> Option<DeliveryEvent> {
+        let Claim { delivery, notification, .. } = claim;
         delivery.pending_stage()?;
         let due_at = notification.send_at.map_or(delivery.created_at, |send_at| send_at.max(delivery.created_at));
+        let mut delay = STORE_RETRY_DELAY;
         match self.deps.deliveries.read(&Owner::from_notification(notification), notification.id).await {
             Ok(Some(record)) => {
                 return decide_escalation(
@@ -30,9 +32,11 @@ impl EngineState {
                 .map(DeliveryEvent::Escalation);
             }
             Ok(None) => {}
-            Err(error) => self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "read", error }),
+            Err(error) => {
+                delay = self.yield_if_newer(claim, &error).unwrap_or(delay);
+                self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "read", error });
+            }
         }
-        (self.deps.clock.now() < delivery.expires_at)
-            .then(|| self.defer_for(STORE_RETRY_DELAY, DeferReason::Escalation))
+        (self.deps.clock.now() < delivery.expires_at).then(|| self.defer_for(delay, DeferReason::Escalation))
     }
 }

@@ -32,7 +32,7 @@ impl<'a> Attempt<'a> {
                 return Err(DeliveryEvent::BuildFailed(Reason::with_detail(ReasonCode::RenderFailed, location)));
             }
             Err(MessageRenderError::Store(error @ StoreError::Newer(_))) => {
-                return Err(self.engine.defer_for_newer_version(error));
+                return Err(self.engine.defer_for_newer_version(self.claim, error));
             }
             Err(MessageRenderError::Store(_)) => {
                 return Err(self.engine.defer_for(TEMPLATE_RETRY_DELAY, DeferReason::Retry));

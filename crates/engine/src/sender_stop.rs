@@ -51,7 +51,7 @@ impl Attempt<'_> {
             && adapter.sends_receipts()
             && let Some(sender) = adapter.sender(outgoing)
         {
-            let entry = SuppressionEntry::from_stop(&self.claim.delivery, sender, deps.clock.now());
+            let entry = SuppressionEntry::from_stop((&self.claim.delivery).into(), sender, deps.clock.now());
             if let Err(error) =
                 deps.suppressions.put_suppression(&Owner::from_notification(&self.claim.notification), &entry).await
             {

@@ -135,7 +135,7 @@ impl DeliveryStore for FailingStore {
     async fn search(&self, query: SearchQuery) -> Result<SearchPage, StoreError> {
         self.inner_or_fail().await?.search(query).await
     }
-    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>, StoreError> {
+    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, SmsSummary)>, StoreError> {
         self.inner_or_fail().await?.latest_sms_to(address_hash).await
     }
     async fn purge(&self, request: PurgeRequest) -> Result<PurgeCounts, StoreError> {

@@ -60,6 +60,11 @@ pub(crate) fn encode_record(record: &NotificationRecord) -> Result<Vec<u8>> {
     encode_json(record)
 }
 
+/// Decodes a record without the fields that this version does not know. The result must never be written.
+pub(crate) fn decode_known_record_fields(bytes: &[u8]) -> Result<NotificationRecord> {
+    stored::decode_known_fields("a record in Postgres", decode_text(bytes)?.as_bytes()).map_err(Error::Decode)
+}
+
 pub(crate) fn decode_record(bytes: &[u8]) -> Result<NotificationRecord> {
     decode_json(bytes)
 }

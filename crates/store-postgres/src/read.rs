@@ -3,23 +3,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
+use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{AttentionCounts, HistoryEntry, HistoryRow, RecordContent};
+use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, Delivery, DeliveryId, NotificationId, UnixMs};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::pool::{Param, Priority};
 use crate::store::PostgresHistory;
 use crate::{attachments, codec, sql, terms};
 
 /// Decodes the columns that every query for records starts with.
 pub(crate) fn decode_row(row: &Row) -> Result<HistoryRow> {
+    decode_row_with(row, codec::decode_record)
+}
+
+fn decode_row_with(row: &Row, decode_record: fn(&[u8]) -> Result<NotificationRecord>) -> Result<HistoryRow> {
     Ok(HistoryRow {
         position: row.try_get::<_, i64>("position")?.cast_unsigned(),
         revision: row.try_get::<_, i64>("revision")?.cast_unsigned(),
         expires_at: UnixMs(row.try_get("expires_at")?),
-        record: codec::decode_record(row.try_get("body")?)?,
+        record: decode_record(row.try_get("body")?)?,
     })
 }
 
@@ -27,6 +33,11 @@ pub(crate) fn decode_row(row: &Row) -> Result<HistoryRow> {
 /// it is looked up by id.
 pub(crate) fn readable_rows(rows: &[Row]) -> Vec<HistoryRow> {
     rows.iter().filter_map(|row| decode_row(row).ok()).collect()
+}
+
+/// Leaves out corrupt rows. A row that a newer version wrote is an error, or an erasure or a STOP would miss it.
+pub(crate) fn skip_corrupt(rows: impl Iterator<Item = Result<HistoryRow>>) -> Result<Vec<HistoryRow>> {
+    rows.filter(|row| matches!(row, Ok(_) | Err(Error::Decode(StoreError::Newer(_))))).collect()
 }
 
 /// Returns the most recently created row of each id. An id has several rows if it was reused.
@@ -98,7 +109,9 @@ impl PostgresHistory {
     pub(crate) async fn read_latest_sms(&self, address_hash: &str, now: UnixMs) -> Result<Vec<HistoryRow>> {
         let key = terms::sms_key(address_hash);
         let params: [Param<'_>; 2] = [(&key, Type::INT8), (&now.0, Type::INT8)];
-        let mut rows = readable_rows(&self.query(Priority::Request, sql::LATEST_BY_KEY_PER_OWNER, &params).await?);
+        let stored_rows = self.query(Priority::Request, sql::LATEST_BY_KEY_PER_OWNER, &params).await?;
+        let mut rows =
+            skip_corrupt(stored_rows.iter().map(|row| decode_row_with(row, codec::decode_known_record_fields)))?;
         let is_match =
             |delivery: &Delivery| delivery.channel == ChannelKind::Sms && delivery.address_hash == address_hash;
         rows.retain(|row| row.record.deliveries.iter().any(is_match));
@@ -106,9 +119,18 @@ impl PostgresHistory {
     }
 
     pub(crate) async fn read_receipt_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<HistoryRow>> {
-        let limit = i64::from(limit);
-        let params: [Param<'_>; 2] = [(&now.0, Type::INT8), (&limit, Type::INT8)];
-        Ok(readable_rows(&self.query(Priority::Background, sql::RECEIPT_OVERDUE, &params).await?))
+        let mut scan_limit = i64::from(limit);
+        loop {
+            let params: [Param<'_>; 2] = [(&now.0, Type::INT8), (&scan_limit, Type::INT8)];
+            let scanned_rows = self.query(Priority::Background, sql::RECEIPT_OVERDUE, &params).await?;
+            let mut rows = readable_rows(&scanned_rows);
+            if rows.len() >= usize::from(limit) || i64::try_from(scanned_rows.len()) != Ok(scan_limit) {
+                rows.truncate(limit.into());
+                return Ok(rows);
+            }
+            // Unreadable rows stay at the head of the index.
+            scan_limit *= 2;
+        }
     }
 
     pub(crate) async fn read_attention_counts(&self, now: UnixMs) -> Result<AttentionCounts> {

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{Claim, ClaimBatch, ClaimRequest, ClaimToken, CollapseGroup, MAX_BATCH_ITEMS};
-use belfry_core::stored::NEWER_RETRY_DELAY;
+use belfry_core::stored::newer_retry_delay;
 use belfry_domain::{DeliveryId, Lane, Priority, State, UnixMs};
 
 use crate::client::WaitFor;
@@ -394,7 +394,7 @@ impl RedisStore {
             let delivery = replies::into_bytes(delivery)?;
             match decode_claim(id, token, &delivery, record) {
                 Err(StoreError::Newer(_)) => {
-                    let due_at = self.clock.now().plus(NEWER_RETRY_DELAY);
+                    let due_at = self.clock.now().plus(newer_retry_delay(fence));
                     release.keys.push(self.key_names.delivery(id));
                     release.args.extend(codec::encode_release(&delivery, token, due_at)?);
                 }
@@ -405,6 +405,7 @@ impl RedisStore {
         }
         let has_postponed_newer = !release.keys.is_empty();
         if has_postponed_newer {
+            self.mark_outdated();
             Box::pin(self.run_on_shard(release)).await?;
             self.wake_shard(shard);
         }

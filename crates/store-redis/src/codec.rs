@@ -13,6 +13,7 @@ mod moved;
 mod notification;
 mod placeholders;
 pub mod reply;
+mod summary;
 
 use std::time::Duration;
 
@@ -36,9 +37,10 @@ pub(crate) use claim::encode_release;
 pub use claim::{read_claim, read_claim_fences};
 pub(crate) use header::HeaderReader;
 pub use hex::decode_hex;
-pub use index::{IndexKind, encode_index_entry, index_hash, phone_term, phone_terms, provider_hash, state_hash};
+pub use index::{IndexKind, encode_index_entry, index_hash, phone_term, provider_hash, state_hash};
 pub(crate) use moved::{attachment_digests, encode_restore_args, encode_tombstone, read_tombstone_state};
 pub(crate) use placeholders::expand_placeholders;
+pub(crate) use summary::{read_owner, read_sms};
 
 pub type Result<T> = std::result::Result<T, StoreError>;
 

@@ -6,7 +6,7 @@ use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
     NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
-    WriteResult,
+    SmsSummary, WriteResult,
 };
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_domain::notification::{NotificationRecord, Tombstone};
@@ -17,6 +17,10 @@ use crate::store::RedisStore;
 
 #[async_trait]
 impl DeliveryStore for RedisStore {
+    fn yield_to_upgraded_nodes(&self) {
+        self.mark_outdated();
+    }
+
     async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {
         self.ensure_clock_in_sync()?;
         Ok(self.accept_all(batch, None).await?.results)
@@ -97,7 +101,7 @@ impl DeliveryStore for RedisStore {
         self.search_shards(&query).await
     }
 
-    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>> {
+    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, SmsSummary)>> {
         self.find_latest_sms(address_hash).await
     }
 

@@ -2,6 +2,7 @@
 //! installation's copy records the time of the hold. Every shard has a copy too, because the claim script checks the
 //! hold and can read only its own hash slot.
 
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::holds::{HeldPage, HoldStore};
 use belfry_domain::UnixMs;
@@ -67,10 +68,8 @@ impl RedisStore {
         let (first_shard, mut cursor) = after.and_then(decode_cursor).filter(is_valid).unwrap_or_default();
         let mut page = HeldPage::default();
         for shard in first_shard..self.key_names.shard_count() {
-            let remaining_count = limit - page.deliveries.len();
-            let (deliveries, next_cursor) =
-                self.list_due_by_in_shard(shard, (filter, remaining_count), std::mem::take(&mut cursor)).await?;
-            page.deliveries.extend(deliveries);
+            let next_cursor =
+                self.list_due_by_in_shard(shard, (filter, limit), std::mem::take(&mut cursor), &mut page).await?;
             if let Some(next_cursor) = next_cursor {
                 page.next_cursor = Some(encode_cursor(shard, &next_cursor));
                 break;
@@ -118,8 +117,9 @@ impl RedisStore {
         shard: u16,
         ((max_score, lane_prefix), limit): ((&str, &str), usize),
         after: ShardCursor,
-    ) -> Result<(Vec<belfry_domain::Delivery>, Option<ShardCursor>)> {
-        let mut args = vec![decimal_arg(limit as u64)];
+        page: &mut HeldPage,
+    ) -> Result<Option<ShardCursor>> {
+        let mut args = vec![decimal_arg((limit - page.deliveries.len()) as u64)];
         let [partition, tenant_score, tenant, score, member] = after;
         args.extend([partition, tenant_score, tenant, score, member, max_score.into(), lane_prefix.into()]);
         let script = &self.scripts.list_due_by;
@@ -128,10 +128,12 @@ impl RedisStore {
         // The reply is shorter if its last element is nil.
         let mut reply = reply.into_iter();
         let delivery_values = replies::into_list(reply.next().ok_or_else(|| corrupt("a script reply"))?)?;
-        let mut deliveries = Vec::with_capacity(delivery_values.len());
         for value in delivery_values {
             // An unreadable delivery stays held, and must not prevent the others from being listed.
-            deliveries.extend(codec::read_delivery(&replies::into_bytes(value)?).ok().map(|decoded| decoded.delivery));
+            match codec::read_delivery(&replies::into_bytes(value)?) {
+                Err(StoreError::Newer(_)) => page.newer_count += 1,
+                decoded => page.deliveries.extend(decoded.ok().map(|decoded| decoded.delivery)),
+            }
         }
         let next_cursor = match reply.next() {
             None | Some(Value::Nil | Value::Boolean(false)) => None,
@@ -147,7 +149,7 @@ impl RedisStore {
                 ])
             }
         };
-        Ok((deliveries, next_cursor))
+        Ok(next_cursor)
     }
 }
 

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::journal::{JOURNAL_LEASE, JournalBatch, JournalEntry, JournalStore};
 use belfry_domain::DeliveryId;
 use futures::future::{join_all, try_join_all};
 use redis::Value;
 
+use crate::accept::read_record;
 use crate::client::WaitFor;
 use crate::codec::layout::journal_entry;
 use crate::codec::{self, HeaderReader, Result, corrupt, encode_u48, state_code, state_from_code};
@@ -35,6 +37,7 @@ impl JournalStore for RedisStore {
         )?;
         Ok(JournalBatch {
             lag: shard_batches.iter().map(|batch| batch.lag).sum(),
+            newer_entries: shard_batches.iter().flat_map(|batch| batch.newer_entries.clone()).collect(),
             entries: shard_batches.into_iter().flat_map(|batch| batch.entries).collect(),
         })
     }
@@ -71,11 +74,19 @@ impl RedisStore {
         let oldest_changes: Vec<JournalEntry> =
             replies::into_list(oldest_changes)?.into_iter().map(decode_change).collect::<Result<_>>()?;
         let keys = oldest_changes.iter().map(|change| self.key_names.delivery(change.delivery)).collect();
-        let records = if oldest_changes.is_empty() { Vec::new() } else { self.read_shard_records(shard, keys).await? };
-        // A corrupt record must not block the other changes. With a newer one, the sink waits for an upgraded node.
-        let records = records.into_iter().map(codec::corrupt_as_missing).collect::<Result<Vec<_>>>()?;
-        let changes_with_records = oldest_changes.into_iter().zip(records).collect();
-        Ok(JournalBatch { entries: changes_with_records, lag: replies::parse_i64(&lag)?.cast_unsigned() })
+        let records = if oldest_changes.is_empty() { Vec::new() } else { self.read_record_values(shard, keys).await? };
+        let mut batch = JournalBatch { lag: replies::parse_i64(&lag)?.cast_unsigned(), ..JournalBatch::default() };
+        for (change, values) in oldest_changes.into_iter().zip(records) {
+            let notification = values.first().cloned().unwrap_or(Value::Nil);
+            // A corrupt record must not block the other changes.
+            match codec::corrupt_as_missing(read_record(values)) {
+                Err(StoreError::Newer(_)) => {
+                    batch.newer_entries.push((change, codec::read_owner(&replies::into_bytes(notification)?)?));
+                }
+                decoded => batch.entries.push((change, decoded?.map(|(record, _)| record))),
+            }
+        }
+        Ok(batch)
     }
 }
 

@@ -23,6 +23,11 @@ impl RedisStore {
     }
 
     pub(super) async fn load_deliveries_from_shards(&self, ids: &[DeliveryId]) -> Result<Vec<Delivery>> {
+        self.load_each_delivery(ids).await?.into_iter().collect()
+    }
+
+    /// Loads the deliveries that exist, with an error in place of each that a newer version wrote.
+    pub(super) async fn load_each_delivery(&self, ids: &[DeliveryId]) -> Result<Vec<Result<Delivery>>> {
         let mut by_shard: BTreeMap<u16, Vec<DeliveryId>> = BTreeMap::new();
         for id in ids {
             by_shard.entry(self.key_names.shard_of(&id.0)).or_default().push(*id);
@@ -40,8 +45,8 @@ impl RedisStore {
             if let Some(value) = replies::into_optional_bytes(value)? {
                 match codec::read_delivery(&value) {
                     // Callers would take an omitted delivery for a purged one, and drop its receipt.
-                    Err(error @ StoreError::Newer(_)) => return Err(error),
-                    decoded => deliveries.extend(self.skip_unreadable(id, decoded).map(|decoded| decoded.delivery)),
+                    Err(error @ StoreError::Newer(_)) => deliveries.push(Err(error)),
+                    decoded => deliveries.extend(self.skip_unreadable(id, decoded).map(|decoded| Ok(decoded.delivery))),
                 }
             }
         }
@@ -54,14 +59,17 @@ impl RedisStore {
         shard: u16,
         keys: Vec<Vec<u8>>,
     ) -> Result<Vec<Result<Option<NotificationRecord>>>> {
+        let records = self.read_record_values(shard, keys).await?.into_iter();
+        Ok(records.map(|values| Ok(read_record(values)?.map(|(record, _)| record))).collect())
+    }
+
+    /// Returns for each key the undecoded notification and its deliveries, or nothing if it does not exist.
+    pub(super) async fn read_record_values(&self, shard: u16, keys: Vec<Vec<u8>>) -> Result<Vec<Vec<Value>>> {
         let script = &self.scripts.read;
         let reply = self
             .run_for_value(ShardCall { shard, script, keys, args: vec![b"1".to_vec()], wait_for: WaitFor::Executed })
             .await?;
-        let records = replies::into_list(reply)?
-            .into_iter()
-            .map(|value| Ok(read_record(replies::into_list(value)?)?.map(|(record, _)| record)));
-        Ok(records.collect())
+        replies::into_list(reply)?.into_iter().map(replies::into_list).collect()
     }
 
     pub(super) async fn read_owned_record(
@@ -111,20 +119,33 @@ impl RedisStore {
         codec::read_tombstone(id, &value).map(Some)
     }
 
-    pub(super) async fn collect_overdue_receipts(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
-        let calls = (0..self.key_names.shard_count()).map(|shard| {
-            let (script, args) = (&self.scripts.overdue_receipts, vec![signed_arg(now.0), decimal_arg(limit)]);
-            self.run_for_value(ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Executed })
-        });
-        let mut deliveries = Vec::new();
-        for reply in successful_replies(futures::future::join_all(calls).await)? {
-            for value in replies::into_list(reply)? {
+    /// Reads on past unreadable deliveries, which stay at the head of the index.
+    async fn overdue_receipts_in_shard(&self, shard: u16, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
+        let script = &self.scripts.overdue_receipts;
+        let mut deliveries = BTreeMap::new();
+        let mut offset = 0_u64;
+        loop {
+            let args = vec![signed_arg(now.0), decimal_arg(limit), decimal_arg(offset)];
+            let call = ShardCall { shard, script, keys: Vec::new(), args, wait_for: WaitFor::Executed };
+            let mut has_unreadable = false;
+            for value in replies::into_list(self.run_for_value(call).await?)? {
                 let [id, value] = replies::into_array(value)?;
                 let id = DeliveryId(codec::decode_key(&replies::into_bytes(id)?)?);
                 let decoded = codec::read_delivery(&replies::into_bytes(value)?);
-                deliveries.extend(self.skip_unreadable(id, decoded).map(|decoded| decoded.delivery));
+                has_unreadable |= decoded.is_err();
+                deliveries.extend(self.skip_unreadable(id, decoded).map(|decoded| (id, decoded.delivery)));
             }
+            if !has_unreadable || deliveries.len() >= usize::from(limit) {
+                return Ok(deliveries.into_values().collect());
+            }
+            offset += u64::from(limit);
         }
+    }
+
+    pub(super) async fn collect_overdue_receipts(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
+        let calls = (0..self.key_names.shard_count()).map(|shard| self.overdue_receipts_in_shard(shard, now, limit));
+        let mut deliveries: Vec<Delivery> =
+            successful_replies(futures::future::join_all(calls).await)?.into_iter().flatten().collect();
         deliveries.sort_by_key(|delivery| delivery.receipt_until);
         deliveries.truncate(usize::from(limit));
         Ok(deliveries)

@@ -263,7 +263,12 @@ impl RedisStore {
             Value::Int(reply::STALE) => Ok(WriteResult::Stale),
             Value::Int(reply::NOT_FOUND) => Ok(WriteResult::NotFound),
             Value::BulkString(value) => {
-                let stored_delivery = self.skip_unreadable(id, codec::read_delivery(&value));
+                let decoded = codec::read_delivery(&value);
+                if let Err(StoreError::Newer(_)) = decoded {
+                    // This node can no longer write it, as if it had lost the claim, and reports its call's outcome.
+                    return Ok(WriteResult::Stale);
+                }
+                let stored_delivery = self.skip_unreadable(id, decoded);
                 Ok(stored_delivery
                     .map_or(WriteResult::NotFound, |decoded| WriteResult::Conflict(Box::new(decoded.delivery))))
             }

@@ -47,15 +47,16 @@ impl JournalStore for SqliteStore {
         let sink = sink.to_owned();
         let query = move |reads: ReadQueries<'_>, _| {
             let lag = reads.conn.prepare_cached(sql::SINK_LAG)?.query_row([&sink], |row| row.get(0)).optional()?;
-            let with_record = |row: JournalRow| match reads.load_record(row.notification_seq) {
-                // Treat a corrupt record as missing, so that it does not block the other changes.
-                Err(DbError::Corrupt(_)) => Ok((row.change, None)),
-                record => Ok((row.change, record?)),
-            };
-            Ok(JournalBatch {
-                entries: reads.oldest_changes(&sink)?.into_iter().map(with_record).collect::<Result<_>>()?,
-                lag: lag.map_or(0, unsigned),
-            })
+            let mut batch = JournalBatch { lag: lag.map_or(0, unsigned), ..JournalBatch::default() };
+            for JournalRow { notification_seq, change, .. } in reads.oldest_changes(&sink)? {
+                match reads.load_record(notification_seq) {
+                    // Treat a corrupt record as missing, so that it does not block the other changes.
+                    Err(DbError::Corrupt(_)) => batch.entries.push((change, None)),
+                    Err(DbError::Newer(_)) => batch.newer_entries.push((change, reads.load_owner(notification_seq)?)),
+                    record => batch.entries.push((change, record?)),
+                }
+            }
+            Ok(batch)
         };
         self.executor.read(query).await
     }

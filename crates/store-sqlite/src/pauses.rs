@@ -5,6 +5,7 @@ use belfry_domain::{Delivery, Notification, UnixMs};
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
+use crate::errors::DbError;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
@@ -87,7 +88,10 @@ impl ReadQueries<'_> {
         let Some(seq) = self.notification_seq(delivery.notification)? else { return Ok(None) };
         let mut statement = self.conn.prepare_cached(sql::NOTIFICATION)?;
         let body: Option<String> = statement.query_row([seq], |row| row.get("body")).optional()?;
-        body.as_deref().map(rows::parse_notification).transpose()
+        match body.as_deref().map(rows::parse_notification).transpose() {
+            Err(DbError::Newer(_)) => Ok(None),
+            notification => notification,
+        }
     }
 }
 
@@ -116,7 +120,7 @@ mod tests {
         let store = open_store();
         assert_eq!(store.get_template("before").await.unwrap(), Some(template_files("files")));
         let pause = Pause { target: PauseTarget::All, tenant: None, since: UnixMs(1), until: None, forced: false };
-        let record = PauseRecord { pause, set_by: "key_1".into(), reason: None };
+        let record = PauseRecord { pause, set_by: "key_1".into(), reason: None, stored_id: None };
         store.save_pause(&record).await.unwrap();
         store.close().await;
         // Reopen to read what was persisted.

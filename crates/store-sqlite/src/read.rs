@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::errors::DbError;
 use belfry_core::ports::deliveries::{ActiveClaim, ClaimToken, LaneDepth, Owner, QueueDepths};
+use belfry_core::stored;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{Delivery, DeliveryId, Lane, NotificationId, UnixMs};
 use rusqlite::{Connection, OptionalExtension, Row, params};
@@ -84,6 +85,12 @@ impl<'a> ReadQueries<'a> {
         Ok(tombstone)
     }
 
+    /// Returns a notification's owner, whichever version wrote it.
+    pub(super) fn load_owner(&self, seq: i64) -> Result<Owner> {
+        let body: String = self.conn.prepare_cached(sql::NOTIFICATION)?.query_row([seq], |row| row.get("body"))?;
+        Ok(stored::decode_known_fields("a notification", body.as_bytes())?)
+    }
+
     pub(super) fn load_deliveries(&self, notification_seq: i64) -> Result<Vec<Delivery>> {
         query_deliveries(self.conn, sql::DELIVERIES_OF_NOTIFICATION, [notification_seq])
     }
@@ -125,8 +132,8 @@ impl<'a> ReadQueries<'a> {
     /// As [`ReadQueries::read`].
     pub fn receipts_overdue(&self, now: UnixMs, limit: u16) -> Result<Vec<Delivery>> {
         let mut statement = self.conn.prepare_cached(sql::RECEIPTS_OVERDUE)?;
-        let deliveries = statement.query_and_then(params![now.0, limit], rows::decode_delivery)?;
-        deliveries.filter(|delivery| !matches!(delivery, Err(DbError::Newer(_)))).collect()
+        let deliveries = statement.query_and_then([now.0], rows::decode_delivery)?;
+        deliveries.filter(|delivery| !matches!(delivery, Err(DbError::Newer(_)))).take(limit.into()).collect()
     }
 
     /// # Errors

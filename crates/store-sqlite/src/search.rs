@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use belfry_core::ports::deliveries::{Owner, find_sms_to};
+use belfry_core::ports::deliveries::{Owner, SmsSummary};
 use belfry_core::ports::search::{MAX_SCANNED_RECORDS, SearchPage, SearchQuery};
-use belfry_domain::Delivery;
+use belfry_core::stored;
+use belfry_domain::ChannelKind;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
 use rusqlite::{OptionalExtension, params};
+use serde::Deserialize;
 
 use crate::database::Result;
 use crate::read::ReadQueries;
@@ -79,15 +81,25 @@ impl ReadQueries<'_> {
         Ok(by_owner.into_values().collect())
     }
 
-    /// Returns the first SMS to an address among the given notifications.
+    /// Returns the first SMS to an address among the given notifications, whichever version wrote them.
     pub(super) fn first_sms_to(
         &self,
         notification_seqs: &[i64],
         address_hash: &str,
-    ) -> Result<Option<(Owner, Delivery)>> {
+    ) -> Result<Option<(Owner, SmsSummary)>> {
+        #[derive(Deserialize)]
+        struct StoredDelivery {
+            channel: String,
+            #[serde(flatten)]
+            sms: SmsSummary,
+        }
+        let mut statement = self.conn.prepare_cached(sql::DELIVERIES_OF_NOTIFICATION)?;
         for seq in notification_seqs {
-            if let Some(sms) = self.load_record(*seq)?.and_then(|record| find_sms_to(record, address_hash)) {
-                return Ok(Some(sms));
+            for body in statement.query_map([seq], |row| row.get::<_, String>("body"))? {
+                let StoredDelivery { channel, sms } = stored::decode_known_fields("a delivery", body?.as_bytes())?;
+                if channel == ChannelKind::Sms.name() && sms.address_hash == address_hash {
+                    return Ok(Some((self.load_owner(*seq)?, sms)));
+                }
             }
         }
         Ok(None)

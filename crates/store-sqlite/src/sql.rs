@@ -115,7 +115,7 @@ statements! {
     DELIVERY = "SELECT state, rev, fence, spent, body FROM deliveries WHERE id = ?1";
     INPUTS = "SELECT i.body FROM notifications n JOIN inputs i ON i.seq = n.seq WHERE n.id = ?1";
     RECEIPTS_OVERDUE = "SELECT state, rev, fence, spent, body FROM deliveries WHERE receipt_until <= ?1
-        ORDER BY receipt_until LIMIT ?2";
+        ORDER BY receipt_until";
     BY_OWNER = "SELECT seq FROM notifications WHERE owner = ?1 AND seq < ?2 ORDER BY seq DESC LIMIT ?3";
     BY_REFERENCE = "SELECT seq FROM notifications WHERE owner = ?1 AND reference = ?4 AND seq < ?2
         ORDER BY seq DESC LIMIT ?3";

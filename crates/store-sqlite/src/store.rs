@@ -13,7 +13,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MAX_BATCH_ITEMS,
     MarkAttemptedRequest, NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult,
-    SettleRequest, WriteResult,
+    SettleRequest, SmsSummary, WriteResult,
 };
 use belfry_core::ports::holds::{HeldPage, HoldStore};
 use belfry_core::ports::installation::{InstallationStore, TemplateSnapshot};
@@ -186,14 +186,14 @@ impl DeliveryStore for SqliteStore {
         self.executor.read(move |reads, _| reads.search(&query)).await
     }
 
-    async fn latest_sms_to(&self, address_hash: &str) -> StoreResult<Vec<(Owner, Delivery)>> {
+    async fn latest_sms_to(&self, address_hash: &str) -> StoreResult<Vec<(Owner, SmsSummary)>> {
         let hash = address_hash.to_owned();
         let seqs_by_owner = self.executor.read(move |reads, _| reads.notification_seqs_by_owner(&hash)).await?;
         let mut latest_per_owner = Vec::with_capacity(seqs_by_owner.len());
         // In batches, so that each read stays short however many owners there are.
         for batch in seqs_by_owner.chunks(MAX_BATCH_ITEMS) {
             let (batch, hash) = (batch.to_vec(), address_hash.to_owned());
-            let read_batch = move |reads: ReadQueries<'_>, _| -> Result<Vec<Option<(Owner, Delivery)>>> {
+            let read_batch = move |reads: ReadQueries<'_>, _| -> Result<Vec<Option<(Owner, SmsSummary)>>> {
                 batch.iter().map(|notification_seqs| reads.first_sms_to(notification_seqs, &hash)).collect()
             };
             let batch_results = self.executor.read(read_batch).await?;

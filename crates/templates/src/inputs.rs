@@ -51,6 +51,14 @@ struct InputsSummary {
     code: Option<String>,
 }
 
+/// The members of [`Device`] that routing needs. They can be read whichever version wrote the rest.
+#[derive(Deserialize)]
+pub struct DeviceSummary {
+    id: Option<String>,
+    pub app: Option<String>,
+    pub environment: Option<String>,
+}
+
 impl RenderInputs {
     /// Decodes stored inputs. They can be large and are decoded for every send, so every type in them has
     /// `deny_unknown_fields`, which costs nothing, in place of the second pass of [`stored::decode`].
@@ -62,14 +70,24 @@ impl RenderInputs {
             .map_err(|error| stored::classify_error("a notification's content", json.as_bytes(), &error))
     }
 
-    /// Returns the [`Self::to`] of serialized inputs, without decoding the rest.
+    /// Returns the recipient of serialized inputs, and the device in this address slot.
     #[must_use]
-    pub fn json_destinations(json: &str) -> Option<Destinations> {
+    pub fn json_device(json: &str, slot: &str) -> Option<(Option<String>, DeviceSummary)> {
         #[derive(Deserialize)]
         struct Inputs {
-            to: Destinations,
+            to: Devices,
         }
-        serde_json::from_str::<Inputs>(json).ok().map(|inputs| inputs.to)
+        #[derive(Deserialize)]
+        struct Devices {
+            recipient: Option<String>,
+            devices: Vec<DeviceSummary>,
+        }
+        let Devices { recipient, devices } = serde_json::from_str::<Inputs>(json).ok()?.to;
+        let (_, device) = devices
+            .into_iter()
+            .enumerate()
+            .find(|(index, device)| device_slot(device.id.as_deref(), *index) == slot)?;
+        Some((recipient, device))
     }
 
     /// Returns the [`Self::time_zone`] of serialized inputs.
@@ -253,8 +271,12 @@ pub struct InlineMessage {
 impl Device {
     /// Returns the device's address slot. `index` is its position in the device list.
     fn slot(&self, index: usize) -> String {
-        self.id.as_ref().map_or_else(|| format!("device/{index}"), |id| format!("{DEVICE_SLOT_PREFIX}{id}"))
+        device_slot(self.id.as_deref(), index)
     }
+}
+
+fn device_slot(id: Option<&str>, index: usize) -> String {
+    id.map_or_else(|| format!("device/{index}"), |id| format!("{DEVICE_SLOT_PREFIX}{id}"))
 }
 
 impl Destinations {

@@ -17,7 +17,7 @@ impl Edit {
     }
 
     /// Adds a JSON field before the member `sibling`.
-    fn field(selector: &'static str, sibling: &str) -> Self {
+    pub fn field(selector: &'static str, sibling: &str) -> Self {
         let known = format!("\"{sibling}\":");
         Self::bytes(selector, known.as_bytes(), format!("\"added_later\":true,{known}").as_bytes())
     }
@@ -45,6 +45,7 @@ pub fn edits_for(store: Store) -> Vec<Edit> {
         Edit::field("\"items\"", "closes_at"),
         Edit::field("\"unread\"", "delivery"),
         Edit::field("newer-schedule", "cron"),
+        Edit::field("\"tried_at\"", "diverted"),
         // A run starts with its version, its flags, and the lengths of its recipient and its items.
         Edit::bytes("flagged-run", &[1, 0, 11, 0, 0], &[1, 0x80, 11, 0, 0]),
     ];

@@ -63,6 +63,17 @@ fn create_runs(api: &Api) {
     }
 }
 
+/// Stores provider overrides, which a node reads before it starts.
+fn limit_provider_rate(api: &Api) {
+    let credentials = json!({"name": "admin", "password": "a long enough passphrase", "first": "by-key"});
+    let admin = api.with_session(&api.sign_in(&credentials));
+    let session = admin.get("/admin/api/session");
+    admin
+        .with_header("belfry-csrf", expect_str(&session["user"]["csrf"]))
+        .with_header("belfry-why", "setup")
+        .call("POST /admin/api/providers/gateway", json!({"what": "drain", "rate": 500}));
+}
+
 fn suppression() -> Value {
     json!({"channel": "email", "address": address("suppression"), "kind": "unsubscribe", "category": "marketing",
         "note": "newer-suppression"})
@@ -195,6 +206,7 @@ fn keeps_waits_and_resumes(store: Store) {
     let mut installation = Installation::new(store, &repository_root().join("tests/compat/inputs"));
     let api = installation.start(START);
     create_runs(&api);
+    limit_provider_rate(&api);
     let paths = create_notifications(&api);
     installation.stop();
     let edit_counts = apply_all(&mut installation, &edits_for(store));
@@ -221,4 +233,23 @@ fn a_redis_node_keeps_them_and_waits() {
 #[test]
 fn a_sqlite_node_keeps_them_and_waits() {
     keeps_waits_and_resumes(Store::Sqlite);
+}
+
+#[test]
+fn cancelling_held_deliveries_fails_if_one_is_newer() {
+    let mut installation = Installation::new(Store::Sqlite, &repository_root().join("tests/compat/inputs"));
+    let api = installation.start(START);
+    for class in ["once", "receipt", "slow_retry"] {
+        api.with_idempotency_key(class)
+            .call("POST /v1/notifications", email_request(class, class, json!({"send_at": SEND_AT})));
+    }
+    installation.stop();
+    apply_all(&mut installation, &[Edit::field("\"once\"", "what")]);
+    let place_hold = "INSERT INTO meta VALUES ('hold', unixepoch(?1) * 1000)";
+    rusqlite::Connection::open(installation.store_file()).unwrap().execute(place_hold, [AFTER_DUE]).unwrap();
+
+    let api = installation.start(AFTER_UPGRADE);
+    assert_eq!(api.get("/v1/restore")["held"], 3);
+    assert_refused(&api, "POST /v1/restore/cancel", &json!({"restored_at": AFTER_DUE}));
+    assert_eq!(api.get("/v1/restore")["held"], 1);
 }

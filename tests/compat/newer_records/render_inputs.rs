@@ -23,3 +23,10 @@ pub fn assert_render_inputs_drop_no_field(database: &Path) {
     }
     assert!(noticed_count > 0);
 }
+
+#[test]
+fn a_device_in_newer_inputs_keeps_its_scope() {
+    let json = r#"{"to":{"fax":"1","devices":[{"kind":"pager"},{"kind":"apns","app":"shop","added_later":true}]}}"#;
+    let (_, device) = RenderInputs::json_device(json, "device/1").unwrap();
+    assert_eq!(device.app.as_deref(), Some("shop"));
+}

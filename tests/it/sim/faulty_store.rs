@@ -340,7 +340,7 @@ impl DeliveryStore for FaultyStore {
         self.with_faults(self.inner.search(query)).await
     }
 
-    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>, StoreError> {
+    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, SmsSummary)>, StoreError> {
         self.with_faults(self.inner.latest_sms_to(address_hash)).await
     }
 

@@ -51,7 +51,7 @@ impl TenantsFixture {
 
     async fn expire_lease_and_run_worker(&self) {
         self.app.clock.advance(MINUTE);
-        self.service.apply_abandoned().await.unwrap();
+        self.service.apply_abandoned(|| ()).await.unwrap();
     }
 
     /// Returns the indexes of the tenants for which the number is suppressed.
@@ -66,7 +66,7 @@ async fn stored_replies_are_applied_across_10_000_tenants_after_a_node_crash() {
     let sender_indexes: Vec<usize> = (0..10_000).filter(|index| index % 50 == 49).collect();
     let tenants = TenantsFixture::new(10_000, &sender_indexes).await;
     assert!(tenants.record_reply(SmsKeyword::Stop).await.is_some());
-    tenants.service.apply_abandoned().await.unwrap();
+    tenants.service.apply_abandoned(|| ()).await.unwrap();
     assert!(tenants.suppressed_tenants().await.is_empty(), "the node still holds its lease");
     tenants.expire_lease_and_run_worker().await;
     assert_eq!(tenants.suppressed_tenants().await, sender_indexes);

@@ -8,8 +8,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_domain::endpoint::Endpoint;
 use belfry_domain::login_code::LoginCodeState;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 
@@ -46,6 +46,21 @@ impl Document for LoginCodeState {
 impl Document for Endpoint {
     fn retain_until(&self) -> Option<UnixMs> {
         None
+    }
+}
+
+/// A document without the fields that this version does not know. It must never be written.
+#[derive(Serialize, Deserialize)]
+#[serde(transparent)]
+struct KnownFields<T>(T);
+
+impl<T: Serialize + DeserializeOwned + Send> Document for KnownFields<T> {
+    fn retain_until(&self) -> Option<UnixMs> {
+        None
+    }
+
+    fn decode(json: &[u8]) -> Result<(Key, Self)> {
+        stored::decode_known_fields("a document", json)
     }
 }
 
@@ -153,8 +168,17 @@ impl Vault {
         self.open(key, &self.read_sealed(key, DocumentPart::Whole).await?)
     }
 
+    /// Like [`Self::get`], but ignores unknown fields. [`Self::update`] still refuses a document that has any.
+    pub async fn get_known_fields<T: Serialize + DeserializeOwned + Send>(&self, key: Key) -> Result<Option<T>> {
+        Ok(self.get::<KnownFields<T>>(key).await?.map(|known| known.0))
+    }
+
     /// Returns the documents in the order of `keys`.
     pub async fn get_all<T: Document>(&self, keys: Vec<Key>) -> Result<Vec<Option<T>>> {
+        self.get_each(keys).await.into_iter().collect()
+    }
+
+    async fn get_each<T: Document>(&self, keys: Vec<Key>) -> Vec<Result<Option<T>>> {
         let sealed_documents = self.documents.get_documents(keys.clone(), DocumentPart::Whole).await;
         keys.into_iter().zip(sealed_documents).map(|(key, sealed)| self.open(key, &sealed?)).collect()
     }
@@ -166,11 +190,29 @@ impl Vault {
         after: Option<Key>,
         limit: u16,
     ) -> Result<(Vec<T>, Option<Key>)> {
+        let (keys, next_cursor) = self.list_keys(list_key, after, limit).await?;
+        Ok((self.get_all(keys).await?.into_iter().flatten().collect(), next_cursor))
+    }
+
+    /// Like [`Self::list_page`], but leaves out the documents that a newer version wrote.
+    pub async fn list_page_except_newer<T: Document>(
+        &self,
+        list_key: Key,
+        after: Option<Key>,
+        limit: u16,
+    ) -> Result<(Vec<T>, Option<Key>)> {
+        let (keys, next_cursor) = self.list_keys(list_key, after, limit).await?;
+        let mut documents = self.get_each::<T>(keys).await;
+        documents.retain(|document| !matches!(document, Err(StoreError::Newer(_))));
+        Ok((documents.into_iter().filter_map(Result::transpose).collect::<Result<_>>()?, next_cursor))
+    }
+
+    async fn list_keys(&self, list_key: Key, after: Option<Key>, limit: u16) -> Result<(Vec<Key>, Option<Key>)> {
         let mut keys = self.documents.list_document_keys(list_key, after, limit + 1).await?;
         let has_more = keys.len() > usize::from(limit);
         keys.truncate(limit.into());
         let next_cursor = keys.last().copied().filter(|_| has_more);
-        Ok((self.get_all(keys).await?.into_iter().flatten().collect(), next_cursor))
+        Ok((keys, next_cursor))
     }
 
     /// Lets `modify` change, create or delete a document, and retries on a conflicting write. Returns the result of the

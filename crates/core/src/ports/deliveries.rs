@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, Delivery, DeliveryId, Lane, Notification, NotificationId, Priority, UnixMs};
+use serde::Deserialize;
 
 use super::StoreError;
 use super::claim_at_accept::{AcceptedBatch, ClaimOffer};
@@ -180,7 +181,7 @@ pub struct ReclaimRequest {
 }
 
 /// The tenant and environment whose records a caller may access.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
 pub struct Owner {
     pub tenant: String,
     pub environment: String,
@@ -240,11 +241,34 @@ pub struct QueueDepths {
     pub on_hold_count: u64,
 }
 
+/// The fields of an SMS delivery that a STOP needs. They can be read whichever version wrote the rest.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct SmsSummary {
+    pub id: DeliveryId,
+    pub address_hash: String,
+    pub address_mask: String,
+    pub created_at: UnixMs,
+}
+
+impl From<&Delivery> for SmsSummary {
+    fn from(delivery: &Delivery) -> Self {
+        Self {
+            id: delivery.id,
+            address_hash: delivery.address_hash.clone(),
+            address_mask: delivery.address_mask.clone(),
+            created_at: delivery.created_at,
+        }
+    }
+}
+
 /// Returns the record's owner and its SMS delivery to the phone number with this hash.
 #[must_use]
-pub fn find_sms_to(record: NotificationRecord, address_hash: &str) -> Option<(Owner, Delivery)> {
+pub fn find_sms_to(record: NotificationRecord, address_hash: &str) -> Option<(Owner, SmsSummary)> {
     let is_match = |delivery: &Delivery| delivery.channel == ChannelKind::Sms && delivery.address_hash == address_hash;
-    Some((Owner::from_notification(&record.notification), record.deliveries.into_iter().find(is_match)?))
+    Some((
+        Owner::from_notification(&record.notification),
+        SmsSummary::from(&record.deliveries.into_iter().find(is_match)?),
+    ))
 }
 
 #[async_trait]
@@ -252,6 +276,13 @@ pub trait DeliveryStore: Send + Sync + 'static {
     /// If this store includes a [history store](super::history), returns the live store alone.
     fn live_store(&self) -> Option<&dyn DeliveryStore> {
         None
+    }
+
+    /// Lets other nodes claim first for a while, because a delivery needs a newer version than this node's.
+    fn yield_to_upgraded_nodes(&self) {
+        if let Some(live_store) = self.live_store() {
+            live_store.yield_to_upgraded_nodes();
+        }
     }
 
     /// If this store includes a history store, returns its status without calling it.
@@ -344,7 +375,7 @@ pub trait DeliveryStore: Send + Sync + 'static {
 
     /// Returns each owner's newest stored SMS to this phone number, in any order. Reads no records of other numbers,
     /// apart from those that [`Self::update_phone_index`] has yet to index.
-    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>, StoreError>;
+    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, SmsSummary)>, StoreError>;
 
     /// Indexes the phone numbers of records that an earlier release stored, if the store needs that. May take minutes
     /// after an upgrade; a call that is dropped keeps its progress.

@@ -11,7 +11,7 @@ use belfry_domain::{ChannelKind, Delivery, Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::StoreError;
-use super::deliveries::Owner;
+use super::deliveries::{Owner, SmsSummary};
 
 /// Maximum number of entries for one address, not counting [`RESERVED_ENTRIES`].
 pub const MAX_ENTRIES_PER_ADDRESS: usize = 32;
@@ -80,10 +80,21 @@ pub struct SuppressionEntry {
 }
 
 impl SuppressionEntry {
-    /// Creates the entry for a STOP that the recipient of `delivery` sent to `sender`.
+    /// Creates the entry for a STOP that the recipient of `sms` sent to `sender`.
     #[must_use]
-    pub fn from_stop(delivery: &Delivery, sender: &str, now: UnixMs) -> Self {
-        Self { sender: Some(sender.to_owned()), ..Self::from_delivery(delivery, SuppressionKind::Stop, now) }
+    pub fn from_stop(sms: SmsSummary, sender: &str, now: UnixMs) -> Self {
+        Self {
+            channel: ChannelKind::Sms,
+            address_hash: sms.address_hash,
+            address_mask: sms.address_mask,
+            kind: SuppressionKind::Stop,
+            category: None,
+            sender: Some(sender.to_owned()),
+            since: now,
+            until: None,
+            origin: sms.id.to_string(),
+            note: None,
+        }
     }
 
     /// Creates an entry for the address of `delivery`, caused by that delivery's outcome.

@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
-use belfry_core::ports::deliveries::{Owner, find_sms_to};
+use belfry_core::ports::deliveries::{Owner, SmsSummary, find_sms_to};
 use belfry_core::ports::history::{HistoryRow, LiveState};
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
-use belfry_domain::{Delivery, NotificationId, UnixMs};
+use belfry_domain::{NotificationId, UnixMs};
 
 use super::CombinedStore;
 use crate::Result;
@@ -95,7 +95,7 @@ impl CombinedStore {
     }
 
     /// Returns each owner's most recent SMS delivery to the address, from either store.
-    pub(super) async fn latest_sms_in_both(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>> {
+    pub(super) async fn latest_sms_in_both(&self, address_hash: &str) -> Result<Vec<(Owner, SmsSummary)>> {
         let mut latest_by_owner = self.live.latest_sms_to(address_hash).await?;
         let history_call = self.history.latest_sms_to(address_hash, self.expiry_cutoff());
         let rows = self.call_history(CallKind::Required, history_call).await?;

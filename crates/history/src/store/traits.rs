@@ -11,7 +11,7 @@ use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
     NewNotification, Owner, PurgeCounts, PurgeRequest, QueueDepths, ReclaimRequest, RenewResult, SettleRequest,
-    WriteResult,
+    SmsSummary, WriteResult,
 };
 use belfry_core::ports::holds::HeldPage;
 use belfry_core::ports::journal::{JournalBatch, JournalEntry, JournalStore};
@@ -162,7 +162,7 @@ impl DeliveryStore for CombinedStore {
         self.search_both(query, UnixMs(0)).await
     }
 
-    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, Delivery)>> {
+    async fn latest_sms_to(&self, address_hash: &str) -> Result<Vec<(Owner, SmsSummary)>> {
         self.latest_sms_in_both(address_hash).await
     }
 

@@ -143,7 +143,8 @@ impl DeadLetterService {
             if self.intake.deps.clock.monotonic() < *next_sweep_at {
                 continue;
             }
-            let (page, next_cursor) = self.list_dead_events(owner, *cursor).await?;
+            let (page, next_cursor) =
+                self.intake.deps.vault.list_page_except_newer::<DeadEvent>(list_key(owner), *cursor, PAGE_SIZE).await?;
             let expired_events = page
                 .iter()
                 .filter(|event| self.intake.deps.clock.now().since(event.dead_lettered_at) >= DEAD_EVENT_RETENTION);

@@ -121,7 +121,8 @@ impl Publisher {
 
     async fn read_journal(&self, kind: SinkEventKind, is_retry: bool, batch: &mut Batch) -> Result<(), StoreError> {
         let Some(journal_name) = kind.journal_name(&self.sink_name) else { return Ok(()) };
-        let JournalBatch { entries: mut changes, lag } = self.journal.fetch_changes(&journal_name, &self.node).await?;
+        let JournalBatch { entries: mut changes, newer_entries, lag } =
+            self.journal.fetch_changes(&journal_name, &self.node).await?;
         batch.lag += lag;
         // After a failure, or if there are too many changes for one batch, start at a varying offset so that no change
         // is starved.
@@ -130,8 +131,16 @@ impl Publisher {
             changes.rotate_left(offset);
         }
         let is_seen = kind == SinkEventKind::Seen;
+        let is_subscribed =
+            |change: &JournalEntry| is_seen || self.states.is_empty() || self.states.contains(&change.state);
+        for (change, owner) in newer_entries {
+            if owner == self.owner && is_subscribed(&change) {
+                return Err(StoreError::Newer("a delivery or its notification"));
+            }
+            batch.removable.push(EventLocation::Journal(kind, change));
+        }
         for (change, record) in changes.into_iter().take(MAX_PUBLISH_BATCH) {
-            let matches_filter = is_seen || self.states.is_empty() || self.states.contains(&change.state);
+            let matches_filter = is_subscribed(&change);
             let delivery_and_record = record.as_ref().and_then(|stored| {
                 Some((stored.deliveries.iter().find(|candidate| candidate.id == change.delivery)?, stored))
             });

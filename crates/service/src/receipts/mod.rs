@@ -14,7 +14,7 @@ use belfry_core::policy::sender_refusals::{SenderRefusal, SenderRefusals};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::callback::{Callback, CallbackEvent, CallbackReport, UnverifiedCallbackError};
 use belfry_core::ports::clock::Clock;
-use belfry_core::ports::deliveries::{DeliveryStore, Owner};
+use belfry_core::ports::deliveries::{DeliveryStore, Owner, SmsSummary};
 use belfry_core::ports::suppressions::{PutSuppressionResult, SuppressionEntry, SuppressionStore};
 use belfry_domain::step::StepError;
 use belfry_domain::timeline::EntryPoint;
@@ -93,7 +93,7 @@ impl ReceiptService {
         if is_sms_stop && self.delivery_service.decide_transition(&delivery, event.clone()).is_ok() {
             let owner = Owner { tenant: delivery.tenant.clone(), environment };
             for sender in &senders {
-                self.store_stop(&owner, &delivery, sender).await?;
+                self.store_stop(&owner, SmsSummary::from(&delivery), sender).await?;
             }
         }
         if let TransitionOutcome::Rejected(StepError::Duplicate, current_delivery) =
@@ -136,8 +136,8 @@ impl ReceiptService {
     }
 
     /// Stores an SMS STOP: suppresses messages from `sender` to the delivery's phone number.
-    async fn store_stop(&self, owner: &Owner, delivery: &Delivery, sender: &str) -> Result<(), StoreError> {
-        let entry = SuppressionEntry::from_stop(delivery, sender, self.clock.now());
+    async fn store_stop(&self, owner: &Owner, sms: SmsSummary, sender: &str) -> Result<(), StoreError> {
+        let entry = SuppressionEntry::from_stop(sms, sender, self.clock.now());
         if self.suppressions.put_suppression(owner, &entry).await? == PutSuppressionResult::TooMany {
             let effect = "an SMS STOP was not stored, because the number has too many suppressions";
             self.telemetry.record(&TelemetryEvent::LimitReached { effect });

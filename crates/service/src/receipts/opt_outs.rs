@@ -142,11 +142,12 @@ impl OptOutService {
         }
     }
 
-    /// Finishes the replies that a crash, a timeout or a store failure interrupted.
+    /// Finishes the replies that a crash, a timeout or a store failure interrupted. Calls `report_progress` after each
+    /// number.
     ///
     /// # Errors
     /// [`StoreError`] if they cannot be listed.
-    pub async fn apply_abandoned(&self) -> Result<()> {
+    pub async fn apply_abandoned(&self, report_progress: impl Fn() + Send) -> Result<()> {
         let (list_key, mut cursor) = (pending_list_key(), None);
         loop {
             let keys = self.receipts.vault.documents.list_document_keys(list_key, cursor, PAGE_SIZE).await?;
@@ -154,6 +155,7 @@ impl OptOutService {
                 // One number's failure must not block the others.
                 let result = self.apply_if_abandoned(DocumentKey::in_list(list_key, *key)).await;
                 self.report_store_error(result);
+                report_progress();
             }
             if keys.len() < usize::from(PAGE_SIZE) {
                 return Ok(());
@@ -166,7 +168,7 @@ impl OptOutService {
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
         loop {
             context.sleep(POLL_INTERVAL).await;
-            let apply_result = self.apply_abandoned().await;
+            let apply_result = self.apply_abandoned(|| context.report_progress()).await;
             let index_result = self.update_phone_index().await;
             self.report_store_error(apply_result.and(index_result));
         }
@@ -236,8 +238,8 @@ impl OptOutService {
         for sender in senders {
             for batch in latest_deliveries.chunks(MAX_BATCH_ITEMS) {
                 let mut writes = Vec::with_capacity(batch.len());
-                for (owner, delivery) in batch {
-                    writes.push(self.receipts.store_stop(owner, delivery, sender));
+                for (owner, sms) in batch {
+                    writes.push(self.receipts.store_stop(owner, sms.clone(), sender));
                 }
                 result = join_all(writes).await.into_iter().fold(result, Result::and);
             }

@@ -14,6 +14,7 @@ mod installation;
 mod journal;
 mod live_records;
 mod moved_records;
+mod newer_records;
 pub(crate) mod outbox_messages;
 mod pace_shares;
 pub(crate) mod pauses;

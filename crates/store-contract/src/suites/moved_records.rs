@@ -8,7 +8,7 @@ use std::time::Duration;
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{AcceptResult, PurgeRequest, WriteResult};
+use belfry_core::ports::deliveries::{AcceptResult, PurgeRequest, SmsSummary, WriteResult};
 use belfry_core::ports::history::{HistoryStore as _, UpsertResult};
 use belfry_core::ports::retention::RecordVersion;
 use belfry_core::ports::search::SearchQuery;
@@ -179,9 +179,9 @@ async fn the_latest_sms_is_found_in_either_store(h: Harness) {
         let sms = as_sms(intent(&h, key), "ann");
         let delivery = sms.deliveries[0].clone();
         h.create(sms).await;
-        assert_eq!(h.records().latest_sms_to("ann").await.unwrap(), [(acme(), delivery)]);
+        assert_eq!(h.records().latest_sms_to("ann").await.unwrap(), [(acme(), SmsSummary::from(&delivery))]);
         let accepted = h.claim_and_finish(h.now().0.unsigned_abs(), State::Accepted).await;
-        assert_eq!(h.records().latest_sms_to("ann").await.unwrap(), [(acme(), accepted)]);
+        assert_eq!(h.records().latest_sms_to("ann").await.unwrap(), [(acme(), SmsSummary::from(&accepted))]);
         h.clock.step(1);
     }
 }

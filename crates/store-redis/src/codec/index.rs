@@ -80,7 +80,7 @@ pub fn phone_term(address_hash: &str) -> [u8; INDEX_TERM_LEN] {
 }
 
 /// Returns the search term of each SMS delivery's phone number.
-pub fn phone_terms(deliveries: &[Delivery]) -> impl Iterator<Item = [u8; INDEX_TERM_LEN]> {
+fn phone_terms(deliveries: &[Delivery]) -> impl Iterator<Item = [u8; INDEX_TERM_LEN]> {
     deliveries.iter().filter(|delivery| delivery.channel == ChannelKind::Sms).map(|sms| phone_term(&sms.address_hash))
 }
 

@@ -2,7 +2,9 @@
 -- ARGV[1]: the time or -1; ARGV[2]: the node; ARGV[3]: how long a heartbeat is valid.
 -- ARGV[4]: 0 the node is leaving, 1 it takes work, 2 read only, 3 it only reports its clock.
 -- ARGV[5]: how far the node's clock was last ahead of this one, or empty.
--- Returns the time, the nodes and the other nodes' clock offsets.
+-- ARGV[6]: 1 if the node is outdated: it recently claimed a delivery that needs a newer version.
+-- Returns the time, the nodes and the other nodes' clock offsets. A node that takes work gets the nodes that share the
+-- shards: those that are not outdated, or all if every one is.
 local call = redis.call
 local now = tonumber(ARGV[1])
 if now < 0 then
@@ -33,4 +35,14 @@ for at = 1, #reports, 2 do
     clocks[#clocks + 1] = ahead
   end
 end
-return { now, call('ZRANGE', KEYS[1], 0, -1), clocks }
+local nodes = call('ZRANGE', KEYS[1], 0, -1)
+if ARGV[4] == '1' then
+  if ARGV[6] == '1' then call('ZADD', KEYS[3], now, ARGV[2]) else call('ZREM', KEYS[3], ARGV[2]) end
+  call('ZREMRANGEBYSCORE', KEYS[3], '-inf', now - ttl)
+  local current = {}
+  for _, node in ipairs(nodes) do
+    if not call('ZSCORE', KEYS[3], node) then current[#current + 1] = node end
+  end
+  if #current > 0 then nodes = current end
+end
+return { now, nodes, clocks }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use belfry_core::message::attachments::AttachmentBlob;
-use belfry_core::ports::deliveries::{NewNotification, WriteResult};
+use belfry_core::ports::deliveries::{NewNotification, SmsSummary, WriteResult};
 use belfry_core::ports::history::{LiveState, RestoreRequest, WholeRecord};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StateName;
@@ -117,7 +117,7 @@ async fn a_restored_record_is_found_by_every_index(h: Harness) {
     ] {
         assert_eq!(search_ids(&h, query.clone()).await, [notification_id("k")], "{query:?}");
     }
-    assert_eq!(h.store.latest_sms_to("phone").await.unwrap(), [(acme(), failed.clone())]);
+    assert_eq!(h.store.latest_sms_to("phone").await.unwrap(), [(acme(), SmsSummary::from(&failed))]);
     h.apply(&ended(&h, &failed, State::Bounced)).await;
     let bounced = SearchQuery { state: Some(StateName::Bounced), ..base_query() };
     assert_eq!(search_ids(&h, bounced).await, [notification_id("k")]);
