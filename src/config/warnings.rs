@@ -74,9 +74,8 @@ impl Config {
                  which mailbox providers require (RFC 8058)"
             ),
             None => format!(
-                "is not set: emails of {classes} have an unsubscribe link to {}, which recipients cannot reach, \
-                 and no one-click unsubscribe header; set it to this server's public https URL",
-                self.public_url(self.http.listen)
+                "is not set: emails of {classes} have an unsubscribe link to the listen address, which recipients cannot \
+                 reach, and no one-click unsubscribe header; set it to this server's public https URL"
             ),
         };
         Some(ConfigWarning { key: "http.public_url".to_owned(), message, affects_recipients: true })

@@ -198,6 +198,7 @@ impl EngineState {
     }
 
     fn yield_claim(&self, claim: &Claim) -> std::time::Duration {
+        self.deps.telemetry.record(&TelemetryEvent::AwaitingUpgrade { delivery: claim.delivery.id });
         self.deps.deliveries.yield_to_upgraded_nodes();
         newer_retry_delay(claim.token.fence)
     }

@@ -67,6 +67,9 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::LimitReached { effect } => {
             warn!(target: ENGINE_TARGET, fact = "limit_reached", effect, "an internal limit was reached")
         }
+        TelemetryEvent::AwaitingUpgrade { delivery } => {
+            info!(target: ENGINE_TARGET, fact = "awaiting_upgrade", %delivery, "a delivery waits for a record that only a newer version can read")
+        }
         TelemetryEvent::TaskPanicked { task } => {
             error!(target: ENGINE_TARGET, fact = "task_panicked", task, "a task panicked")
         }

@@ -146,7 +146,7 @@ impl Metrics {
             TelemetryEvent::SettleRefused { notification: _, delivery: _, outcome } => {
                 families.refused_settles.get_or_create(&[("outcome", outcome.name().into())]).inc();
             }
-            TelemetryEvent::LimitReached { effect: _ } => {}
+            TelemetryEvent::LimitReached { effect: _ } | TelemetryEvent::AwaitingUpgrade { .. } => {}
             TelemetryEvent::TaskPanicked { task } => self.count_panic(task),
             TelemetryEvent::CircuitOpened { provider, service: _, reason, cause: _ } => {
                 let labels = [("provider", self.provider_label(provider)), ("why", reason.name().into())];

@@ -160,6 +160,10 @@ fn assert_only_dependent_work_waits(installation: &Installation, api: &Api, path
     for name in ["preferences", "opted-out", "suppression", "inbox"].into_iter().chain(content) {
         api.wait_for_value(expect_str(&paths[name]), "/state", "deferred");
     }
+    let names_delivery = |line: &Value| line["fact"] == "awaiting_upgrade" && line["delivery"].is_string();
+    wait_for("a waiting delivery is named", || {
+        installation.log().iter().any(names_delivery).then_some(()).ok_or_else(String::new)
+    });
     for kind in ["a delivery", "a recipient", "a document", "a workflow run", "a workflow record"] {
         let is_report =
             |line: &Value| line["fact"] == "store_newer_record" && expect_str(&line["why"]).starts_with(kind);

@@ -100,6 +100,10 @@ pub enum TelemetryEvent {
     LimitReached {
         effect: &'static str,
     },
+    /// A delivery was deferred because it needs a record that a newer version wrote.
+    AwaitingUpgrade {
+        delivery: DeliveryId,
+    },
     /// A task panicked. Any claim it held is recovered when the lease expires.
     TaskPanicked {
         task: &'static str,

@@ -304,13 +304,13 @@ mod tests {
         }
 
         struct Tag {
-            name: Option<String> = text(3),
+            name: Option<String> = identifier(|text| text.parse::<u8>().map(|_| text.to_owned())),
         }
     }
 
     #[test]
     fn every_problem_is_reported_with_its_full_pointer() {
-        let node = parse(br#"{"title": null, "tags": [{"name": "ok"}, {"name": 1, "a/b": 1}, {}]}"#).unwrap();
+        let node = parse(br#"{"title": null, "tags": [{"name": "1"}, {"name": 1, "a/b": 1}, {}]}"#).unwrap();
         let problems = Note::parse_with(&node, |note, _| Some(note.tags)).unwrap_err();
         let expected = [
             ("/tags", "must contain at most 2 items, got 3"),

@@ -178,9 +178,15 @@ pub fn require_string<'n>(node: &'n Node<'_>, problems: &mut Problems) -> Option
     problems.check("", node.text().ok_or("must be a string"))
 }
 
-/// A name or an id. A value that is not a string gets the error of an empty one, which says what is expected.
+/// A name or an id. A value that is not a string gets the error of an empty one, which says what is expected,
+/// unless it only lacks quotes, as a numeric user id does.
 pub fn identifier<'a, T, E: Display>(parse: impl Fn(&str) -> Result<T, E>) -> Rule<impl Reader<'a, T>> {
-    custom(Kind::String, move |node, problems| problems.check("", parse(node.text().unwrap_or_default())))
+    custom(Kind::String, move |node, problems| {
+        if node.text().is_none() && !node.is_null() && parse(node.raw).is_ok() {
+            return problems.check("", Err("must be a string"));
+        }
+        problems.check("", parse(node.text().unwrap_or_default()))
+    })
 }
 
 /// Returns a parser that finds one of `variants` by its name.
