@@ -12,6 +12,7 @@ mod migrations;
 mod options;
 mod partitions;
 mod pool;
+mod privileges;
 mod read;
 mod search;
 mod sql;
@@ -23,4 +24,5 @@ mod update;
 mod upsert;
 
 pub use options::{InvalidOption, PostgresOptions};
+pub use privileges::Grant;
 pub use store::PostgresHistory;

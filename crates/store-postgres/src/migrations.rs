@@ -4,6 +4,7 @@ use tokio_postgres::types::Type;
 
 use crate::error::{Error, Result};
 use crate::pool::{Lock, Pool, Priority};
+use crate::privileges::revoke_grants;
 
 struct Migration {
     version: i32,
@@ -23,7 +24,15 @@ const CREATE_TABLE: &str = "
     CREATE TABLE belfry_migrations (
         version integer PRIMARY KEY, is_breaking boolean NOT NULL, applied_at timestamptz NOT NULL DEFAULT now())";
 
-/// Applies the migrations that the database lacks. A lock serializes nodes that start at the same time.
+/// Returns the tables that the migrations create. A name prefix would also match an application's own tables.
+pub(crate) fn table_names() -> Vec<&'static str> {
+    let scripts = MIGRATIONS.iter().map(|migration| migration.statements).chain([CREATE_TABLE]);
+    let definitions = scripts.flat_map(|script| script.split("CREATE TABLE ").skip(1));
+    definitions.filter_map(|definition| definition.split('(').next()?.split_whitespace().last()).collect()
+}
+
+/// Applies the migrations that the database lacks, and makes the tables private. A lock serializes nodes that start at
+/// the same time.
 pub(crate) async fn migrate(pool: &Pool) -> Result<()> {
     let transaction = pool.begin(Priority::Request).await?;
     transaction.lock(Lock::Schema).await?;
@@ -47,5 +56,6 @@ pub(crate) async fn migrate(pool: &Pool) -> Result<()> {
                 .await?;
         }
     }
+    revoke_grants(&transaction).await?;
     transaction.commit().await
 }

@@ -9,6 +9,7 @@ use tokio_postgres::types::Type;
 
 use crate::error::Result;
 use crate::pool::{Lock, Pool, Priority, Transaction};
+use crate::privileges::revoke_grants;
 use crate::sql;
 
 const DAY_MS: i64 = 86_400_000;
@@ -56,6 +57,7 @@ impl Partition {
             );
             transaction.execute_script(&statements).await?;
         }
+        revoke_grants(&transaction).await?;
         transaction.commit().await
     }
 

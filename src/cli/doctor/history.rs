@@ -1,10 +1,13 @@
 //! Checks the history database. Also detects records that were moved to a history database that is no longer
 //! configured.
 
+use std::collections::BTreeSet;
+
 use belfry_core::history_status::HistoryFault;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{HistoryIdentity, HistoryStore as _};
 use belfry_service::request::instant::rfc3339;
-use belfry_store_postgres::PostgresHistory;
+use belfry_store_postgres::{Grant, PostgresHistory};
 
 use super::{CheckResult, CheckVerdict, server};
 use crate::app::Stores;
@@ -15,14 +18,16 @@ const NEW_STORE_MESSAGE: &str = "the history database belongs to an existing ins
      Correct history.url or the [store] section. If the store was lost, see docs/history.md#replace-a-lost-store";
 
 /// Connects to the history database and creates missing tables, as a node does at startup, but does not record it as
-/// this store's database (pairing). Returns `None` if history is off.
-pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenStoreError>) -> Option<CheckResult> {
-    let probe_result = match PostgresHistory::new(&config.history.postgres_options()?) {
-        Ok(history) => history.probe().await.map_err(|error| error.to_string()),
+/// this store's database (pairing). Returns nothing if history is off.
+pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenStoreError>) -> Vec<CheckResult> {
+    let Some(options) = config.history.postgres_options() else { return Vec::new() };
+    let probe_result = match PostgresHistory::new(&options) {
+        Ok(history) => probe_with_grants(&history).await.map_err(|error| error.to_string()),
         Err(error) => Err(error.to_string()),
     };
+    let access_check = probe_result.as_ref().ok().map(|(_, grants)| check_access(grants));
     let pairing_result = match probe_result {
-        Ok(identity) => check_pairing(config, store, &identity).await,
+        Ok((identity, _)) => check_pairing(config, store, &identity).await,
         Err(error) => Err(error),
     };
     let (verdict, message) = match pairing_result {
@@ -42,7 +47,24 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
             ),
         ),
     };
-    Some(CheckResult::new("history", verdict, message))
+    [CheckResult::new("history", verdict, message)].into_iter().chain(access_check).collect()
+}
+
+async fn probe_with_grants(history: &PostgresHistory) -> Result<(HistoryIdentity, Vec<Grant>), StoreError> {
+    Ok((history.probe().await?, history.grants().await?))
+}
+
+fn check_access(grants: &[Grant]) -> CheckResult {
+    let Some(table) = grants.iter().map(|grant| &grant.table).min() else {
+        return CheckResult::new("history access", CheckVerdict::Good, "the tables are granted only to their owner");
+    };
+    let roles: BTreeSet<&str> = grants.iter().map(|grant| grant.role.as_str()).collect();
+    let message = format!(
+        "history tables such as {table} are granted to {}, which exposes addresses and message text. Make the user in \
+         history.url their owner, so that Belfry can revoke the grants",
+        Vec::from_iter(roles).join(", ")
+    );
+    CheckResult::new("history access", CheckVerdict::Finding, message)
 }
 
 /// Checks that the history database belongs to this store. Returns a caveat if that could not be determined.

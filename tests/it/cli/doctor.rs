@@ -207,6 +207,12 @@ fn history_is_checked_and_redis_memory_is_projected() {
     let env_with_new_store = [env[0], env[3]];
     wait_for_checks(dir.path(), &env_with_new_store, &[("history", "finding", "the store is new")], || ());
 
+    postgres.sql("CREATE USER guest; GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC");
+    let guest_url = postgres.url().replace("postgres@", "guest@");
+    let env_as_guest = [env_without_history, &[("BELFRY__HISTORY__URL", guest_url.as_str())][..]].concat();
+    assert_check(&run_doctor(dir.path(), &[], &env_as_guest).1, "history access", "finding", "granted to PUBLIC");
+    assert_check(&run_doctor(dir.path(), &[], env_with_history).1, "history access", "ok", "only to their owner");
+
     postgres.stop();
     let (code, checks) = run_doctor(dir.path(), &[], env_with_history);
     assert_eq!(code, 3, "{checks:?}");

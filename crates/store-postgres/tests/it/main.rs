@@ -9,5 +9,6 @@ mod contract_search;
 mod fixture;
 mod identity;
 mod outages;
+mod privileges;
 mod storage;
 mod tls;
