@@ -84,6 +84,10 @@ impl RetentionStore for ArchiveView {
         Ok(purge)
     }
 
+    async fn delete_content(&self, version: RecordVersion) -> Result<bool> {
+        self.store.delete_content(version).await
+    }
+
     async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
         self.store.live.insert_tombstones_if_absent(batch).await
     }

@@ -25,6 +25,18 @@ impl RetentionStore for RedisStore {
         self.purge_all_shards(request, Some(lease)).await
     }
 
+    async fn delete_content(&self, version: RecordVersion) -> Result<bool> {
+        let call = ShardCall {
+            shard: self.key_names.shard_of(&version.id.0),
+            script: &self.scripts.delete_content,
+            keys: vec![self.key_names.notification(version.id)],
+            args: vec![decimal_arg(version.rev_sum)],
+            wait_for: WaitFor::Durable,
+        };
+        let [is_gone] = self.run_on_shard(call).await?.try_into().map_err(|_| corrupt("a script reply"))?;
+        Ok(replies::parse_i64(&is_gone)? == 1)
+    }
+
     async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
         let to_rebuilt = |tombstone| RebuiltTombstone { tombstone, moved_revision: None, position: 0 };
         self.write_tombstones("unused", batch.into_iter().map(to_rebuilt).collect()).await.map(drop)

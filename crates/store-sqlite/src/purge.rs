@@ -55,6 +55,10 @@ impl RetentionStore for SqliteStore {
             .await
     }
 
+    async fn delete_content(&self, version: RecordVersion) -> StoreResult<bool> {
+        self.executor.write(OnDisk, move |db, _| db.delete_content_if_unchanged(version)).await
+    }
+
     async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> StoreResult<()> {
         self.executor
             .write(OnDisk, move |db, now| batch.iter().try_for_each(|tombstone| db.tombstone_if_unused(tombstone, now)))
@@ -147,15 +151,26 @@ impl SqliteCore {
         Ok(self.reads().load_record(seq).unwrap_or_default())
     }
 
-    fn tombstone_if_unchanged(&mut self, expected_version: RecordVersion, now: UnixMs) -> Result<bool> {
-        let Some(seq) = self.reads().notification_seq(expected_version.id)? else { return Ok(true) };
+    fn is_finished_at(&self, seq: i64, version: RecordVersion) -> Result<bool> {
         let deliveries = self.reads().load_deliveries(seq)?;
         let has_active_delivery = deliveries
             .iter()
             .any(|delivery| delivery.state.is_waiting() || matches!(delivery.state, State::Sending { .. }));
-        if has_active_delivery
-            || deliveries.iter().map(|delivery| delivery.rev).sum::<u64>() != expected_version.rev_sum
-        {
+        Ok(!has_active_delivery && deliveries.iter().map(|delivery| delivery.rev).sum::<u64>() == version.rev_sum)
+    }
+
+    fn delete_content_if_unchanged(&mut self, expected_version: RecordVersion) -> Result<bool> {
+        let Some(seq) = self.reads().notification_seq(expected_version.id)? else { return Ok(true) };
+        if !self.is_finished_at(seq, expected_version)? {
+            return Ok(false);
+        }
+        self.needs_vacuum |= self.delete_inputs(seq)?;
+        Ok(true)
+    }
+
+    fn tombstone_if_unchanged(&mut self, expected_version: RecordVersion, now: UnixMs) -> Result<bool> {
+        let Some(seq) = self.reads().notification_seq(expected_version.id)? else { return Ok(true) };
+        if !self.is_finished_at(seq, expected_version)? {
             return Ok(false);
         }
         let record = self.conn.prepare_cached(sql::RECORD_TO_TOMBSTONE)?.query_row([seq], ExpiredRecord::from_row)?;

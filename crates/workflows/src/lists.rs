@@ -88,6 +88,11 @@ impl List {
     pub fn triggers_of_person(owner: &Owner, recipient: &str) -> Self {
         Self::across_partitions(owner.document_key("person triggers", &[recipient]))
     }
+
+    /// The triggers whose actor this person was until they were erased.
+    pub fn triggers_of_erased_actor(owner: &Owner, actor: &str) -> Self {
+        Self::across_partitions(owner.document_key("erased actor triggers", &[actor]))
+    }
 }
 
 /// Returns the entry in `list` for a record with timestamp `at`. The entries sort newest first, with a resolution of

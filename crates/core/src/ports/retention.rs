@@ -45,6 +45,10 @@ pub trait RetentionStore: Send + Sync + 'static {
     /// read, or has a delivery waiting or being sent. Returns, in order, whether each is now gone. Durable on return.
     async fn tombstone_records(&self, batch: Vec<RecordVersion>) -> Result<Vec<bool>, StoreError>;
 
+    /// Deletes a record's content as if it had expired, and returns whether it is now gone. Skips the same records as
+    /// [`Self::tombstone_records`]. Durable on return.
+    async fn delete_content(&self, version: RecordVersion) -> Result<bool, StoreError>;
+
     /// Writes each of up to [`MAX_BATCH_ITEMS`](super::deliveries::MAX_BATCH_ITEMS) tombstones whose id has neither a
     /// record nor a tombstone, so that no notification can be accepted under that id until it expires. Skips one that
     /// has already expired. Durable on return.

@@ -176,6 +176,15 @@ pub trait WorkflowStore: Send + Sync + 'static {
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>, StoreError>;
 }
 
+/// The result of one call to [`RunEraser::erase_actor`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ActorErasurePage {
+    /// The notifications and runs that keep the actor's id, because they may still be sent.
+    pub retained_ids: Vec<String>,
+    /// Opaque; `None` after the last page.
+    pub next_cursor: Option<String>,
+}
+
 /// Erases a recipient's workflow runs on behalf of the service crate, which cannot read them itself.
 #[async_trait]
 pub trait RunEraser: Send + Sync + 'static {
@@ -187,4 +196,14 @@ pub trait RunEraser: Send + Sync + 'static {
         recipient: &str,
         retention: &dyn RetentionStore,
     ) -> Result<bool, StoreError>;
+
+    /// Deletes the content of a page of other people's notifications that name the person as an actor. Call it after
+    /// [`Self::erase_runs`] has finished.
+    async fn erase_actor(
+        &self,
+        owner: &Owner,
+        actor: &str,
+        after: Option<&str>,
+        retention: &dyn RetentionStore,
+    ) -> Result<ActorErasurePage, StoreError>;
 }

@@ -6,8 +6,8 @@
 
 use std::collections::HashSet;
 
-use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
-use belfry_core::ports::history::{ErasureMarker, LiveState};
+use belfry_core::ports::deliveries::{DeliveryStore as _, MAX_BATCH_ITEMS, WriteResult};
+use belfry_core::ports::history::{ErasureMarker, LiveState, revision_of};
 use belfry_core::ports::retention::RecordVersion;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{NotificationId, State};
@@ -75,6 +75,34 @@ impl CombinedStore {
         }
         self.call_history(CallKind::Required, self.history.erase(&erased_markers)).await?;
         Ok(skipped_ids)
+    }
+
+    /// Deletes a record's content from both stores, and returns whether it is gone. Like any change, this happens in the
+    /// live store, and the record moves again later.
+    pub(super) async fn erase_content(&self, version: RecordVersion) -> Result<bool> {
+        let Some(mut record) = self.records_by_id(&[version.id]).await?.pop() else { return Ok(true) };
+        if !is_finished(&record) || RecordVersion::from_record(&record) != version {
+            return Ok(false);
+        }
+        // The second revision stops a mover that has read the content. If the mover was faster, it restores the content.
+        let is_deleted = self.write_next_revision(&mut record).await?
+            && self.live.delete_content(RecordVersion::from_record(&record)).await?
+            && self.write_next_revision(&mut record).await?
+            && self.get_inputs(version.id).await?.is_none();
+        if is_deleted
+            && let Some(row) = self.rows_by_id(&[version.id]).await?.remove(&version.id)
+            && row.revision < revision_of(&record)
+        {
+            self.call_history(CallKind::Required, self.history.delete(&[row.version()])).await?;
+        }
+        Ok(is_deleted)
+    }
+
+    /// Increments the record's revision, which restores it if it has moved. Returns whether it was written.
+    async fn write_next_revision(&self, record: &mut NotificationRecord) -> Result<bool> {
+        let Some(delivery) = record.deliveries.first_mut() else { return Ok(false) };
+        delivery.rev += 1;
+        Ok(self.apply_restoring(vec![delivery.clone()]).await? == [WriteResult::Done])
     }
 
     /// Deletes the live copies of records that the history store has an erasure marker for, if they are finished.

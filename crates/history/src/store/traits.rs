@@ -200,6 +200,10 @@ impl RetentionStore for CombinedStore {
         self.erase_records(batch).await
     }
 
+    async fn delete_content(&self, version: RecordVersion) -> Result<bool> {
+        self.erase_content(version).await
+    }
+
     async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
         self.live.insert_tombstones_if_absent(batch).await
     }

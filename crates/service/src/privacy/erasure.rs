@@ -7,6 +7,7 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Document;
 use belfry_core::observe::{MaintenanceEvent, TelemetryEvent};
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::recipients::Recipient;
 use belfry_core::ports::retention::RecordVersion;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StopRequest;
@@ -100,6 +101,9 @@ struct ErasureState {
     report: ErasureReport,
     #[serde(rename = "at")]
     updated_at: UnixMs,
+    /// The cursor of [`ErasureStage::RemainingData`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    actor_cursor: Option<String>,
 }
 
 impl Document for ErasureState {
@@ -116,6 +120,7 @@ pub(super) struct ErasureStep<'a> {
     pub subject: &'a DataSubject,
     pub address_hashes: AddressHashes,
     pub report: ErasureReport,
+    pub next_actor_cursor: Option<String>,
 }
 
 impl PrivacyService {
@@ -133,6 +138,7 @@ impl PrivacyService {
                 stage: ErasureStage::Recipient,
                 report: ErasureReport::default(),
                 updated_at: now,
+                actor_cursor: None,
             };
             let state = saved_state.get_or_insert(initial_state);
             if stored_recipient.is_some() || now.since(state.updated_at) > STALE_AFTER {
@@ -143,18 +149,16 @@ impl PrivacyService {
         };
         let previous_state = deps.vault.update(document_key, start_or_resume).await?;
         let (hashes, report) = (previous_state.address_hashes.clone(), previous_state.report.clone());
-        let mut step = ErasureStep { privacy: self, caller, owner, subject, address_hashes: hashes, report };
-        let stage = match previous_state.stage.clone() {
-            ErasureStage::Recipient => step.erase_recipient(stored_recipient).await?,
-            ErasureStage::Schedules(after) => step.erase_schedules(after).await?,
-            ErasureStage::Records { query_index, after, needs_another_pass } => {
-                step.erase_records(query_index, after, needs_another_pass).await?
-            }
-            ErasureStage::Profiles(after) => step.erase_profile_addresses(after).await?,
-            ErasureStage::DeadTokens(after) => step.erase_dead_tokens(after).await?,
-            ErasureStage::DeadLetters(after) => step.erase_dead_letters(after).await?,
-            ErasureStage::RemainingData | ErasureStage::Done => step.erase_remaining(purposes).await?,
+        let mut step = ErasureStep {
+            privacy: self,
+            caller,
+            owner,
+            subject,
+            address_hashes: hashes,
+            report,
+            next_actor_cursor: None,
         };
+        let stage = step.run(&previous_state, stored_recipient, purposes).await?;
         if let Some(home) = (deps.policy)().regions.intent_home(&caller.tenant, subject.recipient.as_deref()) {
             step.report.note_retained(format!("region {}", home.region));
         }
@@ -164,6 +168,7 @@ impl PrivacyService {
             stage,
             report: report.clone(),
             updated_at: deps.clock.now(),
+            actor_cursor: step.next_actor_cursor,
         };
         // If two callers erase the same person concurrently, the first to finish a step advances the state.
         let save_next_state = |saved_state: &mut Option<ErasureState>| {
@@ -198,6 +203,28 @@ fn is_pending(delivery: &Delivery) -> bool {
 }
 
 impl ErasureStep<'_> {
+    /// Does one step of the current stage, and returns the next stage.
+    async fn run(
+        &mut self,
+        state: &ErasureState,
+        stored_recipient: Option<Recipient>,
+        purposes: &[String],
+    ) -> Result<ErasureStage> {
+        match state.stage.clone() {
+            ErasureStage::Recipient => self.erase_recipient(stored_recipient).await,
+            ErasureStage::Schedules(after) => self.erase_schedules(after).await,
+            ErasureStage::Records { query_index, after, needs_another_pass } => {
+                self.erase_records(query_index, after, needs_another_pass).await
+            }
+            ErasureStage::Profiles(after) => self.erase_profile_addresses(after).await,
+            ErasureStage::DeadTokens(after) => self.erase_dead_tokens(after).await,
+            ErasureStage::DeadLetters(after) => self.erase_dead_letters(after).await,
+            ErasureStage::RemainingData | ErasureStage::Done => {
+                self.erase_remaining(state.actor_cursor.as_deref(), purposes).await
+            }
+        }
+    }
+
     /// Erases one page of notification records, first cancelling their pending deliveries. Returns the next stage.
     async fn erase_records(
         &mut self,

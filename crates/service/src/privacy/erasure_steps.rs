@@ -177,8 +177,17 @@ impl ErasureStep<'_> {
         Ok(if next_cursor.is_some() { ErasureStage::DeadLetters(next_cursor) } else { ErasureStage::RemainingData })
     }
 
-    /// Erases the inbox, preferences, topic subscriptions, login codes and outbox messages, and redacts suppressions.
-    pub async fn erase_remaining(&mut self, purposes: &[String]) -> Result<ErasureStage> {
+    /// Erases the person as an actor, page by page. Then erases the inbox, preferences, topic subscriptions, login codes
+    /// and outbox messages, and redacts suppressions.
+    pub async fn erase_remaining(&mut self, after: Option<&str>, purposes: &[String]) -> Result<ErasureStage> {
+        if let (Some(runs), Some(actor)) = (&self.privacy.runs, &self.subject.recipient) {
+            let page = runs.erase_actor(&self.owner, actor, after, &*self.privacy.retention).await?;
+            page.retained_ids.into_iter().for_each(|id| self.report.note_retained(id));
+            self.next_actor_cursor = page.next_cursor;
+            if self.next_actor_cursor.is_some() {
+                return Ok(ErasureStage::RemainingData);
+            }
+        }
         let deps = &self.privacy.intake.deps;
         if let Some(recipient_id) = &self.subject.recipient {
             self.privacy

@@ -21,6 +21,7 @@ on_every_record_store!(
     a_failed_record_is_offered_for_archiving_once_its_window_has_closed,
     any_ended_record_can_be_tombstoned_at_any_age,
     an_unfinished_or_changed_record_is_not_tombstoned,
+    content_is_deleted_only_from_a_finished_and_unchanged_record,
 );
 
 const RETENTION_MS: i64 = 60_000;
@@ -170,4 +171,17 @@ async fn an_unfinished_or_changed_record_is_not_tombstoned(h: Harness) {
     assert_eq!(h.take_for_archive(100).await, [], "the record was reopened");
     assert!(!h.try_tombstone(h.record_version("k").await).await);
     assert_eq!(h.load_record("k").await.unwrap().state(), StateName::Queued);
+}
+
+async fn content_is_deleted_only_from_a_finished_and_unchanged_record(h: Harness) {
+    h.create(intent(&h, "k")).await;
+    let queued_version = h.record_version("k").await;
+    assert!(!h.records().delete_content(queued_version).await.unwrap());
+    h.claim_and_finish(1, State::Delivered).await;
+    assert!(!h.records().delete_content(queued_version).await.unwrap());
+    assert!(h.records().get_inputs(notification_id("k")).await.unwrap().is_some());
+
+    assert!(h.records().delete_content(h.record_version("k").await).await.unwrap());
+    assert_eq!(h.records().get_inputs(notification_id("k")).await.unwrap(), None);
+    assert_eq!(h.load_record("k").await.unwrap().state(), StateName::Delivered);
 }

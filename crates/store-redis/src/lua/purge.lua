@@ -42,17 +42,6 @@ local function current_record(entry)
   end
 end
 
--- Returns whether the record still had inputs.
-local function drop_inputs(nid, raw)
-  local inputs = inputs_len(raw)
-  if inputs == 0 then return false end
-  detach(nid, raw, inputs)
-  call('SET', root .. 'n' .. nid, sub(raw, 1, ${notification.INPUTS_LEN.offset})
-    .. pack(${notification.INPUTS_LEN.format}, 0)
-    .. sub(raw, ${notification.INPUTS_LEN.last} + 1, #raw - inputs))
-  return true
-end
-
 -- A retained record is held like a failed one: it comes up again when the hold ends, and does not block the list.
 local function expire_record(nid, raw)
   records = records + 1

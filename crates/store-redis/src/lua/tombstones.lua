@@ -126,3 +126,14 @@ local function tombstone_record(nid, raw, heads, at)
   delete_record(nid, raw, heads)
   remove_from_epoch(ordinal_of(raw))
 end
+
+-- Returns whether the record still had inputs.
+local function drop_inputs(nid, raw)
+  local inputs = inputs_len(raw)
+  if inputs == 0 then return false end
+  detach(nid, raw, inputs)
+  call('SET', root .. 'n' .. nid, sub(raw, 1, ${notification.INPUTS_LEN.offset})
+    .. pack(${notification.INPUTS_LEN.format}, 0)
+    .. sub(raw, ${notification.INPUTS_LEN.last} + 1, #raw - inputs))
+  return true
+end

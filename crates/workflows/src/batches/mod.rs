@@ -4,6 +4,7 @@
 //! A batch shares its partition with its recipient's runs, so joining and closing are single transactions. It holds
 //! only ids; the items' data stays with their triggers.
 
+mod actors;
 mod close;
 mod join;
 

@@ -2,21 +2,51 @@
 //! its notification before it writes the run. So the ids of the run's unsent notifications get tombstones first. If the
 //! worker's accept comes after the tombstone, it creates nothing. If the accept came first, the erasure finds its
 //! record.
+//!
+//! A fan-out that has already read the recipient could also create the run, or create it again. So the run's key holds a
+//! tombstone for a while: a run with no recipient, of a trigger that does not exist. Every release ignores such a run,
+//! and deletes it when it is due.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::retention::RetentionStore;
-use belfry_domain::UnixMs;
+use belfry_core::ports::workflows::{Due, WorkQueue};
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
-use belfry_domain::workflow::StepOutcome;
+use belfry_domain::workflow::{RunId, RunState, StepOutcome, TriggerId};
+use belfry_domain::{Key, UnixMs};
+use futures::future::try_join_all;
 
 use super::record::{ActiveRun, Run};
 use crate::WorkflowService;
 use crate::lists::{List, MAX_PAGE_SIZE};
-use crate::records::{Change, Result};
+use crate::records::{Change, Result, Tracked};
 
 /// The fingerprint in the tombstone of a notification that never existed. It matches no request.
 const NO_FINGERPRINT: &str = "00000000000000000000000000000000";
+/// Far longer than a worker can take between reading a page of an audience and creating its runs.
+const TOMBSTONE_LIFETIME: Duration = Duration::from_secs(3_600);
+const NO_TRIGGER: TriggerId = TriggerId(Key::from_bytes([0; 12]));
+
+impl Run {
+    fn tombstone(now: UnixMs) -> Self {
+        Self {
+            trigger: NO_TRIGGER,
+            recipient: String::new(),
+            items: Vec::new(),
+            state: RunState::new(now),
+            updated_at: now,
+            is_bulk: false,
+            is_discarded: false,
+        }
+    }
+
+    pub(crate) fn is_tombstone(&self) -> bool {
+        self.trigger == NO_TRIGGER
+    }
+}
 
 impl ActiveRun {
     /// Returns a tombstone for each `send` step that has no recorded notification. An ended run gets them too, because
@@ -41,6 +71,42 @@ impl ActiveRun {
 }
 
 impl WorkflowService {
+    /// A tombstone must not outlast its trigger's deduplication `window`, after which the run's id can be used again.
+    fn tombstone_expiry(&self, window: Duration) -> Due {
+        Due { queue: WorkQueue::Runs, at: self.now().plus(TOMBSTONE_LIFETIME.min(window)) }
+    }
+
+    pub(crate) fn plan_tombstone_if_absent(&self, id: RunId, window: Duration) -> Change {
+        let mut change = Change::default();
+        let mut tombstone = Tracked::new(id.0, Run::tombstone(self.now()));
+        self.records.put(
+            &mut change,
+            &mut tombstone,
+            Some(self.tombstone_expiry(window)),
+            Run::trigger_independent_index,
+        );
+        change
+    }
+
+    fn plan_run_erasure(&self, run: &ActiveRun, recipient_list: List) -> Change {
+        if self.now().since(run.state().started_at) >= TOMBSTONE_LIFETIME {
+            return run.deletion();
+        }
+        let mut change = Change::default();
+        let mut tombstone = Tracked { value: Run::tombstone(self.now()), ..run.record.clone() };
+        let expiry = self.tombstone_expiry(run.trigger.state.window);
+        self.records
+            .put(&mut change, &mut tombstone, Some(expiry), |value| value.index(&run.trigger, recipient_list.key));
+        change
+    }
+
+    /// Deletes the data of the runs' triggers that reached nobody else, and returns whether that is complete.
+    async fn erase_unshared_data(&self, runs: &[ActiveRun], recipient: &str) -> Result<bool> {
+        let ids: BTreeSet<TriggerId> = runs.iter().map(|run| run.trigger.id).collect();
+        let erasures: Vec<_> = ids.into_iter().map(|id| self.erase_data_unless_shared(id, recipient)).collect();
+        Ok(!try_join_all(erasures).await?.contains(&false))
+    }
+
     /// Deletes a page of the recipient's runs, and returns whether none is left.
     pub(crate) async fn erase_page_of_runs(
         &self,
@@ -59,8 +125,16 @@ impl WorkflowService {
         for batch in tombstones.chunks(MAX_BATCH_ITEMS) {
             retention.insert_tombstones_if_absent(batch.to_vec()).await?;
         }
-        let deletions: Vec<Change> = runs.iter().map(ActiveRun::deletion).collect();
-        if !self.records.commit_all(deletions).await? || page.next_cursor.is_some() {
+        // Only the runs lead to their triggers, so the data goes first. It is checked again afterwards, because the last
+        // other recipient may have been erased at the same time.
+        if !self.erase_unshared_data(&runs, recipient).await? {
+            return Ok(false);
+        }
+        let deletions: Vec<Change> = runs.iter().map(|run| self.plan_run_erasure(run, list)).collect();
+        if !self.records.commit_all(deletions).await?
+            || !self.erase_unshared_data(&runs, recipient).await?
+            || page.next_cursor.is_some()
+        {
             return Ok(false);
         }
         // Read the list again: a batch that closed in the meantime has created a new run.

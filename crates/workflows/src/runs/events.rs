@@ -134,7 +134,11 @@ impl WorkflowService {
         let events = self.records.get_all::<RunEvent>(page.items).await?;
         let run_keys: Vec<Key> = events.iter().map(|event| event.value.run.0).collect();
         let runs = self.records.get_all::<Run>(run_keys).await?;
-        let recipients: BTreeMap<Key, String> = runs.into_iter().map(|run| (run.key, run.value.recipient)).collect();
+        let recipients: BTreeMap<Key, String> = runs
+            .into_iter()
+            .filter(|run| !run.value.is_tombstone())
+            .map(|run| (run.key, run.value.recipient))
+            .collect();
         let events =
             events.iter().map(|event| (event.key, event.value.to_cloud_event(recipients.get(&event.value.run.0))));
         Ok(RunEventBatch { events: events.collect(), lag })

@@ -110,8 +110,11 @@ impl Run {
         Index { lists: BTreeSet::from([ListMembership { list, position: 0 }]), counters }
     }
 
-    fn index(&self, trigger: &Trigger, recipient_list: Key) -> Index {
+    pub(super) fn index(&self, trigger: &Trigger, recipient_list: Key) -> Index {
         let mut index = self.trigger_independent_index();
+        if self.is_tombstone() {
+            return index;
+        }
         index.lists.insert(newest_first(recipient_list, self.state.started_at));
         let failed_at = self.ended_at().filter(|_| self.is_dead_letter());
         index.lists.extend(failed_at.map(|at| newest_first(List::failed_runs(&trigger.state.owner()).key, at)));
@@ -241,14 +244,16 @@ impl WorkflowService {
     }
 
     /// Like [`Self::attach_triggers`], for workers: a run whose trigger cannot be read is reported and does not block
-    /// the others. A run whose trigger the store has lost can never continue, and is deleted.
+    /// the others. A run whose trigger the store has lost can never continue, and is deleted, as is a due tombstone.
     pub(crate) async fn attach_readable_triggers(&self, records: Vec<Tracked<Run>>) -> Vec<ActiveRun> {
         let triggers = self.load_triggers_of(&records).await;
         let (mut runs, mut deletions) = (Vec::new(), Vec::new());
         for record in records {
             if matches!(triggers.get(&record.value.trigger), Some(Ok(None))) {
-                let problem = format!("{} was deleted because its trigger is missing", RunId(record.key));
-                self.records.report(belfry_core::ports::StoreError::Corrupt(problem));
+                if !record.value.is_tombstone() {
+                    let problem = format!("{} was deleted because its trigger is missing", RunId(record.key));
+                    self.records.report(belfry_core::ports::StoreError::Corrupt(problem));
+                }
                 let mut change = Change::default();
                 change.delete(&record, Run::trigger_independent_index);
                 deletions.push(change);

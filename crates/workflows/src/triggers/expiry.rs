@@ -49,6 +49,9 @@ impl WorkflowService {
         let page = self.records.list(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
         let runs = self.records.get_all::<Run>(page.items).await?;
         let last_end = runs.iter().filter_map(|run| run.value.ended_at()).fold(last_end, UnixMs::max);
+        // An erasure finds the copies of the actor's id through the trigger, so the trigger must outlast them.
+        let copies_expire_at = self.expiry_of_actor_copies(id, state, &runs).await?;
+        let last_end = copies_expire_at.map_or(last_end, |at| last_end.max(at.minus(state.window)));
         Ok(match page.next_cursor {
             Some(cursor) => (Phase::Scanning { after: Some(cursor), last_end }, self.now()),
             None => (Phase::Expiring, last_end.plus(state.window)),

@@ -108,6 +108,9 @@ impl WorkflowService {
             futures::future::join(self.create_runs(&trigger, recipients.into_iter().collect()), read_ahead).await;
         let (runs, is_page_durable) = creation_result?;
         let mut change = record.value.advance_cursor(id, rest, skipped, now);
+        if matches!(record.value.phase, Phase::Running) {
+            self.erase_data_if_audience_was_erased(&mut change, &mut record).await?;
+        }
         if remaining_count > 0 {
             self.put_leased_trigger(&mut change, &mut record);
         } else {

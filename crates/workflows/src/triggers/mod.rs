@@ -4,6 +4,7 @@ mod accept;
 mod audience;
 mod cancellation;
 mod derived;
+mod erasure;
 mod expiry;
 mod fan_out;
 pub(crate) mod record;

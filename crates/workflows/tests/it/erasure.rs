@@ -3,14 +3,31 @@
 use std::time::Duration;
 
 use belfry_core::ports::deliveries::DeliveryStore as _;
-use belfry_core::ports::workflows::RunEraser as _;
+use belfry_core::ports::topics::TopicStore as _;
+use belfry_core::ports::workflows::{RunEraser as _, WorkflowStore as _};
+use belfry_domain::workflow::{RunId, TriggerId};
+use belfry_domain::{KeyKind, derive_key};
+use belfry_test_support::policy::DAY;
+use belfry_workflows::triggers::{TriggerOutcome, TriggerTarget};
 use serde_json::json;
 
 use crate::batches::{comment, comment_steps};
-use crate::harness::{Harness, MINUTE, owner};
+use crate::harness::{Harness, MINUTE, delay, owner, send};
 
 async fn erase_ann(harness: &Harness) {
-    while !harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap() {}
+    erase(harness, "ann").await;
+}
+
+async fn erase(harness: &Harness, person: &str) {
+    harness.store.erase_recipient_topics(&owner(), person).await.unwrap();
+    while !harness.service.erase_runs(&owner(), person, &*harness.store).await.unwrap() {}
+}
+
+/// Whether the trigger's stored content has the word "private".
+async fn has_private_data(harness: &Harness, id: TriggerId) -> bool {
+    let key = derive_key(KeyKind::Trigger, &[id.0.as_bytes().as_slice()]).in_partition_of(id.0);
+    let body = harness.store.get_records(vec![key]).await.remove(0).unwrap();
+    String::from_utf8(harness.intake.deps().vault.open_record(key, &body).unwrap()).unwrap().contains("private")
 }
 
 async fn count_notifications(harness: &Harness, recipient: &str) -> usize {
@@ -72,4 +89,76 @@ async fn a_batch_that_closes_during_an_erasure_leaves_no_run() {
         interruption_count += 1;
     }
     assert!(interruption_count >= 4, "the erasure reads three lists and deletes the run");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_trigger_loses_its_data_and_content_with_its_last_recipient() {
+    let harness = Harness::new(&[send("in_app", "inbox", "welcome")]).await;
+    harness.subscribe("own", ["ann"]).await;
+    harness.subscribe("shared", ["ann", "bob"]).await;
+    let body = json!({"class": "transactional", "content": {"subject": "Hello", "text": "private"}});
+    let TriggerOutcome::Created(inline) = harness.submit("inline", TriggerTarget::Topic("own"), &body).await else {
+        panic!("the notification is refused");
+    };
+    let body = |topic: &str| json!({"to": {"topics": [topic]}, "data": {"title": "private"}});
+    let own = harness.start("own", &body("own")).await;
+    let shared = harness.start("shared", &body("shared")).await;
+    let unstarted = harness.trigger("unstarted", &body("own")).await;
+
+    erase_ann(&harness).await;
+    harness.advance_time(MINUTE).await;
+    for (id, expected) in [(inline.id, false), (own, false), (unstarted, false), (shared, true)] {
+        assert_eq!(has_private_data(&harness, id).await, expected, "{id}");
+    }
+    erase(&harness, "bob").await;
+    assert!(!has_private_data(&harness, shared).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_erased_subscriber_gets_no_run_however_many_runs_are_cancelled() {
+    let harness = Harness::new(&[send("in_app", "inbox", "welcome")]).await;
+    harness.subscribe("news", ["ann", "bob"]).await;
+    let id = harness.trigger("k", &json!({"to": {"topics": ["news"]}, "cancel_key": "all"})).await;
+    for chunk in 0..5 {
+        let people: Vec<String> = (0..1_000).map(|number| format!("user{chunk}-{number}")).collect();
+        harness.cancel(&json!({"cancel_key": "all", "recipients": people})).await;
+    }
+    // The subscription stays, as it does for a worker that read its page before the erasure.
+    assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
+    harness.advance_time(MINUTE).await;
+    assert_eq!(harness.accepted_ids(), [RunId::new(id, "bob").notification_id("in_app")]);
+    assert!(harness.service.get_run(&owner(), RunId::new(id, "ann")).await.unwrap().is_none());
+
+    harness.advance_time(60 * MINUTE).await;
+    assert_eq!(harness.store.get_records(vec![RunId::new(id, "ann").0]).await, [Ok(Vec::new())]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actors_unsent_batches_are_reported_on_every_page_and_after_a_long_delay() {
+    let batch = json!({"name": "gather", "batch": {"window": "10m"}});
+    let harness = Harness::new(&[batch, delay("28d"), send("mail", "email", "digest")]).await;
+    let people: Vec<String> = (0..20).map(|number| format!("user{number}")).collect();
+    for person in &people {
+        harness.put_profile(person, &[]).await;
+    }
+    for actor in ["ann", "bob"] {
+        harness.start(actor, &json!({"to": {"recipients": people}, "actor": actor, "data": {"title": "Plan"}})).await;
+    }
+    for _ in 0..31 {
+        harness.advance_time(DAY).await;
+    }
+    erase_ann(&harness).await;
+    let mut retained_ids = Vec::new();
+    let mut after: Option<String> = None;
+    loop {
+        let page = harness.service.erase_actor(&owner(), "ann", after.as_deref(), &*harness.store).await.unwrap();
+        retained_ids.extend(page.retained_ids);
+        after = page.next_cursor;
+        if after.is_none() {
+            break;
+        }
+    }
+    assert_eq!(retained_ids.len(), 20);
+    assert!(harness.accepted_ids().iter().all(|id| retained_ids.contains(&id.to_string())));
+    assert_eq!(harness.batch_titles().await.len(), 20, "unsent messages keep their content");
 }

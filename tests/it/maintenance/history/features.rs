@@ -1,4 +1,4 @@
-//! Tests that event sinks and digests can still read finished records that have moved to Postgres.
+//! Tests that event sinks, digests and erasures still reach finished records that have moved to Postgres.
 
 use std::fs;
 
@@ -58,4 +58,35 @@ fn a_digest_is_sent_although_an_item_has_moved_and_stays_linked_to_its_items() {
     assert_eq!(digest["gathered"], json!(responses.each_ref().map(id_of)));
     assert_eq!(server.get(&path_of(&responses[0]))["in_digests"], json!([digest["id"]]));
     assert_eq!(app.full_response("b", &item_request("b")), responses[0]);
+}
+
+#[test]
+fn an_erased_actor_is_gone_from_postgres_and_from_other_peoples_exports() {
+    let mut app = Installation::start();
+    app.enable_history("");
+    let server = &app.server;
+    server.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
+    let steps = json!([{"name": "gather", "batch": {"window": "1h", "max_items": 2}},
+        {"name": "mail", "send": {"channels": ["email"], "template": "digest"}}]);
+    server.put("/v1/workflows/comment", &json!({"class": "transactional", "steps": steps}));
+    for (index, actor) in ["bertil", "cecilia"].into_iter().enumerate() {
+        let trigger = json!({"to": {"recipients": ["ann"]}, "actor": actor, "data": {"title": "Plan"}});
+        for item in 0..2 {
+            server.post("/v1/workflows/comment/trigger", &format!("{actor}{item}"), &trigger);
+        }
+        wait_until("the batch is sent", TIMEOUT, || (app.outbox().len() > index).then_some(()));
+    }
+    let assert_stored = |actors: [bool; 2], content_count: &str| {
+        assert_eq!(app.postgres.sql("SELECT count(*) FROM belfry_contents").trim(), content_count);
+        let export = server.post("/v1/exports", "export", &json!({"recipient": "ann"}));
+        assert_eq!(export["notifications"].as_array().unwrap().len(), 2);
+        assert_eq!(["bertil", "cecilia"].map(|actor| export.to_string().contains(actor)), actors);
+    };
+    app.wait_until_all_moved();
+    assert_stored([true, true], "2");
+
+    assert_eq!(app.erase("bertil").1["left"], json!([]));
+    assert_stored([false, true], "1");
+    app.wait_until_all_moved();
+    assert_stored([false, true], "1");
 }

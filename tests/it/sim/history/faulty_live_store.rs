@@ -77,6 +77,10 @@ impl RetentionStore for FaultyStore {
         self.with_faults(self.inner.tombstone_records(batch)).await
     }
 
+    async fn delete_content(&self, version: RecordVersion) -> Result<bool> {
+        self.with_faults(self.inner.delete_content(version)).await
+    }
+
     async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
         self.with_faults(self.inner.insert_tombstones_if_absent(batch)).await
     }

@@ -1,0 +1,148 @@
+//! Erases an actor from other people's notifications. The content of a notification that follows a batch has each item's
+//! actor. Every copy of a message must be the same, so that content is never edited: it is deleted once it was sent.
+
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::retention::{RecordVersion, RetentionStore};
+use belfry_core::ports::workflows::ActorErasurePage;
+use belfry_domain::workflow::{RunId, TriggerId, Workflow};
+use belfry_domain::{Key, NotificationId, State, UnixMs};
+use futures::future::try_join_all;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::WorkflowService;
+use crate::lists::{Cursor, List};
+use crate::records::{Result, Tracked};
+use crate::runs::record::Run;
+use crate::triggers::record::TriggerState;
+
+/// Runs per page. The number is small because each may need several writes to both stores.
+const PAGE_SIZE: u16 = 16;
+/// Maximum number of triggers that one call examines.
+const MAX_TRIGGERS_PER_CALL: usize = 16;
+const MAX_DELETE_ATTEMPTS: usize = 3;
+
+#[derive(Default, Serialize, Deserialize)]
+struct Position {
+    /// The last trigger that is complete.
+    trigger: Option<Cursor>,
+    /// The trigger after it, and the last of its runs that is complete.
+    run: Option<(Key, Cursor)>,
+}
+
+fn continuations(runs: &[Tracked<Run>]) -> Vec<Key> {
+    runs.iter().filter_map(|run| run.value.merged_into()).map(|run| run.0).collect()
+}
+
+fn notifications_after_batch(workflow: &Workflow, run: RunId) -> Vec<NotificationId> {
+    let steps = workflow.sends().filter(|(_, send)| send.follows_batch).filter_map(|(index, _)| workflow.step(index));
+    steps.map(|step| run.notification_id(&step.name)).collect()
+}
+
+impl WorkflowService {
+    pub(crate) async fn erase_actor_from_batches(
+        &self,
+        owner: &Owner,
+        actor: &str,
+        after: Option<&str>,
+        retention: &dyn RetentionStore,
+    ) -> Result<ActorErasurePage> {
+        let mut position: Position = after.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+        let mut page = ActorErasurePage::default();
+        for _ in 0..MAX_TRIGGERS_PER_CALL {
+            let triggers = self.records.list(List::triggers_of_erased_actor(owner, actor), position.trigger, 1).await?;
+            let Some(&key) = triggers.items.first() else { return Ok(page) };
+            let after_run = position.run.take().filter(|(trigger, _)| *trigger == key).map(|(_, cursor)| cursor);
+            let trigger = self.load_trigger(owner, TriggerId(key)).await?;
+            let batching_trigger =
+                trigger.filter(|trigger| trigger.workflow.sends().any(|(_, send)| send.follows_batch));
+            if let Some(trigger) = &batching_trigger {
+                let runs = self.records.list(List::runs_of_trigger(trigger.id), after_run, PAGE_SIZE).await?;
+                let mut erasures = Vec::new();
+                for run in continuations(&self.records.get_all(runs.items).await?) {
+                    erasures.push(self.erase_actor_from_run(owner, actor, &trigger.workflow, RunId(run), retention));
+                }
+                page.retained_ids = try_join_all(erasures).await?.concat();
+                position.run = runs.next_cursor.map(|cursor| (key, cursor));
+            }
+            if position.run.is_none() {
+                let Some(cursor) = triggers.next_cursor else { return Ok(page) };
+                position.trigger = Some(cursor);
+            }
+            if batching_trigger.is_some() {
+                break;
+            }
+        }
+        Ok(ActorErasurePage { next_cursor: Some(json!(position).to_string()), ..page })
+    }
+
+    /// Erases the actor from the notifications of a run that continues a batch. Returns the ids of what is retained.
+    async fn erase_actor_from_run(
+        &self,
+        owner: &Owner,
+        actor: &str,
+        workflow: &Workflow,
+        id: RunId,
+        retention: &dyn RetentionStore,
+    ) -> Result<Vec<String>> {
+        let mut retained_ids = Vec::new();
+        let run = self.records.get::<Run>(id.0).await?.filter(|run| !run.value.is_tombstone());
+        if run.and_then(|run| run.value.runnable_at()).is_some_and(|at| at <= self.now()) {
+            // A worker may have read the actor and be about to send.
+            retained_ids.push(id.to_string());
+        }
+        let member = format!(r#""actor":{}"#, json!(actor));
+        for notification in notifications_after_batch(workflow, id) {
+            let inputs = self.deps.intake.deps().deliveries.get_inputs(notification).await?;
+            if inputs.is_some_and(|inputs| inputs.contains(&member))
+                && !self.delete_sent_content(owner, notification, retention).await?
+            {
+                retained_ids.push(notification.to_string());
+            }
+        }
+        Ok(retained_ids)
+    }
+
+    /// Deletes a notification's content unless a delivery or a redrive still needs it. Returns whether it is gone.
+    async fn delete_sent_content(
+        &self,
+        owner: &Owner,
+        id: NotificationId,
+        retention: &dyn RetentionStore,
+    ) -> Result<bool> {
+        for _ in 0..MAX_DELETE_ATTEMPTS {
+            let Some(record) = self.deps.intake.deps().deliveries.read(owner, id).await? else { return Ok(true) };
+            let needs_content =
+                |state: &State| state.is_waiting() || matches!(state, State::Failed | State::Parked { .. });
+            if record.deliveries.iter().any(|delivery| needs_content(&delivery.state)) {
+                break;
+            }
+            if retention.delete_content(RecordVersion::from_record(&record)).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns when the content that has the trigger's actor expires, given some of its ended runs. `None` if they
+    /// caused no such content.
+    pub(crate) async fn expiry_of_actor_copies(
+        &self,
+        id: TriggerId,
+        state: &TriggerState,
+        runs: &[Tracked<Run>],
+    ) -> Result<Option<UnixMs>> {
+        let keys = continuations(runs);
+        if keys.is_empty() {
+            return Ok(None);
+        }
+        let trigger = self.load_trigger(&state.owner(), id).await?;
+        let Some(trigger) = trigger.filter(|trigger| trigger.content.actor.is_some()) else { return Ok(None) };
+        let continuations = self.records.get_all::<Run>(keys).await?;
+        let last_end = runs.iter().chain(&continuations).filter_map(|run| run.value.ended_at()).max();
+        let policy = (self.deps.intake.deps().policy)();
+        let classes = trigger.workflow.sends().filter_map(|(_, send)| policy.classes.get(&send.class));
+        let lifetime = classes.map(|class| class.expiry + class.receipt_window + class.content_retention).max();
+        Ok(last_end.zip(lifetime).map(|(at, lifetime)| at.plus(lifetime)))
+    }
+}
