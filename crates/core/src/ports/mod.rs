@@ -25,6 +25,7 @@ pub mod preferences;
 pub mod provider;
 pub mod recipients;
 pub mod retention;
+pub mod rollout;
 pub mod schedules;
 pub mod search;
 pub mod support;

@@ -22,6 +22,7 @@ pub mod regions;
 mod render_cache;
 pub mod request;
 pub mod response;
+mod rollout;
 pub mod send_window;
 mod store;
 pub mod stored_recipients;
@@ -42,6 +43,7 @@ use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
+use belfry_core::ports::rollout::RolloutMonitor;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_templates::stored::StoredTemplates;
 
@@ -82,6 +84,7 @@ pub struct Intake {
     workflows: OnceLock<Weak<dyn Workflows>>,
     /// Weak, because the worker's dependencies hold this intake.
     worker: OnceLock<Weak<dyn LocalWorker>>,
+    rollout_monitor: OnceLock<Weak<dyn RolloutMonitor>>,
     urgent_traffic: UrgentTraffic,
 }
 
@@ -98,6 +101,7 @@ impl Intake {
             stored_templates: None,
             workflows: OnceLock::new(),
             worker: OnceLock::new(),
+            rollout_monitor: OnceLock::new(),
             urgent_traffic: UrgentTraffic::default(),
         }
     }

@@ -149,6 +149,17 @@ impl RowService {
         prepared_rows
     }
 
+    /// Whether the rows should wait, because this node refuses the broadcast itself and another node may not.
+    pub(super) async fn should_await_rollout(&self, rows: &[PreparedRow]) -> bool {
+        const SHARED_FIELDS: [&str; 4] = ["/template", "/brand", "/content", "/content/from"];
+        let shared_problem = rows
+            .iter()
+            .flat_map(|row| row.candidate.problems())
+            .find(|problem| SHARED_FIELDS.contains(&problem.pointer.as_str()))
+            .cloned();
+        self.intake.should_await_rollout(shared_problem.as_slice()).await
+    }
+
     /// Accepts up to [`MAX_BATCH_ITEMS`](belfry_core::ports::deliveries::MAX_BATCH_ITEMS) rows.
     ///
     /// # Errors

@@ -28,6 +28,7 @@ use crate::accept::templates::find_template_name;
 use crate::background::with_store_timeout;
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
+use crate::request::fields::FieldProblem;
 use crate::request::json;
 use crate::workflows::DerivedOutcome;
 
@@ -37,8 +38,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const CLAIM_LEASE: Duration = Duration::from_secs(5);
 /// A poll, or one schedule's slots, are abandoned after this time, on the assumption that the store hangs.
 const STORE_TIMEOUT: Duration = Duration::from_secs(4);
-/// A slot whose template keeps timing out is retried for this long, then rejected.
-const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
+/// A slot whose template keeps timing out, or that waits for a rollout, is retried for this long, then rejected.
+const RETRY_PERIOD: Duration = Duration::from_secs(3_600);
 const CANCEL_REASON: &str = "The schedule was paused or removed while this run was being submitted.";
 
 /// Dependencies of the schedule runner.
@@ -119,7 +120,7 @@ async fn run_schedule(
     let pre_restore_count = due_runs.to_send.iter().filter(|slot| restored_at.is_some_and(|at| **slot <= at)).count();
     due_runs.to_send.drain(..pre_restore_count);
     due_runs.missed_count = due_runs.missed_count.saturating_add(u32::try_from(pre_restore_count).unwrap_or(u32::MAX));
-    // After a render timeout, do not advance the schedule: it is claimed again soon, and slots already accepted are
+    // For a retry, do not advance the schedule: it is claimed again soon, and slots already accepted are
     // then duplicates.
     let Some(slot_results) = send_slots(deps, &schedule, &due_runs.to_send).await? else { return Ok(()) };
     let updated_schedule = advanced_schedule(&schedule, &due_runs, slot_results.last().map(|result| &result.run));
@@ -159,8 +160,8 @@ struct SlotResult {
     is_new: bool,
 }
 
-/// Submits each slot under its own id. A rejected slot does not block the others. Returns `None` if rendering timed
-/// out, which is not a reason to reject any slot.
+/// Submits each slot under its own id. A rejected slot does not block the others. Returns `None` if a slot is to
+/// be retried.
 async fn send_slots(
     deps: &SchedulerDeps,
     schedule: &Schedule,
@@ -195,12 +196,12 @@ async fn send_slots(
     };
     let outcomes = deps.intake.accept(&caller, candidates).await?;
     let now = deps.clock.now();
-    let should_retry = |(slot, outcome): (&UnixMs, &AcceptOutcome)| {
-        matches!(outcome, AcceptOutcome::Refused(refusal) if refusal.is_timeout())
-            && now.since(*slot) < SLOW_TEMPLATE_RETRY_PERIOD
-    };
-    if slots.iter().zip(&outcomes).any(should_retry) {
-        return Ok(None);
+    for (slot, outcome) in slots.iter().zip(&outcomes) {
+        if let AcceptOutcome::Refused(refusal) = outcome
+            && should_retry(deps, *slot, &refusal.errors).await
+        {
+            return Ok(None);
+        }
     }
     let slot_results = slots.iter().zip(outcomes).map(|(slot, outcome)| SlotResult {
         is_new: matches!(outcome, AcceptOutcome::Created(_)),
@@ -230,7 +231,7 @@ async fn trigger_slots(
                 ScheduleRunOutcome::Triggered { trigger: id }
             }
             DerivedOutcome::Refused(problems) => {
-                if problems.iter().any(|problem| problem.timed_out) && now.since(*slot) < SLOW_TEMPLATE_RETRY_PERIOD {
+                if should_retry(deps, *slot, &problems).await {
                     return Ok(None);
                 }
                 let errors = problems.into_iter().map(|problem| (problem.pointer, problem.detail)).collect();
@@ -240,6 +241,11 @@ async fn trigger_slots(
         results.push(SlotResult { is_new, run: ScheduleRun { slot: *slot, at: now, outcome } });
     }
     Ok(Some(results))
+}
+
+async fn should_retry(deps: &SchedulerDeps, slot: UnixMs, problems: &[FieldProblem]) -> bool {
+    deps.clock.now().since(slot) < RETRY_PERIOD
+        && (problems.iter().any(|problem| problem.timed_out) || deps.intake.should_await_rollout(problems).await)
 }
 
 fn run_outcome(schedule: &Schedule, slot: UnixMs, outcome: AcceptOutcome) -> ScheduleRunOutcome {

@@ -29,6 +29,8 @@ use crate::triggers::record::{Program, Trigger, TriggerContent};
 
 /// A step whose template keeps timing out is retried for this long, then fails.
 const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
+/// A step that needs configuration which this node lacks is retried for this long, then fails.
+const ROLLOUT_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
 const SENDS_BETWEEN_YIELDS: usize = 4;
 
 pub(super) struct PendingSend {
@@ -163,7 +165,7 @@ impl WorkflowService {
                 valid_sends.push((send, candidate.lanes()));
                 candidates.push(candidate);
             } else {
-                refusals.push(self.handle_refusal(send, candidate.problems().to_vec()));
+                refusals.push((send, candidate.problems().to_vec()));
             }
         }
         let (mut runs, mut lanes) = (Vec::new(), Vec::new());
@@ -171,7 +173,7 @@ impl WorkflowService {
             valid_sends.into_iter().zip(self.deps.intake.accept(&caller, candidates).await?)
         {
             match outcome {
-                AcceptOutcome::Refused(refusal) => refusals.push(self.handle_refusal(send, refusal.errors)),
+                AcceptOutcome::Refused(refusal) => refusals.push((send, refusal.errors)),
                 AcceptOutcome::Created(_) => {
                     lanes.extend(send_lanes);
                     runs.push(self.record_result(send.run, ActionResult::Accepted));
@@ -182,9 +184,7 @@ impl WorkflowService {
                 }
             }
         }
-        for run in join_all(refusals).await {
-            runs.extend(run?);
-        }
+        runs.extend(self.handle_refusals(refusals).await?);
         Ok((runs, lanes))
     }
 
@@ -266,18 +266,36 @@ impl WorkflowService {
         Ok(self.record_result(send.run, result))
     }
 
+    /// Returns the runs whose refusal is final.
+    async fn handle_refusals(&self, refusals: Vec<(PendingSend, Vec<FieldProblem>)>) -> Result<Vec<ActiveRun>> {
+        let all_problems: Vec<FieldProblem> = refusals.iter().flat_map(|(_, problems)| problems.clone()).collect();
+        let is_rolling_out = self.deps.intake.should_await_rollout(&all_problems).await;
+        let handlers: Vec<_> =
+            refusals.into_iter().map(|(send, problems)| self.handle_refusal(send, problems, is_rolling_out)).collect();
+        join_all(handlers).await.into_iter().filter_map(Result::transpose).collect()
+    }
+
     /// Records why a step has no notification. Returns `None` if the step is to be retried.
-    async fn handle_refusal(&self, send: PendingSend, problems: Vec<FieldProblem>) -> Result<Option<ActiveRun>> {
+    async fn handle_refusal(
+        &self,
+        send: PendingSend,
+        problems: Vec<FieldProblem>,
+        is_rolling_out: bool,
+    ) -> Result<Option<ActiveRun>> {
         // A request that is invalid now may have been valid, and accepted, before a crash.
         if self.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
             return Ok(Some(self.record_result(send.run, ActionResult::Accepted)));
         }
         let runnable_at = send.run.record.saved.as_ref().and_then(super::record::Run::runnable_at);
-        let may_retry = runnable_at.is_some_and(|since| self.now().since(since) < SLOW_TEMPLATE_RETRY_PERIOD);
-        if may_retry && problems.iter().any(|problem| problem.timed_out) {
-            return Ok(None);
-        }
-        Ok(Some(self.record_result(send.run, refusal_result(&problems))))
+        let result = refusal_result(&problems);
+        let retry_period = match result {
+            _ if problems.iter().any(|problem| problem.timed_out) => SLOW_TEMPLATE_RETRY_PERIOD,
+            // Like a delivery, a run waits for its class even if no running node has it.
+            ActionResult::Failed(error) if is_rolling_out || error == RunError::UnknownClass => ROLLOUT_RETRY_PERIOD,
+            _ => Duration::ZERO,
+        };
+        let may_retry = runnable_at.is_some_and(|since| self.now().since(since) < retry_period);
+        Ok((!may_retry).then(|| self.record_result(send.run, result)))
     }
 
     fn record_result(&self, mut run: ActiveRun, result: ActionResult) -> ActiveRun {

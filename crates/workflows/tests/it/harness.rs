@@ -8,6 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
+use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, WriteResult};
@@ -34,7 +35,7 @@ use belfry_workflows::triggers::{
 };
 use belfry_workflows::{WorkflowDeps, WorkflowService, worker};
 use serde_json::{Value, json};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 pub const MINUTE: Duration = Duration::from_secs(60);
 /// The name under which [`Harness::define`] stores its workflow.
@@ -181,6 +182,7 @@ pub struct Harness {
     pub records: Arc<FailingStore>,
     pub clock: Arc<VirtualClock>,
     pub telemetry_spy: Arc<TelemetrySpy>,
+    pub policy: watch::Sender<Arc<Policy>>,
 }
 
 fn caller() -> Caller {
@@ -212,8 +214,12 @@ impl Harness {
     /// Creates a service whose workflow has these steps. The recipient `ann` has an email address.
     pub async fn new(steps: &[Value]) -> Self {
         let clock = Arc::new(VirtualClock(tokio::time::Instant::now()));
-        let (store, telemetry_spy, policy) =
-            (SqliteStore::in_memory(clock.clone()), Arc::new(TelemetrySpy::default()), Arc::new(policy()));
+        let (store, telemetry_spy, policy) = (
+            SqliteStore::in_memory(clock.clone()),
+            Arc::new(TelemetrySpy::default()),
+            watch::Sender::new(Arc::new(policy())),
+        );
+        let current_policy = policy.subscribe();
         let vault = Vault::new(store.clone(), clock.clone(), "", &[7; 32]);
         let intake_deps = IntakeDeps {
             vault: vault.clone(),
@@ -226,7 +232,7 @@ impl Harness {
             clock: clock.clone(),
             rng: Arc::new(SystemRng),
             telemetry: telemetry_spy.clone(),
-            policy: Arc::new(move || policy.clone()),
+            policy: Arc::new(move || current_policy.borrow().clone()),
         };
         let records = Arc::new(FailingStore {
             inner: store.clone(),
@@ -245,7 +251,7 @@ impl Harness {
             holds: store.clone(),
             throttle_after_urgent: Duration::from_secs(10),
         });
-        let harness = Self { service, intake, store, records, clock, telemetry_spy };
+        let harness = Self { service, intake, store, records, clock, telemetry_spy, policy };
         harness.define(steps).await;
         harness.put_profile("ann", &[]).await;
         harness

@@ -11,5 +11,6 @@ mod fan_out;
 mod harness;
 mod lifetimes;
 mod reported_failures;
+mod rollout;
 mod runs;
 mod triggers;

@@ -155,12 +155,12 @@ impl FanOut {
         let expired_row_count =
             usize::from(self.timing_out_since.is_some_and(|since| now >= since + SLOW_TEMPLATE_RETRY_PERIOD));
         let first_timeout_index = prepared_rows.iter().skip(expired_row_count).position(PreparedRow::is_render_timeout);
-        prepared_rows.truncate(
-            first_timeout_index
-                .map_or(prepared_rows.len(), |first_timeout_index| expired_row_count + first_timeout_index),
-        );
+        prepared_rows.truncate(first_timeout_index.map_or(prepared_rows.len(), |index| expired_row_count + index));
         if prepared_rows.is_empty() {
             self.timing_out_since.get_or_insert(now);
+            return Ok(FanOutStep::WaitUntil(now + RETRY_DELAY));
+        }
+        if deps.rows.should_await_rollout(&prepared_rows).await {
             return Ok(FanOutStep::WaitUntil(now + RETRY_DELAY));
         }
         // Reload the broadcast: the cached state may be a second old, and no row may be sent after a pause has been

@@ -1,0 +1,38 @@
+//! Work that one node has accepted is validated again by the node that sends it. While a configuration is rolled out,
+//! that node may lack a class, template, workflow, sender or provider, so its refusal is not final.
+
+use std::sync::Weak;
+
+use belfry_core::ports::StoreError;
+use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
+
+use super::Intake;
+use super::channels::is_missing_address;
+use crate::request::fields::FieldProblem;
+
+impl Intake {
+    /// Only the first call has an effect.
+    pub fn attach_rollout_monitor(&self, monitor: Weak<dyn RolloutMonitor>) {
+        self.rollout_monitor.get_or_init(|| monitor);
+    }
+
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn rollout_status(&self) -> Result<RolloutStatus, StoreError> {
+        match self.rollout_monitor.get().and_then(Weak::upgrade) {
+            Some(monitor) => monitor.rollout_status().await,
+            None => Ok(RolloutStatus::default()),
+        }
+    }
+
+    /// Whether accepted work that this node refuses for `problems` should be tried again later.
+    pub async fn should_await_rollout(&self, problems: &[FieldProblem]) -> bool {
+        if problems.iter().all(is_missing_address) {
+            return false;
+        }
+        match self.rollout_status().await {
+            Ok(status) => status.is_in_progress,
+            Err(error) => matches!(error, StoreError::Unavailable(_)),
+        }
+    }
+}
