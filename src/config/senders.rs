@@ -1,4 +1,4 @@
-//! `[senders.<name>]`: the email domains and SMS senders that brands may use.
+//! `[senders.<name>]`: the email domains and SMS senders that are assigned to tenants.
 
 use std::path::PathBuf;
 
@@ -24,6 +24,8 @@ pub struct SenderConfig {
     pub dkim_key: Option<SecretString>,
     #[serde(default)]
     pub sms: Vec<String>,
+    #[serde(default)]
+    pub shared: bool,
 }
 
 impl SenderConfig {
@@ -81,6 +83,7 @@ impl Config {
             tenants: sender.tenants.clone(),
             domain: sender.ascii_domain(),
             sms: sender.sms.clone(),
+            is_shared: sender.shared,
         };
         AllowedSenders(self.senders.values().map(to_grant).collect())
     }

@@ -6,7 +6,7 @@ use belfry_test_support::mail::check::python;
 use belfry_test_support::mail::generate_key_pair;
 use belfry_test_support::smtp_stub::{SmtpAction, SmtpScript, SmtpStage, SmtpStub};
 use mail_parser::MessageParser;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::welcome_request;
@@ -61,7 +61,7 @@ fn a_login_code_comes_from_the_brand_and_only_its_tenants_get_the_domains_signat
     assert!(output.status.success(), "{output:?}");
 
     // Grant the domain to another tenant instead.
-    server.reload(&(provider_config(&stub) + &senders.replace("'default'", "'other'")));
+    server.reload(&(provider_config(&stub) + &senders.replace("'default'", "'other'") + "shared = true\n"));
     let request = welcome_request("ann@example.com", "acme");
     let (status, problem) = server.call("POST", "/v1/notifications", Some("withdrawn"), Some(&request));
     assert_eq!((status, &problem["errors"][0]["pointer"]), (422, &json!("/brand")));
@@ -86,4 +86,81 @@ fn a_refused_brand_sender_does_not_hold_other_senders() {
     stub.set_script(SmtpScript::default());
     let other_id = server.send("other", &welcome_request("bob@example.com", "verified"));
     assert_eq!(expect_final_state(&server, &other_id, "accepted")["attempts"], 1);
+}
+
+fn email_from(from: &str) -> Value {
+    let content = json!({"from": from, "subject": "Hello", "text": "Hello"});
+    json!({"class": "transactional", "to": {"email": "ann@example.com"}, "content": content})
+}
+
+#[test]
+fn another_tenants_domain_is_refused_in_every_spelling() {
+    let config = "[senders]\n\
+        acme = { tenants = ['acme'], domain = 'acme.example' }\n\
+        books = { tenants = ['acme'], domain = 'Bücher.example' }\n\
+        ours = { tenants = ['default'], domain = 'ours.acme.example' }\n\
+        also_theirs = { tenants = ['acme'], domain = 'ours.acme.example' }\n\
+        all = { tenants = ['*'], domain = 'all.example' }\n\
+        open = { tenants = ['acme'], domain = 'open.example', shared = true }\n";
+    let server = LiveServer::start(Runtime::new().unwrap(), config, &[]);
+    let refused_field = |request: &Value| {
+        server.call("POST", "/v1/notifications", Some("k"), Some(request)).1["errors"][0]["pointer"].clone()
+    };
+    for from in [
+        "a@acme.example",
+        "Acme <a@ACME.Example>",
+        "a@acme.example.",
+        "a@\u{ff41}cme\u{3002}example",
+        "a@ac\u{ad}me.example",
+        "a@mail.acme.example",
+        "a@xn--bcher-kva.example",
+        "a@bu\u{308}cher.example",
+        "a@acme.example, B <b@all.example>",
+    ] {
+        assert_eq!(refused_field(&email_from(from)), "/content/from", "{from}");
+    }
+    for name in ["From", "Sender", "Resent-From"] {
+        let mut request = email_from("a@all.example");
+        request["content"]["raw_headers"] = json!([{"name": name, "value": "a@acme.example"}]);
+        assert!(refused_field(&request).as_str().unwrap().starts_with("/content/raw_headers/0"), "{name}");
+    }
+    for from in ["a@ours.acme.example", "a@all.example", "a@open.example", "a@notacme.example", "a@acme.example.org"] {
+        server.send(from, &email_from(from));
+    }
+}
+
+#[test]
+fn every_route_refuses_another_tenants_domain_but_still_recognises_a_retry() {
+    let server = LiveServer::start(Runtime::new().unwrap(), SENDERS_CONFIG, &[]);
+    server.put("/v1/brands/acme", &json!({"name": "Acme", "from": "a@acme.example"}));
+    let steps = json!([{"name": "mail", "send": {"template": "welcome"}}]);
+    server.put("/v1/workflows/hello", &json!({"class": "transactional", "steps": steps}));
+    let email = email_from("a@acme.example");
+    let templated = json!({"class": "transactional", "template": "welcome", "content": {"from": "a@acme.example"}});
+    let requests = [
+        ("/v1/notifications", email.clone()),
+        ("/v1/topics/news/notifications", templated.clone()),
+        ("/v1/broadcasts", json!({"name": "News", "notification": templated})),
+        ("/v1/workflows/hello/trigger", json!({"to": {"recipients": ["ann"]}, "brand": "acme"})),
+        ("/v1/codes", json!({"recipient": "ann", "purpose": "login", "to": email["to"], "brand": "acme"})),
+    ];
+    let responses = requests.each_ref().map(|(path, body)| server.post(path, path, body));
+
+    server.reload(&SENDERS_CONFIG.replace("'default'", "'acme'"));
+    let assert_refused = |method: &str, path: &str, body: &Value| {
+        let (_, response) = server.call(method, path, Some("new"), Some(body));
+        assert!(response.to_string().contains("(senders.<name>."), "{path}: {response}");
+    };
+    for ((path, body), response) in requests.iter().zip(responses) {
+        assert_eq!(server.post(path, path, body)["id"], response["id"], "{path}");
+        assert_refused("POST", path, body);
+    }
+    assert_refused(
+        "PUT",
+        "/v1/schedules/daily",
+        &json!({"cron": "0 8 * * *", "time_zone": "UTC", "notification": email}),
+    );
+    let mut item = email;
+    item["key"] = "item".into();
+    assert_refused("POST", "/v1/notifications/batch", &json!({"items": [item]}));
 }

@@ -256,3 +256,15 @@ fn accepted_email_survives_a_kill_and_email_in_transfer_survives_a_drain() {
         Value::Null
     );
 }
+
+#[test]
+fn another_tenants_sender_is_refused_unless_the_email_is_a_retry() {
+    let server = LiveServer::start(Runtime::new().unwrap(), SMTP_CONFIG, &[]);
+    let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
+    let email = format!("From: Billing <billing@ACME.example>\r\n{EMAIL}");
+    client.send_email(&[ANN_ADDRESS], &email, "250 ");
+    server.reload(&format!("{SMTP_CONFIG}[senders.acme]\ntenants = ['acme']\ndomain = 'acme.example'\n"));
+    client.send_email(&[ANN_ADDRESS], &email, "250 ");
+    let reply = client.send_email(&[ANN_ADDRESS], &email.replace("<1@", "<2@"), "55");
+    assert!(reply.contains("assigned to other tenants"), "{reply}");
+}

@@ -1,4 +1,4 @@
-//! The senders that the operator allows each tenant's brands to use.
+//! The senders that the operator allows each tenant to use.
 
 use super::Brand;
 use crate::message::{Mailbox, mail};
@@ -16,21 +16,40 @@ pub fn includes_tenant(tenants: &[String], tenant: &str) -> bool {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SenderGrant {
     pub tenants: Vec<String>,
-    /// An email domain in lower-case ASCII. Its subdomains are not included.
+    /// An email domain in lower-case ASCII. Brands may not use its subdomains.
     pub domain: Option<String>,
     pub sms: Vec<String>,
+    /// Whether other tenants' requests may use the domain too.
+    pub is_shared: bool,
 }
 
 /// All `[senders.<name>]` sections. Without any, no brand has its own sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AllowedSenders(pub Vec<SenderGrant>);
 
+fn domain_of(mailbox: &Mailbox) -> Option<String> {
+    mail::ascii_domain(mailbox.email.0.rsplit_once('@')?.1)
+}
+
 impl AllowedSenders {
+    /// Whether the address is on a domain that is assigned only to other tenants. A subdomain without a section counts
+    /// as its closest parent that has one, because email services and DMARC let a domain vouch for its subdomains.
+    #[must_use]
+    pub fn belongs_to_other_tenant(&self, tenant: &str, from: &Mailbox) -> bool {
+        let domain = domain_of(from);
+        for name in std::iter::successors(domain.as_deref(), |name| Some(name.split_once('.')?.1)) {
+            let mut grants = self.0.iter().filter(|grant| grant.domain.as_deref() == Some(name)).peekable();
+            if grants.peek().is_some() {
+                return !grants.any(|grant| grant.is_shared || includes_tenant(&grant.tenants, tenant));
+            }
+        }
+        false
+    }
+
     /// Returns an error message if the tenant may not use the brand's `from`.
     #[must_use]
     pub fn email_error(&self, tenant: &str, brand: &Brand) -> Option<&'static str> {
-        let Mailbox { email, .. } = brand.from.as_ref()?;
-        let domain = email.0.rsplit_once('@').and_then(|(_, domain)| mail::ascii_domain(domain));
+        let domain = domain_of(brand.from.as_ref()?);
         let is_allowed = domain.is_some() && self.grants_for_tenant(tenant).any(|grant| grant.domain == domain);
         (!is_allowed).then_some("must be on a domain that the operator allows for this tenant (senders.<name>.domain)")
     }
@@ -59,6 +78,7 @@ mod tests {
             tenants: vec![tenant.into()],
             domain: Some(domain.into()),
             sms: vec![sms.into()],
+            is_shared: false,
         };
         let allowed =
             AllowedSenders(vec![grant("a", "xn--bcher-kva.example", "Books"), grant("*", "all.example", "All")]);

@@ -165,6 +165,7 @@ pub(super) fn validate_in_any_region(
         channels::select_channels(request, class.as_ref(), (escalation.as_ref(), context.policy), &to, problems);
     skipped_devices.retain(|device| selection.considered.contains(&device.channel));
     let slots = validator.build_slots(&selection.channels, &to, source.as_ref());
+    validator.check_sender(source.as_ref(), &slots);
     let brand = brands::read_brand(&mut validator.request, context, &slots, &mut validator.problems);
     let scope = validator.request.scope.take(&mut validator.problems);
     let reference = validator.request.reference.take(&mut validator.problems);
@@ -359,6 +360,18 @@ impl RequestValidator<'_, '_> {
         }
         self.check_device_routes(to, &slots);
         self.deduplicate_slots(slots)
+    }
+
+    /// Refuses an email from another tenant's domain. The only other source of a sender is the brand.
+    fn check_sender(&mut self, source: Option<&ContentSource>, slots: &[AddressSlot]) {
+        let tenant = &self.context.request_context.caller.tenant;
+        if let Some(from) = source.and_then(|source| source.inline_content()?.from.as_ref())
+            && slots.iter().any(|slot| slot.channel == ChannelKind::Email)
+            && self.context.policy.senders.belongs_to_other_tenant(tenant, from)
+        {
+            let detail = "is on a domain that the operator has assigned to other tenants (senders.<name>.tenants)";
+            self.problems.add_transient(FieldProblem::new("/content/from", detail));
+        }
     }
 
     /// Keeps one slot per address, and reports duplicates. Stored devices with the same token are not reported, since
