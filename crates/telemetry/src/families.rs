@@ -80,6 +80,8 @@ families! {
     plain capped_retry_delays: CounterFamily<1> = Family::default(), "waits_cut", "Retry delays requested by providers that were capped because they were implausibly long";
     plain certificates: Family<LabelSet<1>, Gauge> = Family::default(), "certificate_end_timestamp_seconds", "Expiry time of a provider's client certificate, in Unix seconds";
     plain pauses: Gauge = Gauge::default(), "pauses", "Active pauses, as last read by this node";
+    plain inbox_streams: Gauge = Gauge::default(), "inbox_streams", "Inbox streams that are open on this node";
+    plain inbox_streams_limit: Gauge = Gauge::default(), "inbox_streams_limit", "Maximum number of inbox streams on this node";
     plain cap_refusals: CounterFamily<2> = Family::default(), "cap_refusals", "Provider calls not made because a frequency cap was reached";
     plain unsubscribes: CounterFamily<2> = Family::default(), "unsubscribes", "Recipients who unsubscribed or resubscribed through their link";
     plain store_failures: CounterFamily<1> = Family::default(), "store_failures", "Store calls that failed";

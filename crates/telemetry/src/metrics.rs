@@ -190,6 +190,10 @@ impl Metrics {
             TelemetryEvent::Schedule { schedule: _, event: inner_event } => self.schedules.observe(inner_event),
             TelemetryEvent::SchedulesUnreadable { count } => self.schedules.count_unreadable(*count),
             TelemetryEvent::ActivePauses { count } => self.set_active_pauses(*count),
+            TelemetryEvent::InboxStreams { open_count, limit } => {
+                families.inbox_streams.set(i64::try_from(*open_count).unwrap_or(i64::MAX));
+                families.inbox_streams_limit.set(i64::try_from(*limit).unwrap_or(i64::MAX));
+            }
             TelemetryEvent::DepthsMeasured { depths, at } => self.set_queue_depths(depths, *at),
             TelemetryEvent::Maintenance(inner_event) => self.maintenance.observe(inner_event),
             TelemetryEvent::Workflow(inner_event) => self.workflows.observe(inner_event),

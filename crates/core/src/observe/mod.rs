@@ -221,6 +221,11 @@ pub enum TelemetryEvent {
         id: BroadcastId,
         event: BroadcastEvent,
     },
+    /// The inbox streams that are open on this node, and how many it allows.
+    InboxStreams {
+        open_count: usize,
+        limit: usize,
+    },
     /// Number of active pauses, as last read by this node.
     ActivePauses {
         count: usize,
