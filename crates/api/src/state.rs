@@ -35,6 +35,7 @@ use belfry_workflows::definitions::Definitions;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
 
+use crate::inbox::budget::StreamBudget;
 use crate::problem::{Code, Problem};
 use crate::request::auth::KeyCache;
 use crate::request::budget::BodyBudget;
@@ -120,7 +121,7 @@ impl Default for ApiLimits {
             store_deadline: Duration::from_millis(1800),
             body_deadline: Duration::from_secs(30),
             body_budget: BodyBudget::default(),
-            max_streams: 512,
+            max_streams: 10_000,
             key_cache_ttl: Duration::from_secs(3),
         }
     }
@@ -134,6 +135,7 @@ pub struct Api {
     pub hold_cache: HoldCache,
     pub rate_limiter: ApiRateLimiter,
     pub(super) inbox_watchers: crate::inbox::InboxWatchers,
+    pub(super) stream_budget: Arc<StreamBudget>,
 }
 
 pub type SharedApi = Arc<Opaque<Api>>;
@@ -145,6 +147,7 @@ impl Api {
         let limiter = ApiRateLimiter::new(deps.rate_limit.clone(), deps.clock.clone());
         Arc::new(Opaque::new(Self {
             services: Services::new(&deps.intake),
+            stream_budget: StreamBudget::new(deps.limits.max_streams, deps.telemetry.clone()),
             deps,
             key_cache,
             hold_cache: HoldCache::default(),

@@ -1,6 +1,7 @@
 //! In-app inbox endpoints, accessible with an API key or with a recipient's own token.
 
 mod access;
+pub(crate) mod budget;
 mod stream;
 
 use std::time::Duration;

@@ -6,6 +6,7 @@ use std::convert::Infallible;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::sse::{Event, KeepAlive, Sse};
@@ -16,15 +17,15 @@ use futures::{StreamExt, stream};
 use tokio::sync::watch;
 
 use super::access::InboxAccess;
+use super::budget::StreamPermit;
 use super::{InboxMessage, Unread};
 use crate::openapi::InboxProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::CanReadOrSend;
+use crate::server::slots::CountedAsStream;
 use crate::state::SharedApi;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Maximum streams per inbox on one node, so that one token cannot exhaust the node's stream limit.
-const MAX_STREAMS_PER_INBOX: usize = 16;
 
 /// The inboxes that have open streams on this node.
 #[derive(Default)]
@@ -43,16 +44,14 @@ impl InboxWatchers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Subscribes to an inbox's change stamp. Returns `None` if the node or the inbox has too many streams.
-    fn subscribe(&self, inbox: Key, max_streams: usize) -> Option<watch::Receiver<Option<Vec<u8>>>> {
+    /// Subscribes to an inbox's change stamp.
+    fn subscribe(&self, inbox: Key) -> watch::Receiver<Option<Vec<u8>>> {
         let stamp_senders = &mut self.lock_state().stamp_senders;
-        stamp_senders.retain(|_, stamp_sender| !stamp_sender.is_closed());
-        let open_stream_count: usize = stamp_senders.values().map(watch::Sender::receiver_count).sum();
-        let stamp_sender = stamp_senders.entry(inbox).or_default();
-        // Once half of the node's stream limit is used, the rest is reserved for inboxes that have no stream yet.
-        let per_inbox_limit = if open_stream_count < max_streams / 2 { MAX_STREAMS_PER_INBOX } else { 1 };
-        (open_stream_count < max_streams && stamp_sender.receiver_count() < per_inbox_limit)
-            .then(|| stamp_sender.subscribe())
+        // Polls remove closed entries too, but only while a stream stays open.
+        if stamp_senders.len() == stamp_senders.capacity() {
+            stamp_senders.retain(|_, stamp_sender| !stamp_sender.is_closed());
+        }
+        stamp_senders.entry(inbox).or_default().subscribe()
     }
 
     /// Polls all watched inboxes if a poll is due. The first stream to call this polls for all streams.
@@ -85,6 +84,7 @@ struct InboxStream {
     /// current version.
     version: Option<u64>,
     unread_count: Option<usize>,
+    _permit: StreamPermit,
 }
 
 impl InboxStream {
@@ -168,15 +168,18 @@ pub(super) async fn stream_events(
         .get("last-event-id")
         .map(|id| id.to_str().ok().and_then(|id| id.parse().ok()).ok_or_else(invalid_id_problem))
         .transpose()?;
-    let stamp_receiver = api.inbox_watchers.subscribe(access.recipient_ref.inbox_key(), api.deps.limits.max_streams);
-    let stamp_receiver = stamp_receiver
-        .ok_or_else(|| Problem::new(Code::Busy, "Too many streams are open, for this inbox or in total."))?;
-    let mut inbox_stream = InboxStream { api, access, stamp_receiver, version, unread_count: None };
+    let inbox = access.recipient_ref.inbox_key();
+    let permit = api
+        .stream_budget
+        .acquire(&access.recipient_ref.owner.tenant, inbox)
+        .map_err(|detail| Problem::new(Code::Busy, detail))?;
+    let stamp_receiver = api.inbox_watchers.subscribe(inbox);
+    let mut inbox_stream = InboxStream { api, access, stamp_receiver, version, unread_count: None, _permit: permit };
     let initial_events = inbox_stream.load_events().await?;
     let events = stream::iter([initial_events])
         .chain(stream::unfold(inbox_stream, InboxStream::next_events))
         .flat_map(stream::iter);
     let events = Sse::new(events.map(Ok::<_, Infallible>)).keep_alive(KeepAlive::default());
     // Without this header, nginx delays events until its buffer is full.
-    Ok(([("x-accel-buffering", "no")], events).into_response())
+    Ok(([("x-accel-buffering", "no")], Extension(CountedAsStream), events).into_response())
 }

@@ -5,8 +5,10 @@ mod cors;
 pub mod drain;
 pub mod guarded_io;
 pub mod observe;
+pub(crate) mod slots;
 pub mod startup;
 
+use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -14,6 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use axum::http::{HeaderValue, header};
+use axum::response::Response;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use hyper::Request;
 use hyper::body::Incoming;
@@ -27,11 +31,14 @@ use tokio::task::{JoinError, JoinSet};
 
 use drain::Drain;
 use guarded_io::{GuardedIo, InFlightGuard, RequestTracker};
+use slots::{ConnectionSlot, ConnectionSlots, CountedAsStream, NoSlot};
 
 #[derive(Clone, Copy, Debug)]
 pub struct ServerLimits {
-    /// Maximum open connections. Further connections wait in the kernel's backlog.
+    /// Maximum open connections, not counting inbox streams.
     pub max_connections: usize,
+    /// Further connections, on which health checks are answered and other requests wait.
+    pub spare_connections: usize,
     /// Maximum time from the first byte of a request's head (or the opening of the connection) to its last byte.
     pub header_timeout: Duration,
     /// Maximum time between a response and the next request.
@@ -48,6 +55,7 @@ impl Default for ServerLimits {
     fn default() -> Self {
         Self {
             max_connections: 1024,
+            spare_connections: 256,
             header_timeout: Duration::from_secs(10),
             idle_timeout: Duration::from_secs(75),
             write_timeout: Duration::from_secs(30),
@@ -105,6 +113,9 @@ const SHUTDOWN_HEADER_TIMEOUT: Duration = Duration::from_secs(2);
 /// 400 KiB, times the number of connections, would exceed that budget.
 const CONNECTION_BUFFER_BYTES: usize = 32 * 1024;
 
+/// The paths that are served on a spare connection.
+const HEALTH_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+
 impl Server {
     /// Serves until the drain begins and then until in-flight requests have finished or the grace period has run out.
     /// Idle connections are closed immediately.
@@ -115,23 +126,7 @@ impl Server {
     /// Like [`Self::serve`], but handles each request with the router that is current when it arrives.
     pub async fn serve_swappable(&self, listener: TcpListener, router: watch::Receiver<Router>) -> ShutdownReport {
         let mut connections = JoinSet::new();
-        loop {
-            let has_capacity = connections.len() < self.limits.max_connections;
-            tokio::select! {
-                biased;
-                () = self.drain.begun() => break,
-                Some(result) = connections.join_next() => self.report_if_panicked(&result),
-                accept_result = listener.accept(), if has_capacity => match accept_result {
-                    Ok((stream, peer)) => {
-                        let (peer, drain) = (PeerAddress(peer.ip()), self.drain.clone());
-                        connections.spawn(serve_connection(stream, peer, router.clone(), self.limits, drain));
-                    }
-                    Err(error) if is_single_connection_error(&error) => {}
-                    Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
-                },
-            }
-        }
-        drop(listener);
+        self.accept_until_drain(listener, &router, &mut connections).await;
         let join_all = async {
             while let Some(result) = connections.join_next().await {
                 self.report_if_panicked(&result);
@@ -142,9 +137,44 @@ impl Server {
         ShutdownReport { aborted_connections: if finished_in_time { 0 } else { connections.len() } }
     }
 
+    async fn accept_until_drain(
+        &self,
+        listener: TcpListener,
+        router: &watch::Receiver<Router>,
+        connections: &mut JoinSet<()>,
+    ) {
+        let slots = ConnectionSlots::new(self.limits.max_connections, self.limits.spare_connections);
+        let mut sweeps = pin!(slots.run_sweeps());
+        // Kept across iterations, because it holds the accepted connection while that waits for a slot.
+        let mut next_connection = pin!(accept(&listener, &slots));
+        loop {
+            tokio::select! {
+                biased;
+                () = self.drain.begun() => break,
+                () = &mut sweeps => {}
+                Some(result) = connections.join_next() => self.report_if_panicked(&result),
+                (stream, peer, slot) = &mut next_connection => {
+                    let drain = self.drain.clone();
+                    connections.spawn(serve_connection(stream, peer, slot, router.clone(), self.limits, drain));
+                    next_connection.set(accept(&listener, &slots));
+                }
+            }
+        }
+    }
+
     fn report_if_panicked(&self, result: &Result<(), JoinError>) {
         if result.as_ref().is_err_and(JoinError::is_panic) {
             self.telemetry.record(&TelemetryEvent::TaskPanicked { task: "connection" });
+        }
+    }
+}
+
+async fn accept(listener: &TcpListener, slots: &Arc<ConnectionSlots>) -> (TcpStream, PeerAddress, Arc<ConnectionSlot>) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, peer)) => return (stream, PeerAddress(peer.ip()), slots.acquire().await),
+            Err(error) if is_single_connection_error(&error) => {}
+            Err(_) => tokio::time::sleep(ACCEPT_RETRY_DELAY).await,
         }
     }
 }
@@ -154,9 +184,30 @@ fn is_single_connection_error(error: &io::Error) -> bool {
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)
 }
 
+fn close_connection_after(response: &mut Response) {
+    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+}
+
+async fn respond(
+    mut request: Request<Incoming>,
+    router: Router,
+    slot: Arc<ConnectionSlot>,
+    _in_flight: InFlightGuard,
+) -> Result<Response, Infallible> {
+    if slot.is_spare() && !HEALTH_PATHS.contains(&request.uri().path()) && !slot.upgrade().await {
+        request.extensions_mut().insert(NoSlot);
+    }
+    let mut response = TowerToHyperService::new(router).call(request).await?;
+    if slot.end_request(response.extensions().get::<CountedAsStream>().is_some()) {
+        close_connection_after(&mut response);
+    }
+    Ok(response)
+}
+
 async fn serve_connection(
     stream: TcpStream,
     peer: PeerAddress,
+    slot: Arc<ConnectionSlot>,
     router: watch::Receiver<Router>,
     limits: ServerLimits,
     drain: Drain,
@@ -167,19 +218,11 @@ async fn serve_connection(
     }
     let tracker = Arc::new(RequestTracker::default());
     let io = GuardedIo::new(stream, Arc::clone(&tracker), limits.header_timeout, limits.write_timeout);
-    let shutdown_tracker = Arc::clone(&tracker);
-    let service = service_fn(move |mut request: Request<Incoming>| {
+    let service = service_fn(|mut request: Request<Incoming>| {
         if request.uri().path() == "/admin/login" {
             request.extensions_mut().insert(peer);
         }
-        let in_flight_guard = InFlightGuard::begin(&tracker);
-        let current_router = router.borrow().clone();
-        let response_future = TowerToHyperService::new(current_router).call(request);
-        async move {
-            let response = response_future.await;
-            drop(in_flight_guard);
-            response
-        }
+        respond(request, router.borrow().clone(), slot.clone(), InFlightGuard::begin(&tracker))
     });
     let connection_future = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -190,9 +233,21 @@ async fn serve_connection(
         .max_buf_size(CONNECTION_BUFFER_BYTES.max(limits.max_header_bytes))
         .serve_connection(TokioIo::new(io), service);
     let mut connection_future = pin!(connection_future);
+    let serve = async {
+        tokio::select! {
+            biased;
+            _ = connection_future.as_mut() => return,
+            () = slot.wait_until_needed(|| !tracker.is_in_flight()) => {}
+        }
+        if !slot.is_spare() {
+            // Closes an idle connection at once, but lets a response that is still being written finish.
+            connection_future.as_mut().graceful_shutdown();
+            drop(connection_future.as_mut().await);
+        }
+    };
     let result_before_shutdown = tokio::select! {
         biased;
-        result = connection_future.as_mut() => Some(result),
+        result = serve => Some(result),
         () = drain.begun() => None,
     };
     if result_before_shutdown.is_none() {
@@ -200,7 +255,7 @@ async fn serve_connection(
         // Connection errors concern only the client and are ignored. A request that is being handled gets the whole
         // grace period; a head that is still arriving gets only a short timeout.
         let timed_out = tokio::time::timeout(SHUTDOWN_HEADER_TIMEOUT, connection_future.as_mut()).await.is_err();
-        if timed_out && shutdown_tracker.is_in_flight() {
+        if timed_out && tracker.is_in_flight() {
             drop(connection_future.await);
         }
     }

@@ -155,6 +155,7 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
     let cors = Cors::from_request(&api, route, &request);
     let mut response = match check_headers(&request, is_api_path && route != inbox::STREAM_ROUTE)
         .or_else(|| check_query_parameters(&request, route))
+        .or_else(|| check_connection_slot(&request))
     {
         _ if cors.is_some() && request.method() == Method::OPTIONS => {
             axum::response::IntoResponse::into_response(axum::http::StatusCode::NO_CONTENT)
@@ -166,6 +167,10 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
         problem.set_location(&uri, &mut response);
         response =
             with_problem_body(&problem, &api.problem_docs_url(), redact_path(uri.path(), matched_route), response);
+        if route == inbox::STREAM_ROUTE {
+            // A refused browser would otherwise keep its connection until the idle timeout.
+            super::close_connection_after(&mut response);
+        }
     }
     let headers = response.headers_mut();
     cors.into_iter().for_each(|cors| cors.write_headers(headers));
@@ -207,6 +212,11 @@ async fn run_catching_panics(api: &SharedApi, request: Request, next: Next) -> R
             ))
         }
     }
+}
+
+fn check_connection_slot(request: &Request) -> Option<Problem> {
+    request.extensions().get::<super::slots::NoSlot>()?;
+    Some(Problem::new(Code::Busy, "All of this node's connections are in use (http.max_connections)."))
 }
 
 /// Checks the Accept and Content-Encoding headers, for any route.

@@ -97,16 +97,43 @@ async fn oversized_headers_are_refused() {
 }
 
 #[tokio::test]
-async fn a_connection_over_the_limit_waits() {
-    let server = ServerLimits { max_connections: 1, ..ServerLimits::default() };
-    let app = TestApp::with_options(TestAppOptions { server_limits: server, ..TestAppOptions::default() }).await;
-    let mut first_stream = connect(&app).await;
-    first_stream.write_all(livez_request()).await.unwrap();
-    read_livez_response(&mut first_stream).await;
-    let mut second_stream = connect(&app).await;
-    second_stream.write_all(livez_request()).await.unwrap();
-    drop(first_stream);
-    assert!(read_livez_response(&mut second_stream).await.starts_with("HTTP/1.1 200"));
+async fn an_idle_connection_gives_way_to_a_request_over_the_limit() {
+    let app = app_with_one_connection(2).await;
+    let mut idle_stream = connect(&app).await;
+    idle_stream.write_all(livez_request()).await.unwrap();
+    read_livez_response(&mut idle_stream).await;
+    assert_eq!(app.get("/livez").await.status, 200);
+    assert_eq!(app.get("/v1/notifications").await.status, 200);
+    assert_eq!(read_until_closed(&mut idle_stream).await, "");
+}
+
+async fn app_with_one_connection(spare_connections: usize) -> TestApp {
+    let server_limits = ServerLimits {
+        max_connections: 1,
+        spare_connections,
+        header_timeout: 10 * TEST_TIMEOUT,
+        idle_timeout: 10 * TEST_TIMEOUT,
+        ..ServerLimits::default()
+    };
+    TestApp::with_options(TestAppOptions { server_limits, ..TestAppOptions::default() }).await
+}
+
+#[tokio::test]
+async fn health_checks_are_answered_while_every_connection_is_busy_waiting_or_silent() {
+    let app = app_with_one_connection(1).await;
+    let long_poll =
+        format!("GET /v1/outbox?wait=30 HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {}\r\n\r\n", app.api_key);
+    let mut streams = Vec::new();
+    for request in [long_poll.as_str(), long_poll.as_str(), "GET /liv", ""] {
+        let mut stream = connect(&app).await;
+        stream.write_all(request.as_bytes()).await.unwrap();
+        streams.push(stream);
+    }
+    for path in ["/livez", "/readyz", "/metrics"] {
+        assert_eq!(app.get(path).await.status, 200, "{path}");
+    }
+    let refusal = read_until_closed(&mut streams[1]).await;
+    assert!(refusal.starts_with("HTTP/1.1 503") && refusal.contains("http.max_connections"), "{refusal}");
 }
 
 #[tokio::test]
