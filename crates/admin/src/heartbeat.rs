@@ -13,6 +13,7 @@ use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::logs::{LogKind, LogLine};
+use crate::rollout::{ConfigFingerprint, NodeConfiguration};
 use crate::{Admin, Result, document_key, lock, with_timeout};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
@@ -27,7 +28,9 @@ pub struct Heartbeat {
     version: String,
     roles: String,
     started_at: UnixMs,
-    at: UnixMs,
+    pub(super) at: UnixMs,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) configuration: Option<NodeConfiguration>,
     /// The counts since the previous heartbeat, which was `interval_ms` ago.
     counters: Counters,
     #[serde(rename = "over_ms")]
@@ -83,6 +86,7 @@ impl Document for ReloadNonce {
 #[derive(Default)]
 pub(super) struct HeartbeatState {
     pub heartbeat: Option<Heartbeat>,
+    configuration: Option<NodeConfiguration>,
     counters: Counters,
     /// Log lines not yet stored. They are buffered through a store outage, which is when they tend to be produced.
     pending_lines: Vec<(LogKind, LogLine)>,
@@ -148,16 +152,15 @@ impl Admin {
         });
         let interval_ms = state.heartbeat.as_ref().map_or(0, |previous| now.0 - previous.at.0).max(1_000);
         let heartbeat = Heartbeat {
-            node: deps.node.clone(),
-            version: env!("CARGO_PKG_VERSION").into(),
-            roles: deps.roles.clone(),
             started_at,
             at: now,
+            configuration: state.configuration.clone(),
             counters,
             interval_ms,
             gauges,
             circuits: circuits.collect(),
             flows: flows.collect(),
+            ..self.empty_heartbeat()
         };
         (state.heartbeat.insert(heartbeat).clone(), outcomes)
     }
@@ -175,9 +178,7 @@ impl Admin {
         {
             self.reload_requested.notify_one();
         }
-        if self.deps.store.is_shared {
-            self.deps.vault.update(heartbeat_key(&heartbeat.node), |stored| *stored = Some(heartbeat.clone())).await?;
-        }
+        self.store_heartbeat().await?;
         self.add_counters(&heartbeat.counters).await?;
         let pending_lines = lock(&self.heartbeat_state).pending_lines.clone();
         for (log_kind, line) in pending_lines {
@@ -185,6 +186,47 @@ impl Admin {
             lock(&self.heartbeat_state).pending_lines.remove(0);
         }
         Ok(())
+    }
+
+    /// Stores the latest heartbeat, if there is one. It is read under the document's lock, so that a slower write cannot
+    /// bring back an earlier configuration.
+    async fn store_heartbeat(&self) -> Result<()> {
+        if !self.deps.store.is_shared {
+            return Ok(());
+        }
+        let write_latest = |stored: &mut Option<Heartbeat>| stored.clone_from(&lock(&self.heartbeat_state).heartbeat);
+        self.deps.vault.update(heartbeat_key(&self.deps.node), write_latest).await
+    }
+
+    /// Tells the other nodes of a configuration, before this node accepts work that needs it. If the write fails, the
+    /// next heartbeat tells them.
+    pub async fn announce_configuration(&self, sections: ConfigFingerprint) {
+        {
+            let HeartbeatState { heartbeat, configuration, .. } = &mut *lock(&self.heartbeat_state);
+            if configuration.as_ref().is_some_and(|current| current.sections == sections) {
+                return;
+            }
+            *configuration = Some(NodeConfiguration { sections, loaded_at: self.deps.clock.now() });
+            heartbeat.get_or_insert_with(|| self.empty_heartbeat()).configuration.clone_from(configuration);
+        }
+        with_timeout(self.store_heartbeat()).await.ok();
+    }
+
+    fn empty_heartbeat(&self) -> Heartbeat {
+        let now = self.deps.clock.now();
+        Heartbeat {
+            node: self.deps.node.clone(),
+            version: env!("CARGO_PKG_VERSION").into(),
+            roles: self.deps.roles.clone(),
+            started_at: now,
+            at: now,
+            configuration: None,
+            counters: Counters::default(),
+            interval_ms: 1_000,
+            gauges: TallyGauges::default(),
+            circuits: Vec::new(),
+            flows: Vec::new(),
+        }
     }
 
     /// Returns the nodes' heartbeats, deleting those that have expired.

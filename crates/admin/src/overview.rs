@@ -11,6 +11,7 @@ use belfry_domain::UnixMs;
 use serde::Serialize;
 
 use crate::heartbeat::Heartbeat;
+use crate::rollout::compare_nodes;
 use crate::{Admin, Result, lock, with_timeout};
 
 #[derive(Clone, Default, Serialize)]
@@ -38,6 +39,8 @@ pub struct Overview {
     #[serde(rename = "recent")]
     recent_counters: Counters,
     nodes: Vec<Heartbeat>,
+    /// The sections of the configuration that are not the same on every running node.
+    differing_sections: Vec<String>,
     #[serde(rename = "orders")]
     overrides: ProviderOverrides,
 }
@@ -68,6 +71,8 @@ impl Admin {
         }
         cached_overview.nodes.retain(|heartbeat| heartbeat.node != self.deps.node);
         cached_overview.nodes.extend(lock(&self.heartbeat_state).heartbeat.clone());
+        cached_overview.differing_sections =
+            compare_nodes(&cached_overview.nodes, self.deps.clock.now()).differing_sections;
         cached_overview.clone()
     }
 
@@ -97,6 +102,7 @@ impl Admin {
             on_hold_count,
             recent_counters,
             nodes: self.load_heartbeats().await?,
+            differing_sections: Vec::new(),
             overrides: ProviderOverrides::load(&self.deps.vault).await?,
         })
     }

@@ -35,6 +35,8 @@ export interface Heartbeat {
   roles: string;
   started_at: number;
   at: number;
+  /** A hash of each section. Releases before 0.3 report none. */
+  configuration?: { sections: Record<string, string> };
   /** What the node counted in the last `over_ms`. */
   counters: Counters;
   over_ms: number;
@@ -67,6 +69,8 @@ export interface Snapshot {
   /** Counters of the last 15 minutes. */
   recent: Counters;
   nodes: Heartbeat[];
+  /** The sections of the configuration that are not the same on every running node. Absent before release 0.3. */
+  differing_sections?: string[];
   orders: Record<string, ProviderOverride>;
   /** The channel of each configured provider. */
   providers: Record<string, string>;

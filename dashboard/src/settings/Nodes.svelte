@@ -13,6 +13,7 @@
 
   const { snapshot } = $derived(live);
   const findings = $derived([...snapshot.unfit, ...snapshot.findings]);
+  const differingSections = $derived(snapshot.differing_sections ?? []);
 
   /** One period that covers what all shards report as lost. Their times are truncated to seconds. */
   const lostPeriod = $derived.by(() => {
@@ -50,6 +51,12 @@
     them.
   </Callout>
 {/if}
+{#if differingSections.length}
+  <Callout tone="warning" title="The nodes' configurations differ">
+    They differ in: {differingSections.join(", ")}. This is normal during a rollout, and accepted work waits for a node
+    that can do it. If it lasts, give every node the same files and reload.
+  </Callout>
+{/if}
 
 <Card title="Store">
   {#snippet actions()}
@@ -66,7 +73,7 @@
 <Card title="Nodes" plain>
   <Table
     label="Nodes"
-    columns={["Node", "Heartbeat", "Version", "Roles", "Started", "Clock"]}
+    columns={["Node", "Heartbeat", "Version", "Configuration", "Roles", "Started", "Clock"]}
     rows={snapshot.nodes}
     empty="No node has reported yet"
   >
@@ -79,6 +86,17 @@
         </Badge>
       </td>
       <td>{node.version}</td>
+      <td>
+        {#if !node.configuration || isSilent(snapshot, node)}
+          Unknown
+        {:else}
+          {#each differingSections as section (section)}
+            <div>{section} <code>{node.configuration.sections[section]}</code></div>
+          {:else}
+            In sync
+          {/each}
+        {/if}
+      </td>
       <td>{node.roles.replaceAll(",", ", ")}</td>
       <td><Time at={node.started_at} /></td>
       <td>{node.lasting.skew_ms ? `${formatDuration(Math.abs(node.lasting.skew_ms))} off the store's` : "In sync"}</td>

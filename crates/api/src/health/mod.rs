@@ -124,6 +124,7 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
     checks.extend(restore_check);
     if verbose && store_ok && !draining {
         checks.extend(workers_check(&api).await);
+        checks.extend(configuration_check(&api).await);
     }
     if verbose {
         checks.extend(api.deps.deliveries.history_status().map(history_check));
@@ -168,6 +169,13 @@ async fn workers_check(api: &SharedApi) -> Option<Check> {
         count => format!("{count} workers are running").into(),
     };
     Some(Check { name: "workers".into(), ok: worker_count > 0, detail, took_ms: 0 })
+}
+
+/// Reports that the nodes' configurations differ. That is normal during a rollout, so the node stays ready.
+async fn configuration_check(api: &SharedApi) -> Option<Check> {
+    let sections = api.deps.intake.rollout_status().await.ok()?.differing_sections;
+    let detail = format!("the nodes' configurations differ in: {}", sections.join(", ")).into();
+    (!sections.is_empty()).then(|| Check { name: "configuration".into(), ok: false, detail, took_ms: 0 })
 }
 
 /// Reports the pauses that this node knows of, without tenant or group names, which are not public. Pauses do not

@@ -9,6 +9,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner};
 use belfry_core::ports::holds::HoldStore as _;
+use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
 use belfry_core::ports::schedules::{DueSchedules, Schedule, SchedulePage, ScheduleStore, WriteScheduleResult};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
@@ -283,4 +284,34 @@ async fn a_schedule_ends_after_its_last_slot() {
     assert_eq!(schedule_events(&app).last(), Some(&ScheduleEvent::Finished));
     let id = schedule["last_run"]["notification"]["id"].as_str().unwrap().parse().unwrap();
     assert!(app.store.read(&acme(), id).await.unwrap().is_some());
+}
+
+struct OngoingRollout;
+
+#[async_trait]
+impl RolloutMonitor for OngoingRollout {
+    async fn rollout_status(&self) -> Result<RolloutStatus, StoreError> {
+        Ok(RolloutStatus { is_in_progress: true, ..RolloutStatus::default() })
+    }
+}
+
+#[tokio::test]
+async fn a_slot_that_is_refused_during_a_rollout_is_tried_again() {
+    let app = app_at_full_minute().await;
+    let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
+    app.intake.attach_rollout_monitor(Arc::downgrade(&monitor));
+    let put_brand = async || app.request(Method::PUT, "/v1/brands/acme").json(&json!({"name": "Acme"})).send().await;
+    put_brand().await;
+    let mut body = every_minute_schedule();
+    body["notification"]["brand"] = json!("acme");
+    save_schedule(&app, "minutely", &body).await;
+    app.request(Method::DELETE, "/v1/brands/acme").send().await;
+    app.clock.advance(MINUTE);
+    run_due_schedules(&scheduler_deps(&app)).await.unwrap();
+    assert_eq!(get_schedule(&app, "minutely").await["last_run"], Value::Null);
+
+    put_brand().await;
+    app.clock.advance(Duration::from_secs(10));
+    run_due_schedules(&scheduler_deps(&app)).await.unwrap();
+    assert_eq!(get_schedule(&app, "minutely").await["last_run"]["outcome"], "accepted");
 }
