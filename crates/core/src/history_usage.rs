@@ -59,7 +59,9 @@ impl Document for PairedDatabase {
 }
 
 impl PairedDatabase {
-    fn key() -> Key {
+    /// The document is always encrypted with the installation's own key, so that no lost key can unpair the stores.
+    #[must_use]
+    pub fn key() -> Key {
         derive_key(KeyKind::Document, &[b"history database"])
     }
 

@@ -5,12 +5,14 @@ use std::sync::PoisonError;
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
-use belfry_core::ports::installation::{InstallationStore, TemplateSnapshot};
+use belfry_core::ports::installation::InstallationStore;
+use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
 use belfry_domain::UnixMs;
 use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::{Result, corrupt};
+use crate::raw::snapshot_args;
 use crate::replies;
 use crate::store::{RedisStore, signed_arg};
 
@@ -90,28 +92,32 @@ impl InstallationStore for RedisStore {
         Ok(*self.secret.get_or_init(|| secret))
     }
 
-    async fn save_template(&self, version: &str, template: &TemplateSnapshot) -> Result<()> {
-        let digests = template.attachments.iter().flat_map(|attachment| *attachment.id.as_bytes()).collect();
-        let now = signed_arg(self.clock.now().0);
-        let mut args = vec![version.as_bytes().to_vec(), template.files.as_bytes().to_vec(), now, digests];
-        args.extend(template.attachments.iter().map(|attachment| attachment.content.to_vec()));
+    async fn put_raw_snapshot(&self, version: &str, value: RawValue) -> Result<()> {
+        let args = snapshot_args(version.into(), value, signed_arg(self.clock.now().0));
         self.run_installation_op("keep_template", args, WaitFor::Durable).await?;
         self.stored_template_versions.lock().unwrap_or_else(PoisonError::into_inner).insert(version.to_owned());
         Ok(())
     }
 
-    async fn get_template(&self, version: &str) -> Result<Option<TemplateSnapshot>> {
+    async fn get_raw_snapshot(&self, version: &str) -> Result<Option<RawValue>> {
         let reply = self.run_installation_op("template", vec![version.as_bytes().to_vec()], WaitFor::Executed).await?;
         let Some(reply) = reply.filter(|reply| matches!(reply, Value::Array(_))) else { return Ok(None) };
         let mut parts = replies::into_list(reply)?.into_iter().map(replies::into_bytes);
-        let files = parts.next().ok_or_else(|| corrupt("a template"))??;
-        let files = String::from_utf8(files).map_err(|_| corrupt("a template"))?;
+        let body = parts.next().ok_or_else(|| corrupt("a template"))??;
         let mut attachments = Vec::new();
         while let Some(digest) = parts.next().transpose()? {
             let digest = digest.try_into().map_err(|_| corrupt("a template"))?;
             let content = parts.next().ok_or_else(|| corrupt("a template"))??;
             attachments.push(AttachmentBlob { id: AttachmentId::from_bytes(digest), content: content.into() });
         }
-        Ok(Some(TemplateSnapshot { files, attachments }))
+        Ok(Some(RawValue { body, attachments }))
+    }
+
+    async fn scan(&self, collection: Collection, cursor: ScanCursor, limit: u16) -> Result<ScanPage> {
+        self.scan_raw(collection, cursor, limit).await
+    }
+
+    async fn rewrite(&self, collection: Collection, entry: RawEntry, value: RawValue) -> Result<bool> {
+        self.rewrite_raw(collection, entry, value).await
     }
 }

@@ -6,6 +6,8 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::store_rules::devices::hash_parts;
 use belfry_domain::{BroadcastId, DeliveryId, Key, NotificationId, sha256};
 
+use crate::wipe::escape_glob;
+
 /// Returns the digest that identifies an owner in key names.
 pub(crate) fn hash_owner(owner: &Owner) -> [u8; 16] {
     hash_parts(&[&owner.tenant, &owner.environment])
@@ -116,6 +118,13 @@ impl KeyNames {
     #[must_use]
     pub fn document(&self, key: &Key) -> Vec<u8> {
         self.key_with_id(b"vault", key)
+    }
+
+    /// Glob pattern for the [`Self::document`] keys of one shard, or of all.
+    #[must_use]
+    pub fn document_pattern(&self, shard: Option<u16>) -> Vec<u8> {
+        let shard = shard.map_or_else(|| "[0-9]*".to_owned(), |shard| shard.to_string());
+        format!("{}:{{{shard}}}:vault{}", escape_glob(&self.prefix), "?".repeat(size_of::<Key>())).into_bytes()
     }
 
     /// Key of a recipient's preferences.

@@ -34,6 +34,7 @@ mod phones;
 mod preferences;
 mod presence;
 mod purge;
+mod raw;
 mod read;
 mod recent_writes;
 mod recipients;

@@ -104,6 +104,7 @@ scripts! {
     topic new: DERIVED_KEYS;
     workflow_commit new: DERIVED_KEYS WORKFLOW_KEYS;
     workflow_due allow_oom: DERIVED_KEYS WORKFLOW_KEYS;
+    raw new: DERIVED_KEYS WORKFLOW_KEYS;
     workflow_read new: DERIVED_KEYS WORKFLOW_KEYS;
 }
 

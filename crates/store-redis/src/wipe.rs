@@ -38,7 +38,7 @@ pub async fn wipe(client: &RedisClient, prefix: &str, shard_count: u16) -> Resul
 }
 
 /// Escapes the characters that are special in a Redis glob pattern.
-fn escape_glob(text: &str) -> String {
+pub(crate) fn escape_glob(text: &str) -> String {
     let mut pattern = String::with_capacity(text.len());
     for ch in text.chars() {
         if matches!(ch, '*' | '?' | '[' | ']' | '\\' | '^') {

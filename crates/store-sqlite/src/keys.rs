@@ -3,11 +3,12 @@
 use crate::errors::DbError;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyPage, MAX_KEY_PAGE_SIZE, owner_index_entry, parse_owner_index_entry};
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::installation::TemplateSnapshot;
+use belfry_core::ports::raw::RawValue;
 use belfry_domain::UnixMs;
 use rusqlite::{OptionalExtension, Row, params};
 
 use crate::database::{Result, SqliteCore};
+use crate::raw::snapshot_column;
 use crate::read::ReadQueries;
 use crate::{rows, sql};
 
@@ -51,11 +52,12 @@ impl SqliteCore {
 
     /// # Errors
     /// As [`SqliteCore::create_key`].
-    pub fn store_template(&mut self, now: UnixMs, version: &str, template: &TemplateSnapshot) -> Result<()> {
+    pub fn store_template(&mut self, now: UnixMs, version: &str, template: &RawValue) -> Result<()> {
         // Overwrite the files, because older Belfry versions stored attachments inline in them.
-        let row = params![version, template.files, now.0, self.session];
+        let row = params![version, snapshot_column(&template.body), now.0, self.session];
         let id: i64 = self.conn.prepare_cached(sql::PUT_TEMPLATE)?.query_row(row, |row| row.get(0))?;
         // Attachment holders that are templates have negated ids, to distinguish them from notifications.
+        self.detach(-id)?;
         self.attach(-id, &template.attachments)
     }
 }
@@ -122,11 +124,11 @@ impl ReadQueries<'_> {
 
     /// # Errors
     /// As [`SqliteCore::create_key`].
-    pub fn template(&self, version: &str) -> Result<Option<TemplateSnapshot>> {
+    pub fn template(&self, version: &str) -> Result<Option<RawValue>> {
         let mut statement = self.conn.prepare_cached(sql::TEMPLATE)?;
-        let template_row: Option<(i64, String)> =
+        let template_row: Option<(i64, Vec<u8>)> =
             statement.query_row([version], |row| Ok((row.get(0)?, row.get(1)?))).optional()?;
-        let Some((id, files)) = template_row else { return Ok(None) };
-        Ok(Some(TemplateSnapshot { files, attachments: self.attached_to(-id)? }))
+        let Some((id, body)) = template_row else { return Ok(None) };
+        Ok(Some(RawValue { body, attachments: self.attached_to(-id)? }))
     }
 }

@@ -25,6 +25,7 @@ mod outbox;
 mod pauses;
 mod preferences;
 mod purge;
+mod raw;
 mod read;
 mod reader;
 mod recipients;

@@ -219,7 +219,11 @@ statements! {
         ON CONFLICT (version) DO UPDATE SET files = excluded.files, kept_at = max(kept_at, excluded.kept_at),
             session = excluded.session
         RETURNING id";
-    TEMPLATE = "SELECT id, files FROM templates WHERE version = ?1";
+    TEMPLATE = "SELECT id, CAST(files AS BLOB) FROM templates WHERE version = ?1";
+    SCAN_TEMPLATES = "SELECT id, CAST(version AS BLOB), substr(CAST(files AS BLOB), 1, 16) FROM templates
+        WHERE id > ?1 ORDER BY id LIMIT ?2";
+    REWRITE_TEMPLATE = "UPDATE templates SET files = ?3
+        WHERE version = CAST(?1 AS TEXT) AND substr(CAST(files AS BLOB), 1, 16) = ?2 RETURNING id";
     ADD_OUTBOX = "INSERT INTO outbox (owner, recipient, body) VALUES (?1, ?2, ?3)";
     TRIM_OUTBOX = "DELETE FROM outbox WHERE seq IN (SELECT seq FROM outbox ORDER BY seq LIMIT ?1)";
     OUTBOX_ALL = "SELECT seq, body FROM outbox WHERE owner = ?1 AND seq > ?2 AND seq < ?4
@@ -277,6 +281,8 @@ statements! {
     DOCUMENT_STAMP = "SELECT stamp FROM documents WHERE id = ?1";
     PUT_DOCUMENT = "INSERT INTO documents (id, list, gone_at, stamp, body) VALUES (?1, ?2, ?3, ?4, ?5)
         ON CONFLICT (id) DO UPDATE SET gone_at = excluded.gone_at, stamp = excluded.stamp, body = excluded.body";
+    SCAN_DOCUMENTS = "SELECT seq, id, stamp FROM documents WHERE seq > ?1 ORDER BY seq LIMIT ?2";
+    REWRITE_DOCUMENT = "UPDATE documents SET stamp = ?3, body = ?4 WHERE id = ?1 AND stamp = ?2";
     DROP_DOCUMENT = "DELETE FROM documents WHERE id = ?1";
     LISTED_DOCUMENTS = "SELECT id FROM documents WHERE list = ?1 AND id > ?2 ORDER BY id LIMIT ?3";
     DROP_EXPIRED_DOCUMENTS = "DELETE FROM documents WHERE seq IN
@@ -357,6 +363,8 @@ statements! {
     PUT_WORKFLOW_RECORD = "INSERT INTO workflow_records (id, queue, due_at, stamp, body) VALUES (?1, ?2, ?3, ?4, ?5)
         ON CONFLICT (id) DO UPDATE SET queue = excluded.queue, due_at = excluded.due_at, stamp = excluded.stamp,
             body = excluded.body";
+    SCAN_WORKFLOW_RECORDS = "SELECT seq, id, stamp FROM workflow_records WHERE seq > ?1 ORDER BY seq LIMIT ?2";
+    REWRITE_WORKFLOW_RECORD = "UPDATE workflow_records SET stamp = ?3, body = ?4 WHERE id = ?1 AND stamp = ?2";
     DROP_WORKFLOW_RECORD = "DELETE FROM workflow_records WHERE id = ?1";
     DUE_WORKFLOW_RECORDS = "SELECT seq, id, body FROM workflow_records WHERE queue = ?1 AND due_at <= ?2
         ORDER BY due_at LIMIT ?3";

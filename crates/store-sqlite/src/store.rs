@@ -16,11 +16,12 @@ use belfry_core::ports::deliveries::{
     SettleRequest, SmsSummary, WriteResult,
 };
 use belfry_core::ports::holds::{HeldPage, HoldStore};
-use belfry_core::ports::installation::{InstallationStore, TemplateSnapshot};
+use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::outbox::{OutboxMessage, OutboxStore, SeqRange};
 use belfry_core::ports::paces::{PaceStore, ShareRequest};
 use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore, PutPauseResult, WaitingPage};
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, PreferenceStore, RecipientRef};
+use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
 use belfry_core::ports::recipients::{
     DeadToken, DeadTokensPage, Device, DeviceRef, NewDevice, Profile, Recipient, RecipientPage, RecipientStore,
     RegisterDeviceResult,
@@ -310,14 +311,22 @@ impl InstallationStore for SqliteStore {
         self.executor.write(OnDisk, move |db, _| db.get_or_init_secret(&candidate)).await
     }
 
-    async fn save_template(&self, version: &str, template: &TemplateSnapshot) -> StoreResult<()> {
-        let (version, template) = (version.to_owned(), template.clone());
+    async fn put_raw_snapshot(&self, version: &str, template: RawValue) -> StoreResult<()> {
+        let version = version.to_owned();
         self.executor.write(OnDisk, move |db, now| db.store_template(now, &version, &template)).await
     }
 
-    async fn get_template(&self, version: &str) -> StoreResult<Option<TemplateSnapshot>> {
+    async fn get_raw_snapshot(&self, version: &str) -> StoreResult<Option<RawValue>> {
         let version = version.to_owned();
         self.executor.read(move |reads, _| reads.template(&version)).await
+    }
+
+    async fn scan(&self, collection: Collection, cursor: ScanCursor, limit: u16) -> StoreResult<ScanPage> {
+        self.executor.read(move |reads, _| reads.scan_raw(collection, cursor, limit)).await
+    }
+
+    async fn rewrite(&self, collection: Collection, entry: RawEntry, value: RawValue) -> StoreResult<bool> {
+        self.executor.write(OnDisk, move |db, _| db.rewrite_raw(collection, &entry, &value)).await
     }
 }
 

@@ -224,7 +224,7 @@ async fn the_store_recovers_all_data_after_a_failed_sync() {
     let writer_thread = std::thread::spawn(move || writer.run(queue));
     let store_template = |version: &'static str| {
         let (reply, reply_rx) = tokio::sync::oneshot::channel();
-        let operation = move |db: &mut SqliteCore, now| db.store_template(now, version, &template_files("files"));
+        let operation = move |db: &mut SqliteCore, now| db.store_template(now, version, &b"files".to_vec().into());
         commands
             .try_send(writer::WriterCommand::Run(Box::new(WriteJob::new(AckMode::OnDisk, operation, reply))))
             .unwrap();

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::workflows::{ListEntry, ListMembership, ListQuery};
+use belfry_core::ports::workflows::{ListEntry, ListMembership, ListQuery, RecordWrite, Transaction};
 use belfry_domain::key::ParseIdError;
 use belfry_domain::workflow::{TriggerId, recipient_partition};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
@@ -107,6 +107,32 @@ pub(crate) fn step_counter_group(owner: &Owner, workflow: &str) -> Key {
 }
 
 impl Records {
+    /// Returns the first page of a list that the caller empties. If more pages follow, also removes the page's entries
+    /// whose records were deleted as unreadable, because a page of those would hide the rest for good.
+    pub async fn first_page_to_erase(&self, list: List) -> Result<Page<Key>> {
+        let page = self.list(list, None, MAX_PAGE_SIZE).await?;
+        if page.next_cursor.is_some() {
+            let is_in_one_partition = list.is_in_one_partition;
+            let query = ListQuery { list: list.key, is_in_one_partition, after: None, limit: MAX_PAGE_SIZE };
+            // With an empty stamp, the write conflicts if the record exists.
+            let remove_if_absent = |ListEntry { position, key }| {
+                let leave_lists = vec![ListMembership { list: list.key, position }];
+                let write = RecordWrite {
+                    key,
+                    expected_stamp: vec![],
+                    body: vec![],
+                    due: None,
+                    leave_lists,
+                    join_lists: vec![],
+                };
+                Transaction { writes: vec![write], counters: vec![] }
+            };
+            let removals = self.store.list_records(query).await?.into_iter().map(remove_if_absent).collect();
+            self.store.commit_records(removals).await?;
+        }
+        Ok(page)
+    }
+
     /// Returns the keys of the next records in a list.
     pub async fn list(&self, list: List, after: Option<Cursor>, limit: u16) -> Result<Page<Key>> {
         let limit = limit.clamp(1, MAX_PAGE_SIZE);

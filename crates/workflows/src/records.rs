@@ -141,7 +141,7 @@ impl Records {
                 return Ok(results);
             }
             let due_queues = self.queues_due_now(&transactions);
-            let chunk_results = self.store.commit_records(transactions).await?;
+            let chunk_results = self.commit_transactions(transactions).await?;
             if chunk_results.len() != events.len() {
                 return Err(StoreError::Corrupt("the store did not answer every transaction".into()));
             }
@@ -158,6 +158,43 @@ impl Records {
             }
             results.extend(chunk_results);
         }
+    }
+
+    /// Commits transactions, and repeats those that conflict only because a record was re-encrypted since it was read.
+    async fn commit_transactions(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>> {
+        let mut under_old_key = Vec::new();
+        for (index, transaction) in transactions.iter().enumerate() {
+            if transaction.writes.iter().any(|write| self.vault.is_from_other_key(&write.expected_stamp)) {
+                under_old_key.push((index, transaction.clone()));
+            }
+        }
+        let mut results = self.store.commit_records(transactions).await?;
+        for (index, mut transaction) in under_old_key {
+            while results.get(index) == Some(&CommitResult::Conflict)
+                && self.follow_reencryption(&mut transaction).await
+            {
+                let retried = self.store.commit_records(vec![transaction.clone()]).await;
+                results[index] = retried.unwrap_or_default().pop().unwrap_or(CommitResult::Unavailable);
+            }
+        }
+        Ok(results)
+    }
+
+    /// Updates the expected stamps of the records that were only re-encrypted, and returns whether there are any.
+    async fn follow_reencryption(&self, transaction: &mut Transaction) -> bool {
+        let mut is_updated = false;
+        for writes in transaction.writes.chunks_mut(MAX_RECORDS_PER_CALL) {
+            let keys = writes.iter().map(|write| write.key).collect();
+            let bodies = self.store.get_records(keys).await;
+            for (write, body) in writes.iter_mut().zip(bodies) {
+                if let Some(body) = body.ok().filter(|body| self.vault.is_reencryption_of(body, &write.expected_stamp))
+                {
+                    write.expected_stamp = version_stamp(&body).to_vec();
+                    is_updated = true;
+                }
+            }
+        }
+        is_updated
     }
 
     fn queues_due_now(&self, transactions: &[Transaction]) -> BTreeSet<WorkQueue> {

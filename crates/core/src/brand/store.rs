@@ -63,7 +63,7 @@ impl BrandStore {
 
     /// Creates or replaces a brand.
     pub async fn put(&self, owner: &Owner, brand: &Brand) -> Result<PutBrandResult> {
-        let is_new = self.read(owner, &brand.id).await?.is_none();
+        let is_new = !self.0.exists(owner, &brand.id).await?;
         if is_new && self.0.count(owner, MAX_BRANDS).await? >= usize::from(MAX_BRANDS) {
             return Ok(PutBrandResult::TooMany);
         }
@@ -71,7 +71,7 @@ impl BrandStore {
             Some(_) => PutBrandResult::Replaced,
             None => PutBrandResult::Created,
         };
-        self.0.update(owner, &brand.id, replace).await
+        self.0.replace(owner, &brand.id, replace).await
     }
 
     /// Deletes a brand, if it exists.

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::str::FromStr;
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -70,6 +71,33 @@ impl fmt::Debug for LinkPayload {
     }
 }
 
+/// Identifies a key without revealing it. Everything that the key seals starts with its id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeyId([u8; KEY_ID_LEN]);
+
+impl KeyId {
+    /// Returns the key of sealed bytes, or of their version stamp.
+    #[must_use]
+    pub fn of(sealed: &[u8]) -> Option<Self> {
+        sealed.first_chunk().copied().map(Self)
+    }
+}
+
+impl fmt::Display for KeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:08x}", u32::from_be_bytes(self.0))
+    }
+}
+
+impl FromStr for KeyId {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let id = u32::from_str_radix(text, 16).ok().map(|number| Self(number.to_be_bytes()));
+        id.filter(|id| id.to_string() == text).ok_or("must be a key id of 8 lowercase hexadecimal digits")
+    }
+}
+
 /// The key that seals and opens links. Its `Debug` output contains no key material.
 pub struct SealingKey {
     id: [u8; KEY_ID_LEN],
@@ -116,9 +144,23 @@ impl SealingKey {
 
     /// Returns the key id, the nonce, then the ciphertext. The first 16 bytes differ for different plaintexts, so they
     /// can serve as a document's version stamp in a compare-and-swap.
+    pub fn seal_bytes(&self, plaintext: Vec<u8>) -> Vec<u8> {
+        self.encrypt(self.derive_nonce(&plaintext), plaintext)
+    }
+
+    /// Like [`Self::seal_bytes`], for the plaintext of a value that another key sealed with the version stamp
+    /// `old_stamp`. The result has a stamp of its own, so a store never takes it for a repeat of another writer's write.
+    pub(super) fn reseal_bytes(&self, old_stamp: &[u8], plaintext: Vec<u8>) -> Vec<u8> {
+        self.encrypt(self.derive_nonce(&[b"reseal", old_stamp, &plaintext].concat()), plaintext)
+    }
+
+    #[must_use]
+    pub const fn id(&self) -> KeyId {
+        KeyId(self.id)
+    }
+
     #[expect(clippy::expect_used, reason = "encryption fails only for gigabytes of input")]
-    pub fn seal_bytes(&self, mut buffer: Vec<u8>) -> Vec<u8> {
-        let nonce = self.derive_nonce(&buffer);
+    fn encrypt(&self, nonce: [u8; NONCE_LEN], mut buffer: Vec<u8>) -> Vec<u8> {
         let aad = Aad::from(self.id);
         self.encryption_key
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), aad, &mut buffer)

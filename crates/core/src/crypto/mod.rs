@@ -2,6 +2,7 @@
 
 pub mod links;
 pub mod mail_mark;
+pub mod snapshots;
 pub mod vault;
 pub mod webhook_signing;
 

@@ -1,7 +1,7 @@
 //! Typed access to [`DocumentStore`], encrypted before the store sees the data.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -13,8 +13,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 
-use super::links::SealingKey;
+use super::links::{KeyId, SealingKey};
 use super::mail_mark::MarkKey;
+use crate::observe::{TelemetryEvent, TelemetrySink};
 use crate::ports::StoreError;
 use crate::ports::clock::Clock;
 use crate::ports::deliveries::Owner;
@@ -84,6 +85,7 @@ pub struct Vault {
     /// One lock per document that this node is updating. Without it, many concurrent updates would keep invalidating
     /// each other's writes.
     update_locks: Mutex<HashMap<Key, Weak<Semaphore>>>,
+    telemetry: OnceLock<Arc<dyn TelemetrySink>>,
 }
 
 impl Vault {
@@ -97,14 +99,66 @@ impl Vault {
         installation_secret: &[u8; 32],
     ) -> Arc<Self> {
         let secrets = configured_keys.lines().map(str::as_bytes).chain([installation_secret.as_slice()]);
-        let keys = secrets.map(|secret| SealingKey::new(&[b"vault", secret].concat())).collect();
+        let keys = secrets.map(Self::derive_key).collect();
         Arc::new(Self {
             documents,
             mark_key: MarkKey::new(installation_secret),
             clock,
             keys,
             update_locks: Mutex::default(),
+            telemetry: OnceLock::new(),
         })
+    }
+
+    /// Returns the key for a line of `encryption.keys_file`, or for the installation's secret.
+    #[must_use]
+    pub fn derive_key(secret: &[u8]) -> SealingKey {
+        SealingKey::new(&[b"vault", secret].concat())
+    }
+
+    /// Reports every read that fails for a missing key, so that an alert is raised even if the caller hides the error.
+    pub fn report_missing_keys_to(&self, telemetry: Arc<dyn TelemetrySink>) {
+        self.telemetry.get_or_init(|| telemetry);
+    }
+
+    /// Returns the ids of the configured keys in order, then that of the installation's own key.
+    #[must_use]
+    pub fn key_ids(&self) -> Vec<KeyId> {
+        self.keys.iter().map(SealingKey::id).collect()
+    }
+
+    /// Whether sealed bytes, or their version stamp, are from a key other than the one that encrypts.
+    #[must_use]
+    pub fn is_from_other_key(&self, sealed: &[u8]) -> bool {
+        KeyId::of(sealed).is_some_and(|id| id != self.keys[0].id())
+    }
+
+    /// Returns the key of sealed bytes, or of their version stamp, if this vault lacks it.
+    #[must_use]
+    pub fn missing_key(&self, sealed: &[u8]) -> Option<KeyId> {
+        KeyId::of(sealed).filter(|id| self.keys.iter().all(|key| key.id() != *id))
+    }
+
+    /// Encrypts a document or record with the first key, without decoding it.
+    pub fn reencrypt(&self, sealed: &[u8]) -> Result<Vec<u8>> {
+        Ok(self.keys[0].reseal_bytes(version_stamp(sealed), self.decrypt(sealed)?))
+    }
+
+    /// Whether `sealed` is the result of [`Self::reencrypt`] for the version with `old_stamp`.
+    #[must_use]
+    pub fn is_reencryption_of(&self, sealed: &[u8], old_stamp: &[u8]) -> bool {
+        let key = &self.keys[0];
+        key.open_bytes(sealed).is_some_and(|plaintext| key.reseal_bytes(old_stamp, plaintext) == sealed)
+    }
+
+    fn decrypt(&self, sealed: &[u8]) -> Result<Vec<u8>> {
+        if let Some(error) = self.missing_key(sealed).map(StoreError::for_missing_key) {
+            if let Some(telemetry) = self.telemetry.get() {
+                telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "decrypt", error: error.clone() });
+            }
+            return Err(error);
+        }
+        self.keys.iter().find_map(|key| key.open_bytes(sealed)).ok_or_else(damage_error)
     }
 
     /// Encrypts the value together with its document key, so ciphertext copied under another key is rejected.
@@ -114,16 +168,16 @@ impl Vault {
     }
 
     fn open<T: Document>(&self, key: Key, sealed: &[u8]) -> Result<Option<T>> {
-        let plaintext = self.keys.iter().find_map(|sealing_key| sealing_key.open_bytes(sealed));
-        match plaintext.map(|plaintext| T::decode(&plaintext)).transpose()? {
-            Some((stored_key, value)) if stored_key == key => Ok(Some(value)),
-            _ if sealed.is_empty() => Ok(None),
-            _ => Err(StoreError::Corrupt("a document cannot be decrypted with any key in encryption.keys_file".into())),
+        if sealed.is_empty() {
+            return Ok(None);
         }
+        let (stored_key, value) = T::decode(&self.decrypt(sealed)?)?;
+        if stored_key == key { Ok(Some(value)) } else { Err(damage_error()) }
     }
 
-    /// Encrypts a binary record that is stored outside the document store. It can only be opened under the same
-    /// `key`. Different contents have different version stamps.
+    /// Encrypts a binary record. It can only be opened under the same `key`. Different contents have different version
+    /// stamps. Store it only as a whole value of a [`Collection`](crate::ports::raw::Collection), or key rotation will
+    /// miss it.
     #[must_use]
     pub fn seal_record(&self, key: Key, content: &[u8]) -> Vec<u8> {
         self.keys[0].seal_bytes([key.as_bytes(), content].concat())
@@ -131,13 +185,11 @@ impl Vault {
 
     /// Decrypts the result of [`Self::seal_record`].
     pub fn open_record(&self, key: Key, sealed: &[u8]) -> Result<Vec<u8>> {
-        let plaintext = self.keys.iter().find_map(|sealing_key| sealing_key.open_bytes(sealed));
-        plaintext.and_then(|plaintext| Some(plaintext.strip_prefix(key.as_bytes())?.to_vec())).ok_or_else(|| {
-            StoreError::Corrupt("a record cannot be decrypted with any key in encryption.keys_file".into())
-        })
+        self.decrypt(sealed)?.strip_prefix(key.as_bytes()).map(<[u8]>::to_vec).ok_or_else(damage_error)
     }
 
-    /// Returns an encrypted token for a third party to hold. It can only be opened under the same `key`.
+    /// Returns an encrypted token for a third party to hold. It can only be opened under the same `key`. Tokens are
+    /// not re-encrypted, so nothing may depend on one for more than an hour.
     pub fn seal_token(&self, key: Key, value: &impl Serialize) -> String {
         URL_SAFE_NO_PAD.encode(self.seal(key, value))
     }
@@ -160,7 +212,8 @@ impl Vault {
         }
     }
 
-    async fn read_sealed(&self, key: Key, part: DocumentPart) -> Result<Vec<u8>> {
+    /// Reads a document without decrypting it. The result is empty if there is none.
+    pub async fn read_sealed(&self, key: Key, part: DocumentPart) -> Result<Vec<u8>> {
         Ok(self.documents.get_documents(vec![key], part).await.pop().transpose()?.unwrap_or_default())
     }
 
@@ -178,7 +231,8 @@ impl Vault {
         self.get_each(keys).await.into_iter().collect()
     }
 
-    async fn get_each<T: Document>(&self, keys: Vec<Key>) -> Vec<Result<Option<T>>> {
+    /// Returns one result per key, in order.
+    pub async fn get_each<T: Document>(&self, keys: Vec<Key>) -> Vec<Result<Option<T>>> {
         let sealed_documents = self.documents.get_documents(keys.clone(), DocumentPart::Whole).await;
         keys.into_iter().zip(sealed_documents).map(|(key, sealed)| self.open(key, &sealed?)).collect()
     }
@@ -194,8 +248,8 @@ impl Vault {
         Ok((self.get_all(keys).await?.into_iter().flatten().collect(), next_cursor))
     }
 
-    /// Like [`Self::list_page`], but leaves out the documents that a newer version wrote.
-    pub async fn list_page_except_newer<T: Document>(
+    /// Like [`Self::list_page`], but leaves out the documents that need a newer version or a missing key.
+    pub async fn list_readable_page<T: Document>(
         &self,
         list_key: Key,
         after: Option<Key>,
@@ -203,7 +257,7 @@ impl Vault {
     ) -> Result<(Vec<T>, Option<Key>)> {
         let (keys, next_cursor) = self.list_keys(list_key, after, limit).await?;
         let mut documents = self.get_each::<T>(keys).await;
-        documents.retain(|document| !matches!(document, Err(StoreError::Newer(_))));
+        documents.retain(|document| !document.as_ref().is_err_and(StoreError::is_newer_or_missing_key));
         Ok((documents.into_iter().filter_map(Result::transpose).collect::<Result<_>>()?, next_cursor))
     }
 
@@ -223,10 +277,28 @@ impl Vault {
         document_key: DocumentKey,
         modify: impl Fn(&mut Option<T>) -> R + Send,
     ) -> Result<R> {
+        self.update_or_else(document_key, Err, modify).await
+    }
+
+    /// Like [`Self::update`], but a document whose key is missing counts as absent, and so is overwritten.
+    pub async fn replace<T: Document, R: Send>(
+        &self,
+        document_key: DocumentKey,
+        modify: impl Fn(&mut Option<T>) -> R + Send,
+    ) -> Result<R> {
+        self.update_or_else(document_key, StoreError::absent_if_missing_key, modify).await
+    }
+
+    async fn update_or_else<T: Document, R: Send>(
+        &self,
+        document_key: DocumentKey,
+        on_unreadable: fn(StoreError) -> Result<Option<T>>,
+        modify: impl Fn(&mut Option<T>) -> R + Send,
+    ) -> Result<R> {
         let _permit = self.update_lock(document_key.key).acquire_owned().await;
         for _ in 0..MAX_SWAP_ATTEMPTS {
             let stored_bytes = self.read_sealed(document_key.key, DocumentPart::Whole).await?;
-            let mut document = self.open(document_key.key, &stored_bytes)?;
+            let mut document = self.open(document_key.key, &stored_bytes).or_else(on_unreadable)?;
             let result = modify(&mut document);
             let ttl = document.as_ref().and_then(T::retain_until).map(|until| until.since(self.clock.now()));
             let new_bytes = document.map(|document| self.seal(document_key.key, &document)).unwrap_or_default();
@@ -264,4 +336,8 @@ impl Vault {
 
 pub(crate) fn contention_error() -> StoreError {
     StoreError::Unavailable("too many concurrent updates to a document".into())
+}
+
+fn damage_error() -> StoreError {
+    StoreError::Corrupt("an encrypted record fails authentication".into())
 }

@@ -196,6 +196,12 @@ fn encode(revisions: &Revisions) -> Vec<u8> {
     [&sha256(&entries)[..STAMP_LEN], entries.as_slice()].concat()
 }
 
+/// Whether a stored document is a copy of a change index, the only kind that is not encrypted.
+#[must_use]
+pub fn is_change_index(stored_bytes: &[u8]) -> bool {
+    stored_bytes.split_at_checked(STAMP_LEN).is_some_and(|(stamp, entries)| sha256(entries).starts_with(stamp))
+}
+
 fn decode(stored_bytes: &[u8]) -> impl Iterator<Item = (Key, Revision)> {
     stored_bytes.get(STAMP_LEN..).unwrap_or_default().chunks_exact(ENTRY_LEN).filter_map(|entry| {
         Some((Key::from_bytes(*entry.first_chunk()?), Revision::from_be_bytes(*entry.last_chunk()?)))

@@ -19,7 +19,8 @@ use crate::crypto::vault::{Document, Vault};
 use crate::ports::StoreError;
 use crate::ports::clock::{Clock, MonotonicTime};
 use crate::ports::deliveries::Owner;
-use crate::ports::documents::DocumentKey;
+use crate::ports::documents::{DocumentKey, DocumentPart};
+pub use change_index::is_change_index;
 use change_index::{ChangeIndex, Revision};
 
 type Result<T> = std::result::Result<T, StoreError>;
@@ -130,21 +131,40 @@ impl<T: Document + Sync> DocumentCache<T> {
         name: &str,
         modify: impl Fn(&mut Option<Whole>) -> R + Send,
     ) -> Result<R> {
+        self.announce(owner, self.vault.update(self.document_key(owner, name), modify)).await
+    }
+
+    /// Like [`Self::update`], but overwrites a document whose key is missing, as [`Vault::replace`] does.
+    pub async fn replace<R: Send>(
+        &self,
+        owner: &Owner,
+        name: &str,
+        modify: impl Fn(&mut Option<T>) -> R + Send,
+    ) -> Result<R> {
+        self.announce(owner, self.vault.replace(self.document_key(owner, name), modify)).await
+    }
+
+    /// Returns whether a document is stored, even one that cannot be read.
+    pub async fn exists(&self, owner: &Owner, name: &str) -> Result<bool> {
+        Ok(!self.vault.read_sealed(self.document_key(owner, name).key, DocumentPart::Stamp).await?.is_empty())
+    }
+
+    /// Runs `write` and raises the owner's revision.
+    async fn announce<R>(&self, owner: &Owner, write: impl Future<Output = Result<R>>) -> Result<R> {
         // Nodes read no documents of an owner without a revision, so the revision must be stored before the owner's
         // first document.
         if self.changes.known_revision(owner).is_none() {
             self.changes.record_change(owner).await?;
         }
-        let result = self.vault.update(self.document_key(owner, name), modify).await?;
+        let result = write.await?;
         self.changes.record_change(owner).await?;
         Ok(result)
     }
 
-    /// Deletes a document and returns whether it existed. One that a newer version wrote is deleted too, so that it can
-    /// be replaced after a rollback.
+    /// Deletes a document and returns whether it existed. One that cannot be read is deleted too.
     pub async fn remove(&self, owner: &Owner, name: &str) -> Result<bool> {
         match self.update(owner, name, |stored| stored.take().is_some()).await {
-            Err(StoreError::Newer(_)) => {
+            Err(StoreError::Newer(_) | StoreError::Corrupt(_)) => {
                 self.vault.remove(self.document_key(owner, name)).await?;
                 self.changes.record_change(owner).await?;
                 Ok(true)

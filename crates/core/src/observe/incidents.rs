@@ -23,10 +23,11 @@ pub enum IncidentKind {
     #[serde(rename = "flow_troubled")]
     FlowFailing,
     WorkerStalled,
+    EncryptionKeyMissing,
 }
 
 impl IncidentKind {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::StoreUnavailable,
         Self::StoreLostWrites,
         Self::HeldAfterRestore,
@@ -39,6 +40,7 @@ impl IncidentKind {
         Self::CertificateExpiring,
         Self::FlowFailing,
         Self::WorkerStalled,
+        Self::EncryptionKeyMissing,
     ];
 
     #[must_use]
@@ -56,6 +58,7 @@ impl IncidentKind {
             Self::CertificateExpiring => "certificate_ends",
             Self::FlowFailing => "flow_troubled",
             Self::WorkerStalled => "worker_stalled",
+            Self::EncryptionKeyMissing => "encryption_key_missing",
         }
     }
 
@@ -64,7 +67,12 @@ impl IncidentKind {
     pub const fn is_critical(self) -> bool {
         matches!(
             self,
-            Self::StoreUnavailable | Self::StoreLostWrites | Self::CircuitOpen | Self::LaneStuck | Self::WorkerStalled
+            Self::StoreUnavailable
+                | Self::StoreLostWrites
+                | Self::CircuitOpen
+                | Self::LaneStuck
+                | Self::WorkerStalled
+                | Self::EncryptionKeyMissing
         )
     }
 

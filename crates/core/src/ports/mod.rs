@@ -23,6 +23,7 @@ pub mod paces;
 pub mod pauses;
 pub mod preferences;
 pub mod provider;
+pub mod raw;
 pub mod recipients;
 pub mod retention;
 pub mod rollout;
@@ -34,6 +35,8 @@ pub mod topics;
 pub mod workflows;
 
 use thiserror::Error;
+
+use crate::crypto::links::KeyId;
 
 /// A store failure, classified by how the caller should react.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -48,4 +51,33 @@ pub enum StoreError {
     /// and whatever depends on it waits for an upgraded node. HTTP responds with 503.
     #[error("{0} was written by a newer version of Belfry")]
     Newer(&'static str),
+}
+
+const BEFORE_MISSING_KEY: &str = "a record is encrypted with key ";
+const AFTER_MISSING_KEY: &str = ", which is not in encryption.keys_file";
+
+impl StoreError {
+    /// Returns the error for a record whose encryption key this node lacks. It is a case of [`Self::Corrupt`].
+    #[must_use]
+    pub fn for_missing_key(key: KeyId) -> Self {
+        Self::Corrupt(format!("{BEFORE_MISSING_KEY}{key}{AFTER_MISSING_KEY}"))
+    }
+
+    /// Returns the key of an error from [`Self::for_missing_key`].
+    #[must_use]
+    pub fn missing_key(&self) -> Option<KeyId> {
+        let Self::Corrupt(reason) = self else { return None };
+        reason.strip_prefix(BEFORE_MISSING_KEY)?.strip_suffix(AFTER_MISSING_KEY)?.parse().ok()
+    }
+
+    /// Whether the record may be intact, but needs a newer version or another encryption key.
+    #[must_use]
+    pub fn is_newer_or_missing_key(&self) -> bool {
+        matches!(self, Self::Newer(_)) || self.missing_key().is_some()
+    }
+
+    /// Treats a record whose key is missing as absent; for use with [`Result::or_else`].
+    pub fn absent_if_missing_key<T>(self) -> Result<Option<T>, Self> {
+        self.missing_key().map(|_| None).ok_or(self)
+    }
 }

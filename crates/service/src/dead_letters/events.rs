@@ -144,7 +144,7 @@ impl DeadLetterService {
                 continue;
             }
             let (page, next_cursor) =
-                self.intake.deps.vault.list_page_except_newer::<DeadEvent>(list_key(owner), *cursor, PAGE_SIZE).await?;
+                self.intake.deps.vault.list_readable_page::<DeadEvent>(list_key(owner), *cursor, PAGE_SIZE).await?;
             let expired_events = page
                 .iter()
                 .filter(|event| self.intake.deps.clock.now().since(event.dead_lettered_at) >= DEAD_EVENT_RETENTION);

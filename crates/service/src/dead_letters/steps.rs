@@ -60,7 +60,7 @@ impl DeadLetterService {
     pub async fn step_redrives(&self, caps: &dyn CapStore, holds: &dyn HoldStore) -> Result<bool> {
         let (mut cursor, mut has_more_work, mut result) = (None, false, Ok(()));
         loop {
-            let (page, next_cursor) = self.intake.deps.vault.list_page_except_newer(list_key(), cursor, 100).await?;
+            let (page, next_cursor) = self.intake.deps.vault.list_readable_page(list_key(), cursor, 100).await?;
             for OwnerRedrives { tenant, environment, redrives } in page {
                 let (owner, now) = (Owner { tenant, environment }, self.intake.deps.clock.now());
                 for redrive in redrives {

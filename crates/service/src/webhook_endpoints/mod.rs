@@ -141,7 +141,7 @@ impl WebhookEndpointService {
             endpoint.credentials = credentials;
             PutEndpointResult::Updated(endpoint.clone())
         };
-        self.intake.deps.vault.update(endpoint_document_key(owner, name), upsert).await
+        self.intake.deps.vault.replace(endpoint_document_key(owner, name), upsert).await
     }
 
     pub async fn remove(&self, owner: &Owner, name: &str) -> Result<()> {

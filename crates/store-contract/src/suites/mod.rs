@@ -19,6 +19,7 @@ pub(crate) mod outbox_messages;
 mod pace_shares;
 pub(crate) mod pauses;
 mod preferences;
+mod raw;
 pub(crate) mod recipients;
 mod retention;
 pub(crate) mod schedules;

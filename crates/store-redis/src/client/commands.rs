@@ -188,7 +188,7 @@ mod tests {
             for call in calls {
                 let command = call.split('\'').next().unwrap();
                 let is_required = REQUIRED_COMMANDS.iter().any(|(name, _)| *name == command);
-                assert!(is_required || command == "INFO", "{} calls {command}", script.name);
+                assert!(is_required || ["INFO", "SCAN"].contains(&command), "{} calls {command}", script.name);
             }
         }
     }

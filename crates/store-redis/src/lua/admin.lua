@@ -124,12 +124,12 @@ end
 
 -- ARGV[5]: the concatenated attachment digests; then each content. An existing version is left unchanged, and may hold
 -- its attachments inline.
-local function store_template()
+local function store_template(stored_at)
   local version, digests = ARGV[2], ARGV[5]
   if call('HSETNX', root .. 'templates', version, ARGV[3]) == 1 and digests ~= '' then
     call('HSET', root .. 'templatefiles', version, digests)
   end
-  call('ZADD', root .. 'templateages', 'GT', ARGV[4], version)
+  call('ZADD', root .. 'templateages', 'GT', stored_at or ARGV[4], version)
   if digests == '' or call('HGET', root .. 'templatefiles', version) ~= digests then return 1 end
   for nth = 1, #digests / ${ATTACHMENT_DIGEST_LEN} do
     local content = content_key(digests, nth)
@@ -165,6 +165,15 @@ local function drop_template(version)
   call('HDEL', root .. 'templatefiles', version)
   call('HDEL', root .. 'templates', version)
   call('ZREM', root .. 'templateages', version)
+end
+
+-- ARGV as for `store_template`, with the expected stamp in place of the time. Empty files delete the version.
+local function rewrite_template()
+  local files = call('HGET', root .. 'templates', ARGV[2])
+  if not files or string.sub(files, ${document.STAMP.range}) ~= ARGV[4] then return 0 end
+  local stored_at = call('ZSCORE', root .. 'templateages', ARGV[2]) or '+inf'
+  drop_template(ARGV[2])
+  return ARGV[3] == '' and 1 or store_template(stored_at)
 end
 
 -- ARGV[2]: delete versions last stored by this time; ARGV[3]: limit; ARGV[4]: the time to set on the versions that this
@@ -245,6 +254,7 @@ local verbs = {
   put_key = put_key,
   keep_template = store_template,
   template = template,
+  rewrite_template = rewrite_template,
   purge_templates = purge_templates,
   put_hold = put_hold,
   hold = hold,

@@ -55,7 +55,8 @@ impl WorkflowService {
     /// Whether the stored run is still the version that this worker last read or wrote.
     async fn is_unchanged(&self, run: &ActiveRun) -> Result<bool> {
         let body = self.records.store.get_records(vec![run.record.key]).await.pop().transpose()?.unwrap_or_default();
-        Ok(version_stamp(&body) == run.record.stamp.as_slice())
+        Ok(version_stamp(&body) == run.record.stamp.as_slice()
+            || self.records.vault.is_reencryption_of(&body, &run.record.stamp))
     }
 
     /// Builds the transaction that adds `run` to its group's batch, opening a new batch if there is none or it is

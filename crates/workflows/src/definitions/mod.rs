@@ -189,7 +189,7 @@ impl Definitions {
     /// Makes `workflow` the current version. The caller has validated it.
     pub async fn save(&self, owner: &Owner, workflow: Workflow, saved_by: &str) -> Result<SaveResult> {
         let workflow = Arc::new(workflow);
-        if self.stored.read(owner, &workflow.name).await?.is_none()
+        if !self.stored.exists(owner, &workflow.name).await?
             && self.stored.count(owner, MAX_WORKFLOWS).await? >= usize::from(MAX_WORKFLOWS)
         {
             return Ok(SaveResult::TooMany);
@@ -214,7 +214,7 @@ impl Definitions {
                 SaveResult::Created(to_current_workflow(&change))
             }
         };
-        let result = self.stored.update(owner, &workflow.name, replace).await;
+        let result = self.stored.replace(owner, &workflow.name, replace).await;
         lock(&self.channels).remove(owner);
         result
     }
@@ -239,7 +239,7 @@ impl Definitions {
             None => {
                 let workflows = match self.list(owner).await {
                     // People must be able to see and change their preferences whatever a workflow uses.
-                    Err(StoreError::Newer(_)) => self.list_except_newer(owner).await?,
+                    Err(error) if error.is_newer_or_missing_key() => self.list_readable(owner).await?,
                     workflows => workflows?,
                 };
                 let by_class = Arc::new(channels_by_class(&workflows));
@@ -253,14 +253,14 @@ impl Definitions {
             .collect())
     }
 
-    /// Returns the folder's workflows, and the stored ones that this version can read.
-    async fn list_except_newer(&self, owner: &Owner) -> Result<Vec<CurrentWorkflow>> {
+    /// Returns the folder's workflows, and the stored ones that this node can read.
+    async fn list_readable(&self, owner: &Owner) -> Result<Vec<CurrentWorkflow>> {
         let mut workflows: Vec<CurrentWorkflow> = self.folder().workflows().map(from_folder).collect();
         // Concurrent saves can exceed the limit slightly.
         for key in self.vault.documents.list_document_keys(self.stored.list_key(owner), None, 2 * MAX_WORKFLOWS).await?
         {
             match self.vault.get(key).await.and_then(|stored| stored.map(StoredWorkflow::into_current).transpose()) {
-                Err(StoreError::Newer(_)) => {}
+                Err(error) if error.is_newer_or_missing_key() => {}
                 workflow => workflows.extend(workflow?),
             }
         }
@@ -272,7 +272,7 @@ impl Definitions {
         let write_version = |stored: &mut Option<StoredVersion>| {
             *stored = Some(StoredVersion { definition: workflow.definition.clone() });
         };
-        self.vault.update(key.into(), write_version).await?;
+        self.vault.replace(key.into(), write_version).await?;
         self.cache_version(key, workflow.clone());
         Ok(())
     }

@@ -115,7 +115,7 @@ impl WorkflowService {
         retention: &dyn RetentionStore,
     ) -> Result<bool> {
         let list = List::runs_of_recipient(owner, recipient);
-        let page = self.records.list(list, None, MAX_PAGE_SIZE).await?;
+        let page = self.records.first_page_to_erase(list).await?;
         if page.items.is_empty() {
             return Ok(true);
         }

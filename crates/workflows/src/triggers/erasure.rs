@@ -70,7 +70,7 @@ impl WorkflowService {
     /// Removes a person from a page of the triggers that name them, and returns whether none is left.
     pub(crate) async fn erase_from_page_of_triggers(&self, owner: &Owner, person: &str) -> Result<bool> {
         let list = List::triggers_of_person(owner, person);
-        let page = self.records.list(list, None, MAX_PAGE_SIZE).await?;
+        let page = self.records.first_page_to_erase(list).await?;
         let mut changes = Vec::new();
         for key in page.items {
             changes.extend(self.plan_trigger_erasure(key, person, list).await?);

@@ -220,7 +220,7 @@ impl Harness {
             watch::Sender::new(Arc::new(policy())),
         );
         let current_policy = policy.subscribe();
-        let vault = Vault::new(store.clone(), clock.clone(), "", &[7; 32]);
+        let vault = Vault::new(store.clone(), clock.clone(), "new\nold", &[7; 32]);
         let intake_deps = IntakeDeps {
             vault: vault.clone(),
             deliveries: store.clone(),

@@ -10,6 +10,7 @@ mod events;
 mod fan_out;
 mod harness;
 mod lifetimes;
+mod reencryption;
 mod reported_failures;
 mod rollout;
 mod runs;

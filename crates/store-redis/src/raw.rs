@@ -1,0 +1,68 @@
+//! Scans and rewrites values as bytes.
+
+use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
+use belfry_core::ports::workflows::WorkQueue;
+use redis::Value;
+
+use crate::client::{ScriptCall, WaitFor};
+use crate::codec::{Result, corrupt, decode_key};
+use crate::replies;
+use crate::store::{RedisStore, decimal_arg};
+
+/// Returns the arguments with which the admin script stores or rewrites a snapshot.
+pub(super) fn snapshot_args(version: Vec<u8>, value: RawValue, time_or_stamp: Vec<u8>) -> Vec<Vec<u8>> {
+    let digests = value.attachments.iter().flat_map(|attachment| *attachment.id.as_bytes()).collect();
+    let mut args = vec![version, value.body, time_or_stamp, digests];
+    args.extend(value.attachments.iter().map(|attachment| attachment.content.to_vec()));
+    args
+}
+
+impl RedisStore {
+    pub(super) async fn scan_raw(&self, collection: Collection, cursor: ScanCursor, limit: u16) -> Result<ScanPage> {
+        let names = &self.key_names;
+        let shard = cursor.shard;
+        if shard >= names.shard_count() {
+            return Ok(ScanPage::default());
+        }
+        // On a Cluster a script can read only one shard. Elsewhere, one pass over the keys finds all documents.
+        let (operation, root, is_per_shard) = match collection {
+            Collection::Documents => ("scan_documents", names.workflows(shard), self.client.is_cluster()),
+            Collection::WorkflowRecords => ("scan_records", names.workflows(shard), true),
+            Collection::Snapshots => ("scan_snapshots", names.installation(""), false),
+        };
+        let pattern = names.document_pattern(is_per_shard.then_some(shard));
+        let args = vec![operation.into(), decimal_arg(cursor.position), decimal_arg(limit), pattern];
+        let [position, rows] = replies::into_array(self.run_raw_script(vec![root], args, WaitFor::Executed).await?)?;
+        let mut entries = Vec::new();
+        for [id, stamp] in replies::into_rows(rows)? {
+            entries.push(RawEntry { id: replies::into_bytes(id)?, stamp: replies::into_bytes(stamp)? });
+        }
+        let next = match replies::into_string(position)?.parse().map_err(|_| corrupt("a scan cursor"))? {
+            0 => is_per_shard.then_some(ScanCursor { shard: shard + 1, position: 0 }),
+            position => Some(ScanCursor { shard, position }),
+        };
+        Ok(ScanPage { entries, next })
+    }
+
+    pub(super) async fn rewrite_raw(&self, collection: Collection, entry: RawEntry, value: RawValue) -> Result<bool> {
+        let operation = match collection {
+            Collection::Documents => "rewrite_document",
+            Collection::WorkflowRecords => "rewrite_record",
+            Collection::Snapshots => {
+                let args = snapshot_args(entry.id, value, entry.stamp);
+                return Ok(
+                    self.run_installation_op("rewrite_template", args, WaitFor::Durable).await? == Some(Value::Int(1))
+                );
+            }
+        };
+        let key = decode_key(&entry.id)?;
+        let keys = vec![self.key_names.workflows(self.key_names.shard_of(&key)), self.key_names.document(&key)];
+        let args = vec![operation.into(), entry.id, entry.stamp, value.body, decimal_arg(WorkQueue::ALL.len() as u64)];
+        Ok(self.run_raw_script(keys, args, WaitFor::Durable).await? == Value::Int(1))
+    }
+
+    async fn run_raw_script(&self, keys: Vec<Vec<u8>>, args: Vec<Vec<u8>>, wait_for: WaitFor) -> Result<Value> {
+        self.ensure_same_installation()?;
+        self.client.run(ScriptCall { script: &self.scripts.raw, keys, args, wait_for, generation: None }).await
+    }
+}
