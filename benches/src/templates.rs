@@ -65,7 +65,7 @@ async fn measure_cpu(plan: &BenchPlan) -> Result<ReportRow> {
         anyhow::Ok(per_item((node.cpu_time()? - cpu_before).as_secs_f64() * 1e6, count))
     };
     let label = format!("CPU per email, stored template and brand, {}", plan.store.name());
-    let mut row = ReportRow::lower_is_better(&label, "µs", 1.1, 1.05).with_baseline("folder template");
+    let mut row = ReportRow::lower_is_better(&label, "µs", 1.25, 1.05).with_baseline("folder template");
     let email_count = plan.scaled_steeply(EMAILS_PER_SAMPLE);
     cpu_per_email(&folder_node, None, "warm-up", email_count / 10).await?;
     cpu_per_email(&stored_node, Some("acme"), "warm-up", email_count / 10).await?;

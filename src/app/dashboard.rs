@@ -66,9 +66,10 @@ impl NodeServices for AppNodeServices {
     }
 
     async fn render_message(&self, delivery: &Delivery, inputs: &str) -> Result<Option<RenderedContent>, StoreError> {
-        match self.templates.render(delivery.notification, inputs, delivery.channel, &delivery.slot).await {
+        match self.templates.render(delivery, inputs).await {
             Ok(rendered) => Ok(Some(rendered.message)),
             Err(MessageRenderError::Store(error)) => Err(error),
+            Err(MessageRenderError::Busy { .. }) => Err(StoreError::Unavailable("the renderer is busy".into())),
             Err(MessageRenderError::Permanent(_)) => Ok(None),
         }
     }

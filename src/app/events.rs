@@ -13,6 +13,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::{Connector, ReceivedMessage, TransportError};
 use belfry_core::system::{SystemClock, SystemRng};
+use belfry_sandbox::Sandbox;
 use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::dead_letters::DeadLetterService;
 use belfry_service::dead_letters::worker::RedriveWorker;
@@ -215,7 +216,13 @@ pub async fn dry_run(
     let providers = ProviderFactory::new(config, outbox, vault.clone(), clock.clone(), mpsc::channel(1).0);
     let policy = Arc::new(providers.build_policy(config, config.http.listen)?);
     let catalog = watch::channel(Arc::new(load_templates(config)?)).1;
-    let stored_templates = StoredTemplates::new(catalog.clone(), vault.clone(), installation.clone(), clock.clone());
+    let stored_templates = StoredTemplates::new(
+        catalog.clone(),
+        vault.clone(),
+        installation.clone(),
+        clock.clone(),
+        Sandbox::in_process(),
+    );
     let templates = Arc::new(Templates::new(catalog, installation, deliveries.clone()));
     let telemetry = Arc::new(Recorder::new(label_names(config), clock.clone()));
     let intake_deps = IntakeDeps {

@@ -16,6 +16,7 @@ mod providers;
 pub mod render;
 pub mod restore_hold;
 mod roles;
+pub mod sandbox;
 mod sender_refusals;
 mod stores;
 mod templates;
@@ -37,6 +38,7 @@ use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::Engine;
+use belfry_sandbox::Sandbox;
 use belfry_telemetry::{LabelNames, Recorder};
 use belfry_templates::TemplateCatalog;
 use belfry_templates::stored::StoredTemplates;
@@ -71,6 +73,8 @@ pub struct StartOptions {
     /// Whether the store was restored from a backup. If so, deliveries due by now are held until an operator releases
     /// them.
     pub after_restore: bool,
+    /// The `belfry` binary that sandbox processes run, if this process is not that binary.
+    pub sandbox_program: Option<&'static str>,
 }
 
 /// A running server.
@@ -148,6 +152,8 @@ pub async fn start_with_callback(
         ProviderFactory::new(&config, stores.outbox.clone(), vault.clone(), clock.clone(), receipt_sender);
     let template_catalog = watch::Sender::new(Arc::new(catalog));
     let tasks = Arc::new(SystemTasks::default());
+    let supervisor = Supervisor::new(tasks.clone(), clock.clone(), recorder.clone());
+    let sandbox_settings = sandbox::settings(&config, options.sandbox_program);
     let components = AppComponents {
         node_name: monitoring.alerts.node.clone(),
         roles,
@@ -157,11 +163,12 @@ pub async fn start_with_callback(
             vault.clone(),
             stores.installation.clone(),
             clock.clone(),
+            Sandbox::start(sandbox_settings, &supervisor, clock.clone(), recorder.clone()),
         ),
         template_catalog,
         workflow_definitions: Arc::new(Definitions::new(vault.clone(), clock.clone(), load_workflows(&config, false)?)),
         api_rate_limit: watch::Sender::new(config.api_rate_limit()),
-        supervisor: Supervisor::new(tasks.clone(), clock.clone(), recorder.clone()),
+        supervisor,
         tasks,
         queue_signals: events::QueueSignals::new(&config),
         vault,

@@ -11,8 +11,9 @@ use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::recipients::{DeviceRef, PlannedDevice};
 use belfry_domain::notification::TemplateRef;
-use belfry_domain::{ChannelKind, NotificationId};
+use belfry_domain::{ChannelKind, Delivery, NotificationId, Priority};
 use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
+use belfry_sandbox::{Purpose, Requester};
 use belfry_service::accept::canonical::Secret;
 use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage};
 use belfry_service::request::fields::FieldProblem;
@@ -91,13 +92,8 @@ pub async fn store_current_templates(
 
 #[async_trait]
 impl MessageRenderer for Templates {
-    async fn render(
-        &self,
-        notification: NotificationId,
-        inputs: &str,
-        channel: ChannelKind,
-        slot: &str,
-    ) -> Result<RenderedMessage, MessageRenderError> {
+    async fn render(&self, delivery: &Delivery, inputs: &str) -> Result<RenderedMessage, MessageRenderError> {
+        let &Delivery { notification, channel, ref slot, .. } = delivery;
         let mut inputs = RenderInputs::from_stored(inputs).map_err(|error| match error {
             StoreError::Newer(_) => MessageRenderError::Store(error),
             _ => MessageRenderError::Permanent("its stored content cannot be read".into()),
@@ -106,7 +102,7 @@ impl MessageRenderer for Templates {
             self.load_attachments(notification, &mut inputs).await?;
         }
         let (hash, message) = match &inputs.code {
-            None => self.render_message(&inputs, channel, slot).await.map(|message| (hash(&message), message))?,
+            None => self.render_message(&inputs, delivery).await.map(|message| (hash(&message), message))?,
             Some(sealed_code) => {
                 let code_digits: Option<String> =
                     self.vault.as_ref().and_then(|vault| vault.open_token(notification.0, sealed_code));
@@ -124,11 +120,8 @@ impl MessageRenderer for Templates {
                 // Hash the message with a placeholder code: the hash is stored, and the real code could be brute-forced
                 // from it.
                 let placeholder_message =
-                    self.render_message(&inputs_with_code(&"0".repeat(code_digits.len()))?, channel, slot).await?;
-                (
-                    hash(&placeholder_message),
-                    self.render_message(&inputs_with_code(&code_digits)?, channel, slot).await?,
-                )
+                    self.render_message(&inputs_with_code(&"0".repeat(code_digits.len()))?, delivery).await?;
+                (hash(&placeholder_message), self.render_message(&inputs_with_code(&code_digits)?, delivery).await?)
             }
         };
         let address = inputs.to.slots(channel).into_iter().find(|(name, _)| name == slot);
@@ -169,26 +162,29 @@ impl Templates {
     async fn render_message(
         &self,
         inputs: &RenderInputs,
-        channel: ChannelKind,
-        slot: &str,
+        delivery: &Delivery,
     ) -> Result<RenderedContent, MessageRenderError> {
+        let Delivery { tenant, channel, slot, lane, .. } = delivery;
+        let requester = Requester { tenant, purpose: Purpose::Delivery, is_urgent: lane.priority == Priority::High };
         let catalog = match (&self.stored_templates, inputs.source.template_ref()) {
             (Some(stored_templates), Some(template)) => {
-                let catalog = stored_templates.frozen(&template.version).await.map_err(MessageRenderError::Store)?;
+                let catalog =
+                    stored_templates.frozen(tenant, &template.version).await.map_err(MessageRenderError::Store)?;
                 catalog.ok_or_else(|| missing_version_error(template))?
             }
             _ => self.catalog(),
         };
-        match catalog.render_accepted(inputs, channel, slot) {
+        match catalog.render_for(requester, inputs, *channel, slot).await {
             Err(problem) if problem.kind == RenderErrorKind::UnknownVersion => {
                 self.load_frozen_template(&catalog, inputs).await?;
-                catalog.render_accepted(inputs, channel, slot)
+                catalog.render_for(requester, inputs, *channel, slot).await
             }
             result => result,
         }
-        .map_err(|problem| match problem.kind {
+        .map_err(|problem| match (problem.kind, problem.retry_after) {
+            (_, Some(retry_after)) => MessageRenderError::Busy { retry_after },
             // Treated like a template that is temporarily unavailable: the delivery waits.
-            RenderErrorKind::TimedOut => MessageRenderError::Store(StoreError::Unavailable(problem.to_string())),
+            (RenderErrorKind::TimedOut, _) => MessageRenderError::Store(StoreError::Unavailable(problem.to_string())),
             _ => MessageRenderError::Permanent(problem.to_string()),
         })
     }
@@ -238,6 +234,7 @@ fn missing_version_error(template: &TemplateRef) -> MessageRenderError {
     MessageRenderError::Permanent(format!("{}: its frozen version is no longer stored", template.name))
 }
 
+#[async_trait]
 impl ContentCheck for Templates {
     fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
         self.catalog().freeze(template, locale).map_err(|problem| FieldProblem::new("/template", problem.to_string()))
@@ -255,8 +252,9 @@ impl ContentCheck for Templates {
         self.catalog().template_lacks_channel(template, channel)
     }
 
-    fn render_and_hash(
+    async fn render_and_hash(
         &self,
+        _: Requester<'_>,
         inputs: &RenderInputs,
         slots: &[ChannelSlot],
         inspect: InspectMessage<'_>,

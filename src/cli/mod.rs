@@ -171,6 +171,12 @@ enum Command {
     },
     /// Print the version
     Version(version::VersionArgs),
+    /// Run jobs for the server that started this process
+    #[command(name = belfry_sandbox::child::SUBCOMMAND, hide = true)]
+    Sandbox {
+        /// Memory limit, in MiB
+        memory_mib: u32,
+    },
 }
 
 /// Configuration sources and output settings passed to every command.
@@ -240,6 +246,7 @@ fn run(context: &CommandContext, command: Command) -> anyhow::Result<Exit> {
             Ok(Exit::Ok)
         }
         Command::Version(args) => version::run(context, args),
+        Command::Sandbox { memory_mib } => Ok(crate::app::sandbox::run_child(memory_mib).map(|()| Exit::Ok)?),
         Command::Init(args) => init::run(context, &args),
         Command::CheckConfig => check_config::run(context),
         Command::Templates(command) => templates::run(context, &command),

@@ -46,6 +46,7 @@ pub async fn run(context: &CommandContext, args: &ServeArgs) -> anyhow::Result<E
         port: args.port,
         roles: args.roles,
         after_restore: args.after_restore,
+        sandbox_program: None,
     };
     let address_file = AddressFileGuard::default();
     // An ephemeral server writes nothing to disk, and commands can only use a node with the API role.

@@ -25,6 +25,7 @@ pub(super) fn check(
     config.validate_maintenance().into_iter().for_each(|(key, message)| validator.report(&key, message));
     config.history.validate().into_iter().for_each(|(key, message)| validator.report(&key, message));
     validator.check_http(&config.http);
+    config.sandbox.problems().for_each(|(key, problem)| validator.report(key, problem));
     validator.check_nonzero_and_nonempty_values(config);
     validator.check_log_level(&config.log.level);
     validator.check_redis(&config.store.redis);

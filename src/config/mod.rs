@@ -40,6 +40,7 @@ mod regions;
 mod registry;
 mod route_rules;
 mod routes;
+mod sandbox;
 mod secrets;
 mod sections;
 mod senders;
@@ -88,6 +89,7 @@ const SECTIONS: &[&str] = &[
     "reconcile",
     "templates",
     "workflows",
+    "sandbox",
     "links",
     "encryption",
     "oidc",
@@ -122,6 +124,7 @@ pub struct Config {
     pub reconcile: ReconcileConfig,
     pub templates: TemplatesConfig,
     pub workflows: WorkflowsConfig,
+    pub sandbox: sandbox::SandboxConfig,
     pub links: LinksConfig,
     pub encryption: EncryptionConfig,
     pub oidc: Option<OidcConfig>,
@@ -224,6 +227,7 @@ impl Config {
         let oidc = layers::find(&reader.tree, "oidc").is_some().then(|| reader.read_section("oidc")).flatten();
         let (codes, outbox) = (reader.read_section("codes"), reader.read_section("outbox"));
         let (traces, alerts) = (reader.read_section("traces"), reader.read_section("alerts"));
+        let sandbox = reader.read_section("sandbox");
         let channels = read_channels(reader);
         let providers =
             read_named_sections(reader, "providers", |reader, key| provider::read_provider(reader, key, registry));
@@ -248,6 +252,7 @@ impl Config {
             reconcile: reconcile?,
             templates: templates?,
             workflows: workflows?,
+            sandbox: sandbox?,
             links: links?,
             encryption: encryption?,
             oidc,
@@ -374,6 +379,7 @@ impl Config {
                 "workflows.throttle_after_urgent",
                 self.workflows.throttle_after_urgent != new_config.workflows.throttle_after_urgent,
             ),
+            ("sandbox", self.sandbox != new_config.sandbox),
             ("http.header_timeout", self.http.header_timeout != new_config.http.header_timeout),
             ("http.body_timeout", self.http.body_timeout != new_config.http.body_timeout),
             ("http.body_memory_mib", self.http.body_memory_mib != new_config.http.body_memory_mib),

@@ -95,7 +95,10 @@ impl LiveServer {
     }
 
     fn start_app_with(&mut self, sections: &str, options: StartOptions) {
-        let (config, options) = (self.load_config(sections), StartOptions { port: Some(0), ..options });
+        let (config, options) = (
+            self.load_config(sections),
+            StartOptions { port: Some(0), sandbox_program: Some(env!("CARGO_BIN_EXE_belfry")), ..options },
+        );
         self.app = Some(self.runtime.block_on(app::start(config, options)).unwrap());
     }
 

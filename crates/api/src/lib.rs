@@ -14,6 +14,7 @@ pub mod inbox;
 pub mod integrations;
 pub mod key_audit;
 pub mod notifications;
+mod offload;
 pub mod openapi;
 pub mod otp;
 pub mod outbox;

@@ -176,7 +176,7 @@ pub(crate) async fn send_test_email(
         templates: &LoadedTemplates::default(),
     };
     let candidate =
-        intake.prepare(context, &arrival, &belfry_api::request::body::parse_json(request_json.as_bytes())?, None);
+        intake.prepare(context, &arrival, &belfry_api::request::body::parse_json(request_json.as_bytes())?, None).await;
     match api.call_store("accept", intake.accept(&auth.caller, vec![candidate])).await?.pop() {
         Some(AcceptOutcome::Created(accepted) | AcceptOutcome::Replayed(accepted)) => {
             Ok(Json(json!({"id": accepted.id})))

@@ -219,17 +219,20 @@ impl DrillNode {
             format!(r#"{{"class":"{}",{unique_field}{}}}"#, request.class.name(), request.route.request_fields());
         let arrival = Arrival { key: request.idempotency_key.clone(), via: EntryPoint::Http, traceparent: None };
         let body_json = json::parse(body.as_bytes()).ok()?;
-        let candidate = self.intake.prepare(
-            RequestContext {
-                caller: &caller,
-                recipients: &StoredRecipients::default(),
-                brands: &LoadedBrands::default(),
-                templates: &LoadedTemplates::default(),
-            },
-            &arrival,
-            &body_json,
-            None,
-        );
+        let candidate = self
+            .intake
+            .prepare(
+                RequestContext {
+                    caller: &caller,
+                    recipients: &StoredRecipients::default(),
+                    brands: &LoadedBrands::default(),
+                    templates: &LoadedTemplates::default(),
+                },
+                &arrival,
+                &body_json,
+                None,
+            )
+            .await;
         match self.intake.accept(&caller, vec![candidate]).await.ok()?.pop()? {
             AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt) => receipt.id.parse().ok(),
             AcceptOutcome::Remembered(_) | AcceptOutcome::Mismatch { .. } | AcceptOutcome::Refused(_) => None,

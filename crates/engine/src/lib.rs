@@ -67,7 +67,7 @@ use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::StepContext;
-use belfry_domain::{ChannelKind, DeliveryId, Lane, NotificationId, Priority};
+use belfry_domain::{Delivery, DeliveryId, Lane, Priority};
 use tokio::sync::{Notify, mpsc, watch};
 
 /// A message rendered from the inputs frozen at accept time.
@@ -85,18 +85,14 @@ pub enum MessageRenderError {
     Permanent(String),
     /// The frozen template or an attachment could not be read at the moment.
     Store(StoreError),
+    /// The tenant's earlier messages occupy its share of the renderer.
+    Busy { retry_after: std::time::Duration },
 }
 
 /// Renders messages from frozen inputs. Pure, except for fetching the frozen template and attachments.
 #[async_trait]
 pub trait MessageRenderer: Send + Sync + 'static {
-    async fn render(
-        &self,
-        notification: NotificationId,
-        inputs: &str,
-        channel: ChannelKind,
-        slot: &str,
-    ) -> Result<RenderedMessage, MessageRenderError>;
+    async fn render(&self, delivery: &Delivery, inputs: &str) -> Result<RenderedMessage, MessageRenderError>;
 
     /// Returns the stored device behind an address slot, or `None` if the address came with the request.
     fn planned_device(&self, _inputs: &str, _slot: &str) -> Option<PlannedDevice> {

@@ -216,10 +216,11 @@ impl EngineState {
             return Ok(tokens.find(|token| token.hash == delivery.address_hash).map(|token| token.token));
         }
         let Some(inputs) = self.deps.deliveries.get_inputs(delivery.notification).await? else { return Ok(None) };
-        match self.deps.renderer.render(delivery.notification, &inputs, delivery.channel, &delivery.slot).await {
+        match self.deps.renderer.render(delivery, &inputs).await {
             Ok(rendered) => Ok(Some(rendered.address)),
             Err(crate::MessageRenderError::Permanent(_)) => Ok(None),
             Err(crate::MessageRenderError::Store(error)) => Err(error),
+            Err(crate::MessageRenderError::Busy { .. }) => Err(StoreError::Unavailable("the renderer is busy".into())),
         }
     }
 

@@ -26,13 +26,16 @@ impl<'a> Attempt<'a> {
             )));
         };
         let renderer = &self.engine.deps.renderer;
-        let rendered = match renderer.render(delivery.notification, inputs, delivery.channel, &delivery.slot).await {
+        let rendered = match renderer.render(delivery, inputs).await {
             Ok(rendered) => rendered,
             Err(MessageRenderError::Permanent(location)) => {
                 return Err(DeliveryEvent::BuildFailed(Reason::with_detail(ReasonCode::RenderFailed, location)));
             }
             Err(MessageRenderError::Store(error @ StoreError::Newer(_))) => {
                 return Err(self.engine.defer_for_newer_version(self.claim, error));
+            }
+            Err(MessageRenderError::Busy { retry_after }) => {
+                return Err(self.engine.defer_for(retry_after, DeferReason::Retry));
             }
             Err(MessageRenderError::Store(_)) => {
                 return Err(self.engine.defer_for(TEMPLATE_RETRY_DELAY, DeferReason::Retry));

@@ -11,6 +11,8 @@ use belfry_core::ports::events::TransportError;
 use futures::FutureExt;
 
 pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The sandbox CPU time that one tenant may use in one round of a worker that all tenants share.
+pub const TENANT_ROUND_BUDGET: Duration = Duration::from_millis(500);
 
 pub async fn sleep(clock: &dyn Clock, duration: Duration) {
     clock.sleep_until(clock.monotonic() + duration).await;

@@ -1,5 +1,6 @@
 //! The items that a table reader yields: headers, rows, notes and errors.
 
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::columns::Header;
@@ -26,7 +27,7 @@ pub enum Item {
 }
 
 /// A problem at one line of a file, or a warning about that line.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LineProblem {
     pub line: u64,
     /// Completes a sentence that begins with "line N", such as "is longer than 256 bytes".
@@ -46,7 +47,7 @@ impl LineProblem {
 }
 
 /// Why a whole file cannot be read.
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
+#[derive(Clone, Debug, Error, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableError {
     /// Completes a sentence that begins with "the header".
     #[error("the header {0}")]
@@ -57,7 +58,7 @@ pub enum TableError {
 }
 
 /// A row that has at least one cell with content.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
     /// The 1-based line at which the row starts; in a workbook, its row number.
     pub line: u64,

@@ -22,6 +22,7 @@ pub struct Options {
     pub(crate) mappings: Vec<ColumnMapping>,
     pub(crate) encoding: Option<&'static Encoding>,
     pub(crate) sheet: Option<String>,
+    settings: Vec<(String, String)>,
 }
 
 /// Assigns one column to a field, renames it or ignores it, overriding the automatic matching.
@@ -63,7 +64,14 @@ impl Options {
             ("date_order", _) => return Err("must be dmy or mdy"),
             _ => return Err("is not an option"),
         }
+        self.settings.push((name.to_owned(), value.to_owned()));
         Ok(())
+    }
+
+    /// Returns the names and values that were passed to [`Self::set`], in order.
+    #[must_use]
+    pub fn settings(&self) -> &[(String, String)] {
+        &self.settings
     }
 }
 

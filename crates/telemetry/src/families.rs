@@ -66,6 +66,7 @@ families! {
     plain receipts: CounterFamily<2> = Family::default(), "receipts", "Delivery receipts from providers";
     plain receipt_poll_failures: CounterFamily<2> = Family::default(), "receipt_poll_failures", "Failed requests for delivery receipts";
     plain refused_settles: CounterFamily<1> = Family::default(), "settles_refused", "Outcome writes rejected because of a stale fencing token";
+    plain sandbox_failures: CounterFamily<2> = Family::default(), "sandbox_jobs_failed", "Template, condition and workbook jobs that were killed or could not run";
     plain panics: CounterFamily<1> = Family::default(), "task_panics", "Tasks that panicked";
     plain circuits_opened: CounterFamily<2> = Family::default(), "circuits_opened", "Times a circuit breaker opened";
     plain circuit_open: Family<LabelSet<1>, Gauge> = Family::default(), "circuit_open", "1 while a provider's circuit is open";

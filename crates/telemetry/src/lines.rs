@@ -70,6 +70,11 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         TelemetryEvent::AwaitingUpgrade { delivery } => {
             info!(target: ENGINE_TARGET, fact = "awaiting_upgrade", %delivery, "a delivery waits for a record that only a newer version can read")
         }
+        // A backlog of slow templates is rescheduled message by message, which would flood the log.
+        TelemetryEvent::SandboxJobFailed { reason: "busy", .. } => {}
+        TelemetryEvent::SandboxJobFailed { tenant, job, reason, detail } => {
+            warn!(target: ENGINE_TARGET, fact = "sandbox_job_failed", tenant, job, reason, "a job {detail}")
+        }
         TelemetryEvent::TaskPanicked { task } => {
             error!(target: ENGINE_TARGET, fact = "task_panicked", task, "a task panicked")
         }

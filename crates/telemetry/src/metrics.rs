@@ -147,6 +147,9 @@ impl Metrics {
                 families.refused_settles.get_or_create(&[("outcome", outcome.name().into())]).inc();
             }
             TelemetryEvent::LimitReached { effect: _ } | TelemetryEvent::AwaitingUpgrade { .. } => {}
+            TelemetryEvent::SandboxJobFailed { job, reason, .. } => {
+                families.sandbox_failures.get_or_create(&[("kind", (*job).into()), ("reason", (*reason).into())]).inc();
+            }
             TelemetryEvent::TaskPanicked { task } => self.count_panic(task),
             TelemetryEvent::CircuitOpened { provider, service: _, reason, cause: _ } => {
                 let labels = [("provider", self.provider_label(provider)), ("why", reason.name().into())];

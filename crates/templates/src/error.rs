@@ -2,9 +2,12 @@
 //! and records.
 
 use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
 
 /// An error in a template's files, found when they are loaded.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TemplateError {
     /// Empty if the error concerns the templates folder itself.
     pub template: String,
@@ -42,7 +45,7 @@ pub(crate) fn position_at(text: &str, offset: usize) -> (usize, usize) {
 }
 
 /// Kinds of render error, distinguished by how a caller handles them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RenderErrorKind {
     /// There is no template of that name.
     UnknownTemplate,
@@ -59,12 +62,14 @@ pub enum RenderErrorKind {
     Failed,
     /// The result is larger than its limit, or took too much work.
     TooLarge,
-    /// Rendering did not finish in time, or no thread was free. A retry may succeed.
+    /// The sandbox ended the render for its CPU time or memory.
+    LimitExceeded,
+    /// Rendering did not finish in time, or no thread or sandbox process was free. A retry may succeed.
     TimedOut,
 }
 
 /// Why a message could not be rendered. Used for a response's `errors` and a record's reason.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RenderError {
     pub kind: RenderErrorKind,
     /// `<template>/<file>`; empty if no file is at fault.
@@ -76,12 +81,14 @@ pub struct RenderError {
     pub pointer: Option<String>,
     /// A description that contains no data value.
     pub message: String,
+    /// When the sandbox expects to have time for this message.
+    pub retry_after: Option<Duration>,
 }
 
 impl RenderError {
     #[must_use]
     pub fn new(kind: RenderErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, file: String::new(), line: 0, pointer: None, message: message.into() }
+        Self { kind, file: String::new(), line: 0, pointer: None, message: message.into(), retry_after: None }
     }
 
     #[must_use]

@@ -11,7 +11,6 @@ use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, State, Undefi
 
 use crate::error::{RenderError, RenderErrorKind};
 use crate::json::JsonEscaped;
-use crate::metering;
 use crate::strict_filters::{self, ensure_defined};
 use crate::value::{ExactNumber, to_json};
 
@@ -249,8 +248,7 @@ fn to_render_error(template: &str, file: &str, (error, max_bytes): (&Error, usiz
     }
     let name = innermost.name().unwrap_or(file);
     let path = if name.starts_with(crate::files::SHARED) { name.to_owned() } else { format!("{template}/{name}") };
-    let expression = metering::remove_filters(failing_expression(innermost).unwrap_or_default());
-    let expression = expression.as_str();
+    let expression = failing_expression(innermost).unwrap_or_default();
     let data_free_message = std::error::Error::source(innermost)
         .and_then(|source| source.downcast_ref::<DataFreeMessage>())
         .map(|data_free_message| data_free_message.0);

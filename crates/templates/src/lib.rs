@@ -11,6 +11,7 @@ pub mod cells;
 pub mod conditions;
 pub mod diff;
 pub mod error;
+mod execution;
 pub mod expression;
 pub mod files;
 mod folder;
@@ -22,7 +23,6 @@ mod large_data;
 pub mod lint;
 mod locales;
 mod meta;
-mod metering;
 mod overlay;
 mod page;
 pub mod plain;
@@ -43,7 +43,6 @@ mod warnings;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::{fs, io};
 
@@ -51,17 +50,15 @@ use belfry_core::message::RenderedContent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::installation::TemplateSnapshot;
 use belfry_core::text::column_name;
-use belfry_domain::ChannelKind;
 use belfry_domain::notification::TemplateRef;
 
 use files::TemplateFiles;
 use folder::FolderContents;
-use inputs::{ContentSource, RenderInputs};
-use render::{CurrentFile, NumberCheck};
 use template::Template;
 use thread_pool::{JOB_TIMEOUT, TemplateJobError};
 
 pub use error::{RenderError, RenderErrorKind, TemplateError};
+pub use execution::SANDBOX_JOBS;
 pub use folder::{
     FilesByPath, NAME_RULE, check_submitted_files, is_valid_template_name, read_folder, read_folder_files,
 };
@@ -217,69 +214,6 @@ impl TemplateCatalog {
         let Some(template) = self.by_name.get(name) else { return false };
         let key = column_name::comparison_key(column);
         template.compiled().variables.values().flatten().any(|variable| column_name::comparison_key(variable) == key)
-    }
-
-    /// Renders the message for one of the notification's addresses, which `slot` names.
-    ///
-    /// # Errors
-    /// The error names the file, the line and what is missing, but never contains a value. On
-    /// [`RenderErrorKind::UnknownVersion`], the caller fetches the stored files, imports them and retries.
-    pub fn render(
-        &self,
-        inputs: &RenderInputs,
-        channel: ChannelKind,
-        slot: &str,
-    ) -> Result<RenderedContent, RenderError> {
-        self.render_with(inputs, channel, slot, NumberCheck::Run)
-    }
-
-    /// Like [`Self::render`], for inputs that rendered successfully when the request was accepted. Skips the checks
-    /// that they passed then.
-    ///
-    /// # Errors
-    /// As [`Self::render`].
-    pub fn render_accepted(
-        &self,
-        inputs: &RenderInputs,
-        channel: ChannelKind,
-        slot: &str,
-    ) -> Result<RenderedContent, RenderError> {
-        self.render_with(inputs, channel, slot, NumberCheck::Skip)
-    }
-
-    fn render_with(
-        &self,
-        inputs: &RenderInputs,
-        channel: ChannelKind,
-        slot: &str,
-        number_check: NumberCheck,
-    ) -> Result<RenderedContent, RenderError> {
-        let template = match &inputs.source {
-            ContentSource::Template { template, .. } => self.find_version(&template.version),
-            ContentSource::Inline(_) => None,
-        };
-        let current_file = CurrentFile::default();
-        // Inline content is not a template: nothing in it is evaluated.
-        let Some(template) = template else {
-            return render::render(inputs, channel, slot, None, &current_file, number_check);
-        };
-        let name = template.files.name.clone();
-        let timeout_error = |file: &str, message: &str| {
-            let path = if file.is_empty() { name.clone() } else { format!("{name}/{file}") };
-            RenderError::new(RenderErrorKind::TimedOut, message).in_file(path)
-        };
-        if template.abandoned_renders.load(Ordering::Acquire) > 0 {
-            return Err(timeout_error("", "an earlier render of this template timed out and is still running"));
-        }
-        let abandoned_renders = template.abandoned_renders.clone();
-        let (inputs, slot, worker_file) = (inputs.clone(), slot.to_owned(), Arc::clone(&current_file));
-        let job = move || render::render(&inputs, channel, &slot, Some(&template), &worker_file, number_check);
-        thread_pool::run(&abandoned_renders, job).unwrap_or_else(|job_error| {
-            Err(timeout_error(
-                &current_file.lock().unwrap_or_else(PoisonError::into_inner),
-                &describe_job_error(job_error),
-            ))
-        })
     }
 
     /// Exports a version's files, to be stored while messages are pinned to it.

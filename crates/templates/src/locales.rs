@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Maximum number of locales in a chain. The server follows tenants' chains itself, so their cost must be bounded.
+const MAX_CHAIN_LENGTH: usize = 64;
+
 /// Each locale's explicit fallbacks in order of preference, in addition to its parent locale.
 pub type LocaleFallbacks = BTreeMap<String, Vec<String>>;
 
@@ -15,13 +18,16 @@ pub fn fallback_chain(requested: &str, fallback: &LocaleFallbacks) -> Vec<String
 }
 
 fn extend_chain(locale: &str, fallback: &LocaleFallbacks, chain: &mut Vec<String>) {
-    if locale.is_empty() || chain.iter().any(|listed_locale| listed_locale == locale) {
+    if locale.is_empty() || chain.len() >= MAX_CHAIN_LENGTH || chain.iter().any(|listed_locale| listed_locale == locale)
+    {
         return;
     }
     chain.push(locale.to_owned());
     let explicit_fallbacks =
         fallback.iter().filter(|(name, _)| name.eq_ignore_ascii_case(locale)).flat_map(|(_, targets)| targets);
-    explicit_fallbacks.for_each(|target| extend_chain(&target.to_ascii_lowercase(), fallback, chain));
+    explicit_fallbacks
+        .take(MAX_CHAIN_LENGTH)
+        .for_each(|target| extend_chain(&target.to_ascii_lowercase(), fallback, chain));
     extend_chain(locale.rsplit_once('-').map_or("", |(parent, _)| parent), fallback, chain);
 }
 

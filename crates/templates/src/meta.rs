@@ -6,14 +6,14 @@ use belfry_core::message::locale::is_locale;
 use belfry_core::message::mail;
 use belfry_core::text::suggestions::closest_match;
 use belfry_domain::ChannelKind;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use crate::error::{TemplateError, position_at};
 use crate::files::META;
 use crate::locales::{LocaleFallbacks, find_cycle};
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TemplateMeta {
     pub description: String,
     /// The channels the template has content for; a message on any other channel is rejected.
@@ -33,7 +33,7 @@ pub struct TemplateMeta {
 }
 
 /// An `[[attachments]]` entry.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AttachmentSpec {
     /// The file's name in the attachments folder.

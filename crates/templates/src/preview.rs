@@ -10,6 +10,7 @@ use belfry_core::message::{Address, Attachment, EmailMessage, Mailbox, RenderedC
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::zone::Zone;
 use belfry_domain::{ChannelKind, plural};
+use belfry_sandbox::{Purpose, Requester};
 use serde_json::value::RawValue;
 use thiserror::Error;
 
@@ -149,7 +150,8 @@ pub type ChannelPreview = (ChannelKind, Result<RenderedContent, RenderError>);
 ///
 /// # Errors
 /// If there is nothing to render. A render failure is part of the result.
-pub fn render_channels(
+pub async fn render_channels(
+    tenant: &str,
     catalog: &TemplateCatalog,
     name: &str,
     options: &PreviewOptions,
@@ -162,8 +164,12 @@ pub fn render_channels(
     let inputs = RenderInputs { brand, ..options.build_inputs(catalog, &template).ok_or(PreviewError::NoSample)? };
     let template_channels = || catalog.meta(name).map(|meta| meta.channels.clone()).unwrap_or_default();
     let channels = channel.map_or_else(template_channels, |channel| vec![channel]);
-    let render = |channel: ChannelKind| (channel, catalog.render(&inputs, channel, sample_slot(channel)));
-    Ok((template, channels.into_iter().map(render).collect()))
+    let requester = Requester::new(tenant, Purpose::Authoring);
+    let mut messages = Vec::new();
+    for channel in channels {
+        messages.push((channel, catalog.render_for(requester, &inputs, channel, sample_slot(channel)).await));
+    }
+    Ok((template, messages))
 }
 
 /// The files that a preview may write.
@@ -308,7 +314,7 @@ pub(super) const fn sample_slot(channel: ChannelKind) -> &'static str {
 /// Returns the lint rule for a sample that fails to render.
 pub(super) const fn lint_rule_for(kind: RenderErrorKind) -> &'static str {
     match kind {
-        RenderErrorKind::TooLarge | RenderErrorKind::TimedOut => "too_large",
+        RenderErrorKind::TooLarge | RenderErrorKind::LimitExceeded | RenderErrorKind::TimedOut => "too_large",
         RenderErrorKind::NoContentForChannel => "missing_part",
         RenderErrorKind::UnknownTemplate
         | RenderErrorKind::UnknownVersion

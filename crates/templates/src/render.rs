@@ -8,6 +8,7 @@ use belfry_core::message::{Attachment, EmailMessage, RenderedContent, mail as ma
 use belfry_domain::ChannelKind;
 use minijinja::Value;
 use minijinja::value::merge_maps;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::cells::{CellContext, Cells};
@@ -38,19 +39,19 @@ pub type CurrentFile = Arc<Mutex<String>>;
 
 /// Whether to verify that the template's logic gives the same result if text-preserving `ExactNumber`s are replaced by
 /// floats. The check takes two more renders.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NumberCheck {
     Run,
     /// The same inputs have passed the check before.
     Skip,
 }
 
-/// Renders the message for the address that `slot` names. If the inputs name a template, `template` is the version
-/// that they are pinned to.
+/// Renders the content for the address that `slot` names, which [`complete`] turns into the message. If the inputs name
+/// a template, `template` is the version that they are pinned to.
 ///
 /// # Errors
 /// If the content has nothing for the channel, or cannot be rendered with this data.
-pub fn render(
+pub fn render_content(
     inputs: &RenderInputs,
     channel: ChannelKind,
     slot: &str,
@@ -62,11 +63,8 @@ pub fn render(
         return Err(RenderError::new(RenderErrorKind::NoSuchAddress, format!("no such address on {channel}")));
     }
     match (&inputs.source, template) {
-        (ContentSource::Inline(inline), _) => {
-            let message = brand::with_senders(render_inline(inputs, inline, channel)?, inputs.brand.as_deref());
-            Ok(with_unsubscribe_headers(message, inputs, slot))
-        }
-        (ContentSource::Template { template: template_ref, data, envelope, cells }, Some(template)) => {
+        (ContentSource::Inline(inline), _) => render_inline(inputs, inline, channel),
+        (ContentSource::Template { template: template_ref, data, envelope: _, cells }, Some(template)) => {
             if channel != ChannelKind::Webhook && !template.meta.channels.contains(&channel) {
                 return Err(missing_part_error(&format!("the template has no content for {channel}"))
                     .in_file(&template_ref.name));
@@ -81,13 +79,27 @@ pub fn render(
                 cells.as_deref(),
                 number_check,
             )?;
-            let message = apply_envelope(renderer.render_message(inputs, channel, data)?, envelope.as_deref())?;
-            Ok(with_unsubscribe_headers(brand::with_senders(message, inputs.brand.as_deref()), inputs, slot))
+            renderer.render_message(inputs, channel, data)
         }
         (ContentSource::Template { .. }, None) => {
             Err(RenderError::new(RenderErrorKind::UnknownVersion, "the pinned template version is not loaded"))
         }
     }
+}
+
+/// Adds the request's envelope, the brand's senders and the unsubscribe headers to rendered content.
+///
+/// # Errors
+/// If the envelope does not fit the content.
+pub fn complete(
+    mut content: RenderedContent,
+    inputs: &RenderInputs,
+    slot: &str,
+) -> Result<RenderedContent, RenderError> {
+    if let ContentSource::Template { envelope, .. } = &inputs.source {
+        content = apply_envelope(content, envelope.as_deref())?;
+    }
+    Ok(with_unsubscribe_headers(brand::with_senders(content, inputs.brand.as_deref()), inputs, slot))
 }
 
 /// Returns the values that a template can read under [`BUILTIN_VARIABLE`].

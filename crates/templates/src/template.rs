@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use belfry_core::message::locale::is_locale;
+use belfry_sandbox::{JobError, Sandbox};
 use minijinja::Environment;
 
 use crate::cells::CellTemplate;
 use crate::error::TemplateError;
-use crate::files::{HTML, META, MJML, SAMPLE, SOURCE_HASH, TEXT, TemplateFiles, template_error};
+use crate::files::{HTML, META, MJML, SAMPLE, TEXT, TemplateFiles};
 use crate::grammar::{self, TemplateProvenance};
 use crate::json::Json;
 use crate::locales::fallback_chain;
@@ -16,7 +17,7 @@ use crate::meta::{AttachmentSpec, TemplateMeta};
 use crate::overlay::TemplateOrigin;
 use crate::thread_pool::AbandonedJobCount;
 use crate::warnings::find_warnings;
-use crate::{attachments, language, metering, page, tag_lines};
+use crate::{attachments, language, page, tag_lines};
 
 /// Variables through which a template can link to the recipient's unsubscribe and preferences pages.
 pub const LINK_VARIABLES: [&str; 3] = ["belfry.unsubscribe_url", "belfry.preferences_url", "belfry"];
@@ -34,12 +35,24 @@ pub struct Template {
     pub(crate) compiled: OnceLock<Compiled>,
     /// The variant of this template for data that comes from a table row (cells), built on first use.
     pub(crate) cell_template: OnceLock<Option<CellTemplate>>,
-    /// Number of renders that timed out and are still running.
-    pub abandoned_renders: AbandonedJobCount,
+    pub execution: Execution,
     /// Inline images of each HTML file, by file path.
     pub inline_images: BTreeMap<String, Vec<String>>,
     /// Folder of each locale, keyed by the lower-case locale tag.
     pub locale_folders: BTreeMap<String, String>,
+}
+
+/// Where a template is rendered.
+pub enum Execution {
+    /// On a template thread: the operator's and the built-in templates. Counts the renders that timed out and are still
+    /// running.
+    ThreadPool(AbandonedJobCount),
+    /// On the calling thread: a tenant's template inside a sandbox process.
+    Direct,
+    /// In a sandbox process: a tenant's template as the server holds it, without compiled files.
+    Sandbox(Sandbox),
+    /// Nowhere: compiling it exceeds a limit of the sandbox.
+    Refused(JobError),
 }
 
 /// The result of compiling a template's files.
@@ -166,9 +179,7 @@ impl Template {
         let errors = compile_sources(&mut environment, &sources, provenance);
         problems.extend(errors.into_iter().map(|(source, error)| source.locate(&files, error)));
         match meta {
-            Some(meta) if problems.is_empty() => {
-                Self::new(meta, Compiled::new(environment, &files).into(), files).with_metering()
-            }
+            Some(meta) if problems.is_empty() => Ok(Self::new(meta, Compiled::new(environment, &files).into(), files)),
             _ => Err(problems),
         }
     }
@@ -182,21 +193,11 @@ impl Template {
             warnings: Vec::new(),
             compiled,
             cell_template: OnceLock::new(),
-            abandoned_renders: AbandonedJobCount::default(),
+            execution: Execution::ThreadPool(AbandonedJobCount::default()),
             inline_images: attachments::inline_images_by_page(&files),
             locale_folders: locale_folders(&files),
             files,
         }
-    }
-
-    /// Makes all operations count against the work budget if the template was stored by a tenant. Only such a template
-    /// has a [`SOURCE_HASH`] file.
-    fn with_metering(mut self) -> Result<Self, Vec<TemplateError>> {
-        if let Some(compiled) = self.compiled.get_mut().filter(|_| self.files.contains(SOURCE_HASH)) {
-            metering::enable(&mut compiled.environment)
-                .map_err(|path| vec![template_error(&self.files.name, &path, "an expression is nested too deeply")])?;
-        }
-        Ok(self)
     }
 
     /// Returns the locale to use for a recipient who prefers `preferred`: the first available one in the fallback

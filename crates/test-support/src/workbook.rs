@@ -29,6 +29,19 @@ pub fn workbook(sheets: &[(&str, &str)]) -> Vec<u8> {
 
 #[must_use]
 pub fn workbook_with_styles(sheets: &[(&str, &str)], styles: &str) -> Vec<u8> {
+    zip_archive(&workbook_parts(sheets, styles))
+}
+
+/// Returns a workbook with one sheet, whose cells of type `s` refer to `strings` by index.
+#[must_use]
+pub fn workbook_with_shared_strings(rows: &str, strings: &[&str]) -> Vec<u8> {
+    let items: String = strings.iter().map(|text| format!(r#"<si><t xml:space="preserve">{text}</t></si>"#)).collect();
+    let mut parts = workbook_parts(&[("People", rows)], STYLES);
+    parts.push(("xl/sharedStrings.xml".into(), format!("<sst>{items}</sst>")));
+    zip_archive(&parts)
+}
+
+fn workbook_parts(sheets: &[(&str, &str)], styles: &str) -> Vec<(String, String)> {
     let (mut sheet_elements, mut sheet_relationships, mut parts) = (String::new(), String::new(), Vec::new());
     for (sheet_number, (name, rows)) in (1..).zip(sheets) {
         let path = format!("worksheets/sheet{sheet_number}.xml");
@@ -52,7 +65,7 @@ pub fn workbook_with_styles(sheets: &[(&str, &str)], styles: &str) -> Vec<u8> {
         ("xl/_rels/workbook.xml.rels".into(), format!("<Relationships>{sheet_relationships}</Relationships>")),
         ("xl/styles.xml".into(), styles.to_owned()),
     ]);
-    zip_archive(&parts)
+    parts
 }
 
 /// Returns an uncompressed ZIP archive of these paths and contents.

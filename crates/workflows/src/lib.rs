@@ -13,6 +13,7 @@ pub mod scenario;
 mod service;
 pub mod topics;
 pub mod triggers;
+mod turns;
 pub mod worker;
 
 pub use lists::{Cursor, MAX_PAGE_SIZE, Page};

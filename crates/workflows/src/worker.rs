@@ -15,7 +15,7 @@ use belfry_domain::workflow::TriggerId;
 use belfry_domain::{Lane, Priority, UnixMs};
 use belfry_service::background::with_store_timeout;
 use futures::future::join_all;
-use futures::{StreamExt as _, stream};
+use futures::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::Notify;
 
 use crate::batches::Batch;
@@ -25,13 +25,14 @@ use crate::runs::events::RunEvent;
 use crate::runs::record::Run;
 use crate::triggers::MAX_SMALL_AUDIENCE;
 use crate::triggers::record::{Phase, TriggerState};
+use crate::turns::{TenantTurns, group_by_tenant};
 use crate::{WORK_LEASE, WorkflowService};
 
 /// Maximum time between polls, and so the time to notice work that another node added.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A poll that takes longer is abandoned, on the assumption that the store hangs.
 const POLL_TIMEOUT: Duration = Duration::from_secs(60);
-const MAX_TRIGGERS_PER_POLL: u16 = 32;
+pub(crate) const MAX_TRIGGERS_PER_POLL: u16 = 32;
 /// Maximum number of runs that are resumed together.
 const MAX_RUNS_PER_STEP: u16 = 128;
 /// Number of runs that the large fan-outs of one poll may create in total, before the worker moves on to other bulk
@@ -48,10 +49,12 @@ pub fn start(service: Arc<WorkflowService>, supervisor: &Supervisor) {
 }
 
 async fn run_urgent(service: Arc<WorkflowService>, context: WorkerContext) {
+    let mut turns = TenantTurns::new(&service);
     while !context.is_stopping() {
-        let delay = run_guarded_poll(&service, poll_urgent(&service)).await;
-        wait_for_next_poll(&context, &service.records.urgent_work, delay).await;
+        let delay = run_guarded_poll(&service, poll_urgent(&service, &mut turns)).await;
+        turns.drive(wait_for_next_poll(&context, &service.records.urgent_work, delay)).await;
     }
+    turns.finish().await;
 }
 
 async fn run_bulk(service: Arc<WorkflowService>, context: WorkerContext) {
@@ -69,7 +72,10 @@ async fn run_bulk(service: Arc<WorkflowService>, context: WorkerContext) {
 pub async fn run_until_idle(service: &WorkflowService) -> Result<()> {
     let mut pacer = Pacer::default();
     loop {
-        let delays = [poll_urgent(service).await?, poll_bulk(service, &mut pacer).await?];
+        let mut turns = TenantTurns::new(service);
+        let urgent_delay = poll_urgent(service, &mut turns).await?;
+        turns.finish().await;
+        let delays = [urgent_delay, poll_bulk(service, &mut pacer).await?];
         if !delays.contains(&Duration::ZERO) {
             return Ok(());
         }
@@ -100,14 +106,27 @@ async fn wait_for_next_poll(context: &WorkerContext, work_signal: &Notify, delay
 
 /// The due records that one poll has leased.
 #[derive(Default)]
-struct LeasedWork {
-    triggers: Vec<Tracked<TriggerState>>,
-    runs: Vec<Tracked<Run>>,
-    batches: Vec<Tracked<Batch>>,
+pub(crate) struct LeasedWork {
+    pub triggers: Vec<Tracked<TriggerState>>,
+    pub runs: Vec<Tracked<Run>>,
+    pub batches: Vec<Tracked<Batch>>,
     /// The restore time, if a post-restore hold is active.
-    restored_at: Option<UnixMs>,
+    pub restored_at: Option<UnixMs>,
     /// The time until the next poll.
     delay: Duration,
+}
+
+impl LeasedWork {
+    pub fn record_count(&self) -> usize {
+        self.triggers.len() + self.runs.len() + self.batches.len()
+    }
+
+    pub fn append(&mut self, later: Self) {
+        self.triggers.extend(later.triggers);
+        self.runs.extend(later.runs);
+        self.batches.extend(later.batches);
+        self.restored_at = self.restored_at.max(later.restored_at);
+    }
 }
 
 async fn lease_due_work(
@@ -170,9 +189,22 @@ async fn resume_runs(service: &WorkflowService, runs: Vec<Tracked<Run>>, restore
     service.resume(runs, restored_at).await
 }
 
-async fn poll_urgent(service: &WorkflowService) -> Result<Duration> {
-    let LeasedWork { triggers, runs, batches, restored_at, delay } =
-        lease_due_work(service, WorkQueue::Triggers, WorkQueue::Runs).await?;
+async fn poll_urgent(service: &WorkflowService, turns: &mut TenantTurns<'_>) -> Result<Duration> {
+    let work = turns.drive(lease_due_work(service, WorkQueue::Triggers, WorkQueue::Runs)).await?;
+    let delay = work.delay;
+    let work_by_tenant = turns.drive(group_by_tenant(service, work)).await;
+    turns.run(work_by_tenant).await;
+    Ok(delay)
+}
+
+/// Does one tenant's share of the urgent loop's work.
+pub(crate) async fn process_urgent(service: &WorkflowService, work: LeasedWork) {
+    let processing = advance_urgent(service, work).map(Ok);
+    report_failure(service, with_store_timeout(&*service.records.clock, POLL_TIMEOUT, processing).await);
+}
+
+async fn advance_urgent(service: &WorkflowService, work: LeasedWork) {
+    let LeasedWork { triggers, runs, batches, restored_at, .. } = work;
     let fan_outs: Vec<_> =
         triggers.into_iter().map(|trigger| service.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at)).collect();
     let mut lanes = join_all(fan_outs).await;
@@ -181,12 +213,11 @@ async fn poll_urgent(service: &WorkflowService) -> Result<Duration> {
         service.deps.intake.urgent_traffic().record(service.records.clock.monotonic());
     }
     close_batches(service, batches, restored_at).await;
-    Ok(delay)
 }
 
 async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Duration> {
-    let LeasedWork { triggers, runs, mut batches, restored_at, delay } =
-        lease_due_work(service, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
+    let work = lease_due_work(service, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
+    let LeasedWork { triggers, runs, mut batches, restored_at, delay } = limit_to_budgets(service, work).await;
     let (fan_outs, maintenance_triggers): (Vec<_>, Vec<_>) =
         triggers.into_iter().partition(|trigger| matches!(trigger.value.phase, Phase::FanOut(_)));
     maintain_triggers(service, pacer, maintenance_triggers).await;
@@ -200,6 +231,7 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
     for trigger in fan_outs {
         let id = TriggerId(trigger.key);
         if let Some(limit) = pacer.start_run_step(service, id).await? {
+            let limit = limit.min(service.runs_within_budget(&trigger.value.tenant));
             let lanes =
                 service.fan_out(trigger, limit.min(runs_per_fan_out.max(MAX_SMALL_AUDIENCE)), restored_at).await;
             pacer.end_run_step(service, id, lanes);
@@ -217,6 +249,20 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
         }
     }
     Ok(delay)
+}
+
+/// Leaves out what a tenant with slow templates or conditions cannot do in its share of a poll. That work is taken
+/// again when its lease expires.
+async fn limit_to_budgets(service: &WorkflowService, work: LeasedWork) -> LeasedWork {
+    let mut limited = LeasedWork { delay: work.delay, ..LeasedWork::default() };
+    for (tenant, mut work) in group_by_tenant(service, work).await {
+        let limit = service.runs_within_budget(&tenant).into();
+        work.triggers.truncate(limit);
+        work.runs.truncate(limit);
+        work.batches.truncate(limit);
+        limited.append(work);
+    }
+    limited
 }
 
 /// Continues cancellations and expiries. If any trigger is large, this is paced as a step of bulk work.

@@ -43,6 +43,8 @@ secret:
 config: |
   [log]
   format = "json"
+  [sandbox]
+  processes = 2
 
 # Time that in-flight calls get to finish when a node stops. The pod's termination grace period is 20 seconds longer.
 shutdownGraceSeconds: 25
@@ -53,7 +55,8 @@ service:
 
 resources:
   requests: { cpu: 250m, memory: 128Mi }
-  limits: { memory: 512Mi }
+  # 512Mi for the node, and the most that its sandbox processes can use (docs/deploy.md#the-sandbox).
+  limits: { memory: 2Gi }
 
 podDisruptionBudget:
   enabled: true

@@ -93,12 +93,19 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
     checks.push(host::check_folder(&config));
     checks.push(host::check_disk(&config));
     checks.push(host::check_clock());
+    checks.push(check_sandbox(&config).await);
     check_providers(&config, &mut checks).await;
     sources::check_sqs_sources(&config, &mut checks).await;
     checks.push(check_templates(&config));
     print_checks(&context.output, &checks)?;
     let has_findings = checks.iter().any(|check| check.verdict == CheckVerdict::Finding);
     Ok(if has_findings { Exit::Findings } else { Exit::Ok })
+}
+
+async fn check_sandbox(config: &Config) -> CheckResult {
+    let result = belfry_sandbox::check(&crate::app::sandbox::settings(config, None)).await;
+    let result = result.map_err(|error| format!("stored templates, workflows and workbooks {error}"));
+    CheckResult::from_result("sandbox", result.map(|()| "a child process starts with its limits".to_owned()))
 }
 
 fn sqlite_path(config: &Config) -> std::path::Display<'_> {

@@ -42,6 +42,10 @@ impl ServerProcess {
         Self { child, startup_info }
     }
 
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     pub fn url(&self) -> String {
         format!("http://{}", self.startup_info["address"].as_str().unwrap())
     }

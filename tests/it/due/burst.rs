@@ -62,21 +62,25 @@ async fn accept_batch(
     let (intake, caller) = (&cluster.node(item_indexes.start).intake, caller());
     let candidates = {
         let (json_body, stored_recipients) = (json::parse(body.as_bytes()).unwrap(), StoredRecipients::default());
-        let prepare = |item_index: usize| {
+        let mut candidates = Vec::new();
+        for item_index in item_indexes {
             let arrival = Arrival { key: format!("item-{item_index}"), via: EntryPoint::Batch, traceparent: None };
-            intake.prepare(
-                RequestContext {
-                    caller: &caller,
-                    recipients: &stored_recipients,
-                    brands: &LoadedBrands::default(),
-                    templates: &LoadedTemplates::default(),
-                },
-                &arrival,
-                &json_body,
-                None,
-            )
-        };
-        item_indexes.map(prepare).collect()
+            let candidate = intake
+                .prepare(
+                    RequestContext {
+                        caller: &caller,
+                        recipients: &stored_recipients,
+                        brands: &LoadedBrands::default(),
+                        templates: &LoadedTemplates::default(),
+                    },
+                    &arrival,
+                    &json_body,
+                    None,
+                )
+                .await;
+            candidates.push(candidate);
+        }
+        candidates
     };
     let outcomes = intake.accept(&caller, candidates).await.unwrap();
     let created_id = |outcome: AcceptOutcome| match outcome {

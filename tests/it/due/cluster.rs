@@ -17,8 +17,9 @@ use belfry_core::system::{SystemRng, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::outcome::DuplicateProtection;
-use belfry_domain::{ChannelKind, DeliveryId, NotificationId, Outcome, Reason, ReasonCode, UnixMs};
+use belfry_domain::{ChannelKind, Delivery, DeliveryId, NotificationId, Outcome, Reason, ReasonCode, UnixMs};
 use belfry_engine::{Engine, EngineSettings, MessageRenderError, MessageRenderer, RenderedMessage};
+use belfry_sandbox::Requester;
 use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage};
 use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::request::caller::Caller;
@@ -87,18 +88,13 @@ struct FixedContent;
 
 #[async_trait]
 impl MessageRenderer for FixedContent {
-    async fn render(
-        &self,
-        _: NotificationId,
-        _: &str,
-        _: ChannelKind,
-        _: &str,
-    ) -> Result<RenderedMessage, MessageRenderError> {
+    async fn render(&self, _: &Delivery, _: &str) -> Result<RenderedMessage, MessageRenderError> {
         let message = RenderedContent::Sms { text: "due".into(), from: None };
         Ok(RenderedMessage { address: Address("ann@example.com".into()), message, hash: "frozen".into() })
     }
 }
 
+#[async_trait]
 impl ContentCheck for FixedContent {
     fn pin_template(&self, _template: &str, _locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
         Err(FieldProblem::new("/template", "there are no templates in this test"))
@@ -108,8 +104,9 @@ impl ContentCheck for FixedContent {
         false
     }
 
-    fn render_and_hash(
+    async fn render_and_hash(
         &self,
+        _: Requester<'_>,
         _inputs: &RenderInputs,
         slots: &[ChannelSlot],
         _inspect: InspectMessage<'_>,

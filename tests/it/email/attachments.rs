@@ -11,7 +11,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_domain::ChannelKind;
 use belfry_engine::{MessageRenderError, MessageRenderer as _};
 use belfry_store_contract::failing::FailingStore;
-use belfry_store_contract::fixture::{intent, notification_id};
+use belfry_store_contract::fixture::intent;
 use belfry_store_contract::harness::{Harness, ManualClock};
 use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
@@ -160,16 +160,19 @@ async fn an_unavailable_store_is_not_treated_as_a_missing_attachment() {
     new_notification.inputs = json!({ "to": to, "source": { "inline": inline_content } }).to_string();
     new_notification.attachments = vec![attachment];
     let inputs = new_notification.inputs.clone();
+    let mut email = new_notification.deliveries[0].clone();
+    (email.channel, email.slot) = (ChannelKind::Email, "to".into());
+    let sms = belfry_domain::Delivery { channel: ChannelKind::Sms, slot: "phone".into(), ..email.clone() };
     harness.create(new_notification).await;
     let (_catalog_tx, catalog_rx) = watch::channel(Arc::new(TemplateCatalog::built_in().unwrap()));
     let templates = Templates::new(catalog_rx, store, failing_store.clone());
     failing_store.fail_after(0);
-    let rendered = templates.render(notification_id("k"), &inputs, ChannelKind::Email, "to").await;
+    let rendered = templates.render(&email, &inputs).await;
     assert!(matches!(rendered, Err(MessageRenderError::Store(_))));
     // A message without attachments does not load any.
-    assert!(templates.render(notification_id("k"), &inputs, ChannelKind::Sms, "phone").await.is_ok());
+    assert!(templates.render(&sms, &inputs).await.is_ok());
     failing_store.stop_failing();
-    let rendered = templates.render(notification_id("k"), &inputs, ChannelKind::Email, "to").await.ok().unwrap();
+    let rendered = templates.render(&email, &inputs).await.ok().unwrap();
     let RenderedContent::Email(email) = rendered.message else { panic!("expected an email") };
     assert_eq!(email.attachments[0].base64, STANDARD.encode(pdf_bytes()));
 }

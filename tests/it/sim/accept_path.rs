@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::DeliveryStore;
@@ -13,6 +14,7 @@ use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, NotificationId};
+use belfry_sandbox::Requester;
 use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage};
 use belfry_service::accept::plan::Arrival;
@@ -63,6 +65,7 @@ pub struct AcceptPath {
 /// occasionally time out.
 struct FixedContentCheck(World);
 
+#[async_trait]
 impl ContentCheck for FixedContentCheck {
     fn pin_template(&self, template: &str, _locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
         Ok(TemplateRef { name: template.into(), version: "v1".into(), locale: "en".into() })
@@ -72,8 +75,9 @@ impl ContentCheck for FixedContentCheck {
         false
     }
 
-    fn render_and_hash(
+    async fn render_and_hash(
         &self,
+        _: Requester<'_>,
         inputs: &RenderInputs,
         slots: &[ChannelSlot],
         _inspect: InspectMessage<'_>,
@@ -166,17 +170,19 @@ impl AcceptPath {
         let intake = self.intake();
         let arrival = Arrival { key: intent.key.clone(), via: EntryPoint::Http, traceparent: None };
         let parsed_body = json::parse(body.as_bytes()).expect("the simulation writes JSON");
-        let prepared_request = intake.prepare(
-            RequestContext {
-                caller: &caller,
-                recipients: &StoredRecipients::default(),
-                brands: &LoadedBrands::default(),
-                templates: &LoadedTemplates::default(),
-            },
-            &arrival,
-            &parsed_body,
-            None,
-        );
+        let prepared_request = intake
+            .prepare(
+                RequestContext {
+                    caller: &caller,
+                    recipients: &StoredRecipients::default(),
+                    brands: &LoadedBrands::default(),
+                    templates: &LoadedTemplates::default(),
+                },
+                &arrival,
+                &parsed_body,
+                None,
+            )
+            .await;
         match intake.accept(&caller, vec![prepared_request]).await.ok()?.pop()? {
             AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt) => {
                 Some(receipt.id.parse().expect("an id"))

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
 use belfry_core::message::{Address, RenderedContent};
-use belfry_domain::{ChannelKind, NotificationId};
+use belfry_domain::Delivery;
 use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
 
 use super::bugs::Bug;
@@ -19,13 +19,7 @@ pub struct SimRender {
 
 #[async_trait]
 impl MessageRenderer for SimRender {
-    async fn render(
-        &self,
-        _notification: NotificationId,
-        inputs: &str,
-        _channel: ChannelKind,
-        _slot: &str,
-    ) -> Result<RenderedMessage, MessageRenderError> {
+    async fn render(&self, _: &Delivery, inputs: &str) -> Result<RenderedMessage, MessageRenderError> {
         if inputs.contains(RENDER_PANIC_MARKER) {
             // Panic without triggering the panic hook's output.
             std::panic::resume_unwind(Box::new("scripted"));

@@ -27,7 +27,7 @@ use crate::state::{Api, SharedApi};
 pub const UPLOAD_PARAMETERS: &[&str] = OPTION_NAMES;
 /// The first bytes of an .xlsx workbook, which is a ZIP file.
 const ZIP_SIGNATURE: &[u8] = b"PK\x03\x04";
-/// Memory reserved for the parts of a workbook that are fully decompressed, such as its shared strings.
+/// Memory reserved for a batch of rows from the process that reads a workbook.
 const WORKBOOK_READER_BYTES: usize = 24 * 1024 * 1024;
 /// Media types of JSON records.
 const JSON_MEDIA_TYPES: &[&str] =
@@ -145,7 +145,7 @@ async fn stream_upload(
         }
         with_timeout(api, audience_upload.push(&bytes)).await?.map_err(to_problem)?;
     }
-    audience_upload.end_file().map_err(to_problem)?;
+    audience_upload.end_file().await.map_err(to_problem)?;
     while with_timeout(api, audience_upload.store_remaining_batch()).await?.map_err(to_problem)? {}
     with_timeout(api, audience_upload.complete()).await?.map_err(to_problem)
 }

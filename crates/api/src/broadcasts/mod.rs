@@ -65,7 +65,7 @@ pub async fn create(
         load_brands_and_templates(&api, &auth.caller, &body, |request| Vec::from_iter(request.member("notification")))
             .await?;
     let parsed =
-        api.deps.broadcasts.parse_request((&auth.caller, &brands, &templates), &key, &parse_json(&body.bytes)?);
+        api.deps.broadcasts.parse_request((&auth.caller, &brands, &templates), &key, &parse_json(&body.bytes)?).await;
     let outcome = match parsed {
         Ok((new_broadcast, content)) => {
             api.call_store("create_broadcast", api.deps.broadcasts.create(new_broadcast, &content)).await?

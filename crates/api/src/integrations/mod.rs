@@ -14,9 +14,9 @@ use base64::engine::general_purpose::STANDARD;
 use belfry_core::policy::integrations::IntegrationTarget;
 use belfry_service::accept::stored_recipients::RequestContext;
 use belfry_service::accept::templates::LoadedTemplates;
+use belfry_service::integrations::InboundMessage;
 use belfry_service::integrations::alerts::AlertGroup;
 use belfry_service::integrations::apprise::AppriseRequest;
-use belfry_service::integrations::{Addressee, InboundMessage};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::{FieldProblem, summarize_problems};
 use serde::Serialize;
@@ -24,6 +24,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::notifications::view::Taken;
 use crate::notifications::{Id, into_response_body, run_blocking};
+use crate::offload::poll_on_blocking_pool;
 use crate::openapi::IntegrationProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanSendBatch};
@@ -77,21 +78,16 @@ async fn relay(api: &SharedApi, caller: &Caller, message: InboundMessage) -> Res
     for offset in (0..message.to.len()).step_by(batch_size) {
         let (shared_api, owned_caller) = (api.clone(), caller.clone());
         let (stored_recipients, brands, message) = (stored_recipients.clone(), brands.clone(), message.clone());
-        let copies = run_blocking(move || {
-            let prepare_copy = |addressee: &Addressee| {
-                shared_api.services.integrations.prepare_copy(
-                    RequestContext {
-                        caller: &owned_caller,
-                        recipients: &stored_recipients,
-                        brands: &brands,
-                        templates: &LoadedTemplates::default(),
-                    },
-                    &message,
-                    addressee,
-                )
-            };
-            let copies: Result<Vec<_>, _> = message.to.iter().skip(offset).take(batch_size).map(prepare_copy).collect();
-            copies.map_err(|_| Problem::new(Code::Internal, "Failed to process the request."))
+        let copies = poll_on_blocking_pool(async move {
+            let templates = &LoadedTemplates::default();
+            let context =
+                RequestContext { caller: &owned_caller, recipients: &stored_recipients, brands: &brands, templates };
+            let mut copies = Vec::new();
+            for addressee in message.to.iter().skip(offset).take(batch_size) {
+                let copy = shared_api.services.integrations.prepare_copy(context, &message, addressee).await;
+                copies.push(copy.map_err(|_| Problem::new(Code::Internal, "Failed to process the request."))?);
+            }
+            Ok(copies)
         });
         let outcomes = api.call_store("accept", api.deps.intake.accept(caller, copies.await?)).await?;
         results.extend(outcomes.into_iter().map(into_response_body));

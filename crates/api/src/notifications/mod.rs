@@ -33,6 +33,7 @@ use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::{RawJson, parse_lenient};
 use belfry_service::request::object::request;
 
+use crate::offload::poll_on_blocking_pool;
 use crate::openapi::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanRead, CanSend, CanSendBatch};
@@ -128,19 +129,28 @@ async fn prepare_candidate(
 ) -> Result<Candidate, Problem> {
     let is_large = body.bytes.len() > OFFLOAD_THRESHOLD_BYTES;
     let (api, caller, bytes) = (Arc::clone(api), caller.clone(), Arc::clone(&body.bytes));
-    let parse_and_prepare = move || {
+    let parse_and_prepare = async move {
         let node = parse_notification(&bytes)?;
-        Ok(api.deps.intake.prepare(
-            RequestContext { caller: &caller, recipients: &stored_recipients, brands: &brands, templates: &templates },
-            &arrival,
-            &node,
-            None,
-        ))
+        Ok(api
+            .deps
+            .intake
+            .prepare(
+                RequestContext {
+                    caller: &caller,
+                    recipients: &stored_recipients,
+                    brands: &brands,
+                    templates: &templates,
+                },
+                &arrival,
+                &node,
+                None,
+            )
+            .await)
     };
     if !is_large {
-        return parse_and_prepare();
+        return parse_and_prepare.await;
     }
-    run_blocking(parse_and_prepare).await
+    poll_on_blocking_pool(parse_and_prepare).await
 }
 
 /// Loads the stored recipients that the request refers to by id.
@@ -255,7 +265,7 @@ pub async fn send_batch(
     let (brands, templates) = load_brands_and_templates(&api, &caller, &body, batch::notifications).await?;
     let items = {
         let (api, caller, bytes) = (Arc::clone(&api), caller.clone(), Arc::clone(&body.bytes));
-        let parse_and_prepare = move || {
+        let parse_and_prepare = async move {
             let node = parse_json(&bytes)?;
             batch::prepare(
                 &api.deps.intake,
@@ -268,12 +278,13 @@ pub async fn send_batch(
                 &node,
                 trace_parent.as_deref(),
             )
+            .await
             .map_err(Problem::invalid)
         };
         if body.bytes.len() > OFFLOAD_THRESHOLD_BYTES {
-            run_blocking(parse_and_prepare).await?
+            poll_on_blocking_pool(parse_and_prepare).await?
         } else {
-            parse_and_prepare()?
+            parse_and_prepare.await?
         }
     };
     let docs_url = api.problem_docs_url();

@@ -69,7 +69,7 @@ async fn parse_definition(api: &Api, caller: &Caller, name: &str, request: Reque
         .call_store("template", api.deps.intake.load_templates(&owner, template_name.into_iter().collect()))
         .await?;
     let context = RequestContext { caller, recipients: &stored_recipients, brands, templates };
-    let spec = api.deps.schedules.parse(context, name, &parse_json(&body.bytes)?).map_err(Problem::invalid)?;
+    let spec = api.deps.schedules.parse(context, name, &parse_json(&body.bytes)?).await.map_err(Problem::invalid)?;
     let problems = api.call_store("workflows", api.deps.schedules.check_trigger(caller, name, &spec)).await?;
     if problems.is_empty() { Ok(spec) } else { Err(Problem::invalid(problems)) }
 }

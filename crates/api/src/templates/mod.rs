@@ -207,8 +207,7 @@ async fn load_publish_warnings(
     let (new_draft, _) = find_version(api, (owner, &name), Some(record), version).await?.ok_or_else(unknown_version)?;
     let live_selector = record.live_version().unwrap_or("base");
     let live = find_version(api, (owner, &name), Some(record), live_selector).await?.map(|(live, _)| live);
-    let compare = move || publish_warnings(&name, live.as_ref(), &new_draft);
-    let warnings = api.deps.templates.run_for_author(owner, compare).await;
+    let warnings = publish_warnings(&owner.tenant, &name, live.as_ref(), &new_draft).await;
     Ok(warnings.map_err(authoring_problem)?.into_iter().map(TemplateWarning::from).collect())
 }
 

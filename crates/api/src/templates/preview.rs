@@ -28,7 +28,7 @@ use serde_json::json;
 use serde_json::value::RawValue;
 
 use super::MAX_TEMPLATE_BODY_BYTES;
-use super::request::{Source, TemplateName, authoring_problem, files, version};
+use super::request::{Source, TemplateName, files, version};
 use super::view::{PreviewedMessage, TemplatePreview, TemplateTest, lint_view};
 use crate::key_audit::KeyAudit;
 use crate::openapi::{TemplateProblems, TemplateTestProblems};
@@ -163,20 +163,16 @@ pub async fn preview(
     let brand = brand.load(&api, &owner).await?;
     let draft = source.load(&api, &owner, &name).await?;
     let options = with_sample_data(options, &draft, &name);
-    let render = move || {
-        let (template, messages) = render_channels(&draft.catalog, &name, &options, channel, brand).ok()?;
-        Some(TemplatePreview {
-            version: template.version,
-            locale: template.locale,
-            locales: draft.version.locales,
-            messages: messages.into_iter().map(|message| PreviewedMessage::new(&name, message)).collect(),
-            lint: lint_view(draft.version.lint),
-        })
-    };
-    let preview = api.deps.templates.run_for_author(&owner, render).await.map_err(authoring_problem)?;
-    preview
-        .map(Json)
-        .ok_or_else(|| Problem::invalid(vec![FieldProblem::new("/data", "is required: the sample is not an object")]))
+    let (template, messages) = render_channels(&owner.tenant, &draft.catalog, &name, &options, channel, brand)
+        .await
+        .map_err(|_| Problem::invalid(vec![FieldProblem::new("/data", "is required: the sample is not an object")]))?;
+    Ok(Json(TemplatePreview {
+        version: template.version,
+        locale: template.locale,
+        locales: draft.version.locales,
+        messages: messages.into_iter().map(|message| PreviewedMessage::new(&name, message)).collect(),
+        lint: lint_view(draft.version.lint),
+    }))
 }
 
 /// Send a test email
@@ -250,9 +246,12 @@ async fn accept_test_notification(
     let templates = &LoadedTemplates::with_version(name, draft.catalog.clone());
     let context = RequestContext { caller, recipients: &StoredRecipients::default(), brands, templates };
     let arrival = Arrival { key, via: EntryPoint::Http, traceparent: None };
-    let candidate = intake.prepare(context, &arrival, &parse_json(body.as_bytes())?, None);
+    let candidate = intake.prepare(context, &arrival, &parse_json(body.as_bytes())?, None).await;
     match api.call_store("accept", intake.accept(caller, vec![candidate])).await?.pop() {
         Some(AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt)) => Ok(receipt.id),
+        Some(AcceptOutcome::Refused(refusal)) if refusal.is_timeout() => {
+            Err(Problem::new(Code::Busy, "Rendering the template timed out. Try again."))
+        }
         Some(AcceptOutcome::Refused(refusal)) => Err(Problem::invalid(refusal.errors)),
         _ => Err(Problem::new(Code::KeyReused, "This idempotency key was already used for a different request.")),
     }

@@ -138,8 +138,7 @@ pub(super) async fn find_version(
     let is_base = ["live", "latest", "base"].contains(&selector)
         || folder.freeze(name, None).is_ok_and(|template| template.version == selector);
     let Some(origin) = base_origin.filter(|_| is_base) else { return Ok(None) };
-    let (name, classes) = (name.to_owned(), unsubscribe_by_class(api));
-    let draft_future = api.deps.templates.run_for_author(owner, move || Draft::from_folder(&folder, &name, &classes));
+    let draft_future = api.deps.templates.draft_from_folder(name, unsubscribe_by_class(api));
     Ok(draft_future.await.map_err(authoring_problem)?.map(|draft| (draft, origin.name())))
 }
 

@@ -23,6 +23,7 @@ use belfry_core::system::SystemRng;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{Delivery, DeliveryEvent, Lane, Outcome, Priority, Reason, ReasonCode, StepContext, UnixMs, step};
+use belfry_sandbox::Sandbox;
 use belfry_service::accept::{Intake, IntakeDeps, PolicySource};
 use belfry_service::broadcasts::BroadcastService;
 use belfry_service::pauses::PauseService;
@@ -168,6 +169,11 @@ fn privacy_service(
     PrivacyService::new(intake, store.clone(), store.clone(), store.clone(), store.clone(), Some(workflows))
 }
 
+fn stored_templates(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<StoredTemplates> {
+    let folder = tokio::sync::watch::channel(Arc::new(TemplateCatalog::built_in().unwrap())).1;
+    StoredTemplates::new(folder, deps.vault.clone(), store.clone(), deps.clock.clone(), Sandbox::in_process())
+}
+
 fn api_deps(
     options: TestAppOptions,
     store: &Arc<SqliteStore>,
@@ -176,8 +182,7 @@ fn api_deps(
 ) -> Deps {
     let shared_deps = intake_deps(&options, store, clock, telemetry);
     let preferences = Arc::new(PreferenceService::new(store.clone(), clock.clone(), shared_deps.policy.clone()));
-    let template_folder = tokio::sync::watch::channel(Arc::new(TemplateCatalog::built_in().unwrap())).1;
-    let templates = StoredTemplates::new(template_folder, shared_deps.vault.clone(), store.clone(), clock.clone());
+    let templates = stored_templates(&shared_deps, store);
     let intake = Arc::new(Intake::new(shared_deps.clone(), &[7; 32]).with_stored_templates(templates.clone()));
     let workflows = workflow_service(&intake, store);
     Deps {

@@ -104,6 +104,13 @@ pub enum TelemetryEvent {
     AwaitingUpgrade {
         delivery: DeliveryId,
     },
+    /// A job for a sandbox process was killed or could not run.
+    SandboxJobFailed {
+        tenant: String,
+        job: &'static str,
+        reason: &'static str,
+        detail: String,
+    },
     /// A task panicked. Any claim it held is recovered when the lease expires.
     TaskPanicked {
         task: &'static str,

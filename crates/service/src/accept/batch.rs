@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 
 use belfry_domain::timeline::EntryPoint;
+use futures::{StreamExt as _, stream};
 
+use super::content_check::MAX_CONCURRENT_RENDERS;
 use super::plan::{Arrival, idempotency_key_error};
 use super::request::NewNotification;
 use super::stored_recipients::{RequestContext, find_recipient_id};
@@ -51,7 +53,7 @@ pub struct BatchItem {
 ///
 /// # Errors
 /// Problems with the batch as a whole.
-pub fn prepare(
+pub async fn prepare(
     intake: &Intake,
     context: RequestContext<'_>,
     node: &Node<'_>,
@@ -63,8 +65,9 @@ pub fn prepare(
         }
         Some(items)
     })?;
-    // Parse each item separately, so that only one item's members are held in memory at a time.
-    Ok(items.into_iter().map(|item| prepare_item(intake, context, &Node::from(item), traceparent)).collect())
+    let prepare = |item| prepare_item(intake, context, item, traceparent);
+    let preparations: Vec<_> = items.into_iter().map(prepare).collect();
+    Ok(stream::iter(preparations).buffered(MAX_CONCURRENT_RENDERS).collect().await)
 }
 
 /// Returns the ids of the stored recipients that the items refer to.
@@ -91,10 +94,17 @@ pub fn count_items(body: &[u8]) -> usize {
     if count <= MAX_BATCH_ITEMS { count } else { 0 }
 }
 
-fn prepare_item(intake: &Intake, context: RequestContext<'_>, node: &Node<'_>, traceparent: Option<&str>) -> BatchItem {
+async fn prepare_item(
+    intake: &Intake,
+    context: RequestContext<'_>,
+    item: RawJson<'_>,
+    traceparent: Option<&str>,
+) -> BatchItem {
+    // Parse each item separately, so that only a few items' members are held in memory at a time.
+    let node = &Node::from(item);
     let key = node.member(KEY_MEMBER).and_then(Node::text).unwrap_or_default().to_owned();
     let arrival = Arrival { key: key.clone(), via: EntryPoint::Batch, traceparent: traceparent.map(str::to_owned) };
-    let mut candidate = intake.prepare(context, &arrival, node, Some(KEY_MEMBER));
+    let mut candidate = intake.prepare(context, &arrival, node, Some(KEY_MEMBER)).await;
     if let Some(detail) = idempotency_key_error(&key) {
         candidate.refuse(FieldProblem::new("/key", detail));
     }

@@ -1,21 +1,27 @@
 //! What the accept path needs from templates: pinning a template version, and rendering the message once at accept
 //! time, so that a request that cannot be rendered is rejected while the caller is still waiting for the response.
 
+use async_trait::async_trait;
 use belfry_core::message::RenderedContent;
 use belfry_domain::ChannelKind;
 use belfry_domain::notification::TemplateRef;
+use belfry_sandbox::Requester;
 use belfry_templates::inputs::{ContentSource, RenderInputs};
 use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog};
 
 use crate::request::fields::FieldProblem;
 
+/// Number of requests that one caller prepares concurrently, so that their jobs reach the sandbox in batches.
+pub const MAX_CONCURRENT_RENDERS: usize = 16;
+
 /// A channel and the name of one of its address slots.
 pub type ChannelSlot = (ChannelKind, String);
 
 /// Receives a rendered message and the index of its slot.
-pub type InspectMessage<'a> = &'a mut dyn FnMut(usize, &RenderedContent);
+pub type InspectMessage<'a> = &'a mut (dyn FnMut(usize, &RenderedContent) + Send);
 
 /// The template operations needed to validate a request's content.
+#[async_trait]
 pub trait ContentCheck: Send + Sync + 'static {
     /// Returns the current version of a template, in the available locale that best matches `locale`.
     ///
@@ -46,14 +52,16 @@ pub trait ContentCheck: Send + Sync + 'static {
     ///
     /// # Errors
     /// The rendering problems, with pointers into the request (`/data/order`, `/content/sms`).
-    fn render_and_hash(
+    async fn render_and_hash(
         &self,
+        requester: Requester<'_>,
         inputs: &RenderInputs,
         slots: &[ChannelSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>>;
 }
 
+#[async_trait]
 impl ContentCheck for TemplateCatalog {
     fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
         Self::freeze(self, template, locale).map_err(|problem| FieldProblem::new("/template", problem.message))
@@ -72,8 +80,9 @@ impl ContentCheck for TemplateCatalog {
         channel != ChannelKind::Webhook && self.meta(template).is_some_and(|meta| !meta.channels.contains(&channel))
     }
 
-    fn render_and_hash(
+    async fn render_and_hash(
         &self,
+        requester: Requester<'_>,
         inputs: &RenderInputs,
         slots: &[ChannelSlot],
         inspect: InspectMessage<'_>,
@@ -81,7 +90,7 @@ impl ContentCheck for TemplateCatalog {
         let mut hashes = Vec::with_capacity(slots.len());
         let mut problems: Vec<FieldProblem> = Vec::new();
         for (index, (channel, slot)) in slots.iter().enumerate() {
-            match self.render(inputs, *channel, slot) {
+            match self.render_for(requester, inputs, *channel, slot).await {
                 Ok(message) => {
                     inspect(index, &message);
                     hashes.push(belfry_templates::hash(&message));
@@ -90,6 +99,10 @@ impl ContentCheck for TemplateCatalog {
                     let problem = to_field_problem(&inputs.source, &error);
                     if !problems.contains(&problem) {
                         problems.push(problem);
+                    }
+                    // Each further slot could take as long to fail.
+                    if matches!(error.kind, RenderErrorKind::LimitExceeded | RenderErrorKind::TimedOut) {
+                        break;
                     }
                 }
             }

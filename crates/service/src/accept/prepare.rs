@@ -1,4 +1,4 @@
-//! Turns a request into a [`Candidate`]: validates, fingerprints and plans it, without I/O.
+//! Turns a request into a [`Candidate`]: validates, fingerprints and plans it, without reading a store.
 
 use std::time::Duration;
 
@@ -19,9 +19,8 @@ use crate::request::json::Node;
 
 impl Intake {
     /// Parses, validates and plans one request. `ignored_member` names a JSON member that is not part of the request (a
-    /// batch item's `key`). Does no I/O, but can be slow for a large request.
-    #[must_use]
-    pub fn prepare(
+    /// batch item's `key`). Can be slow for a large request.
+    pub async fn prepare(
         &self,
         context: RequestContext<'_>,
         arrival: &Arrival,
@@ -31,14 +30,13 @@ impl Intake {
         let business_key = business_key(node);
         let id = derive_notification_id(context.caller, &arrival.key, business_key);
         let entry_point = if business_key.is_some() { EntryPoint::Unique } else { arrival.via };
-        self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member)
+        self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member).await
     }
 
     /// Prepares the notification that a schedule sends at time `slot`. The id derives only from the owner, the
     /// schedule's name and the slot. A slot older than the deduplication window is refused, unless it is a known
     /// duplicate.
-    #[must_use]
-    pub fn prepare_slot(
+    pub async fn prepare_slot(
         &self,
         context: RequestContext<'_>,
         schedule_name: &str,
@@ -48,7 +46,7 @@ impl Intake {
         let Caller { tenant, environment, .. } = context.caller;
         let id = NotificationId::from_schedule_slot(tenant, environment, schedule_name, slot);
         let arrival = Arrival { key: String::new(), via: EntryPoint::Schedule, traceparent: None };
-        let mut candidate = self.prepare_with_id((id, EntryPoint::Schedule), context, &arrival, node, None);
+        let mut candidate = self.prepare_with_id((id, EntryPoint::Schedule), context, &arrival, node, None).await;
         let is_too_old = match &candidate.plan {
             Ok(Some(planned)) => {
                 slot < planned.notification.created_at.minus(deduplication_window(&planned.notification))
@@ -65,8 +63,7 @@ impl Intake {
     }
 
     /// Prepares the notification of a workflow run's `send` step.
-    #[must_use]
-    pub fn prepare_step(
+    pub async fn prepare_step(
         &self,
         id: NotificationId,
         origin: &WorkflowOrigin,
@@ -76,7 +73,7 @@ impl Intake {
     ) -> Candidate {
         let via = EntryPoint::Workflow;
         let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
-        let mut candidate = self.prepare_with_id((id, via), context, &arrival, node, None);
+        let mut candidate = self.prepare_with_id((id, via), context, &arrival, node, None).await;
         if let Ok(Some(planned)) = &mut candidate.plan {
             planned.notification.workflow = Some(Box::new(origin.clone()));
         }
@@ -84,7 +81,7 @@ impl Intake {
     }
 
     /// Prepares a request under an id that was derived elsewhere.
-    pub(crate) fn prepare_with_id(
+    pub(crate) async fn prepare_with_id(
         &self,
         (id, entry_point): (NotificationId, EntryPoint),
         context: RequestContext<'_>,
@@ -94,12 +91,12 @@ impl Intake {
     ) -> Candidate {
         let policy = (self.deps.policy)();
         let validation = self.validation_context(&policy, context, self.deps.clock.now());
-        self.validate_and_plan((id, entry_point), validation, arrival, node, ignored_member)
+        self.validate_and_plan((id, entry_point), validation, arrival, node, ignored_member).await
     }
 
     /// Prepares a row of a broadcast. `legacy_node` is the request that an earlier release built from the same row, if
     /// it differs.
-    pub(crate) fn prepare_row(
+    pub(crate) async fn prepare_row(
         &self,
         id: NotificationId,
         context: RequestContext<'_>,
@@ -112,11 +109,11 @@ impl Intake {
             ValidationContext { cells, ..self.validation_context(&policy, context, self.deps.clock.now()) };
         Candidate {
             legacy_fingerprint: legacy_node.map(|legacy_node| fingerprint(&self.secret, legacy_node, None)),
-            ..self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None)
+            ..self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None).await
         }
     }
 
-    fn validate_and_plan(
+    async fn validate_and_plan(
         &self,
         (id, entry_point): (NotificationId, EntryPoint),
         validation: ValidationContext<'_>,
@@ -128,6 +125,7 @@ impl Intake {
         let request_fingerprint = fingerprint(&self.secret, node, ignored_member);
         let plan_context = PlanContext { policy, secret: &self.secret, caller, now };
         let planned = validate_request(node, ignored_member, validation)
+            .await
             .map(|submission| Some(Box::new(plan(submission, id, arrival, request_fingerprint.clone(), plan_context))));
         Candidate { id, entry_point, fingerprint: request_fingerprint, legacy_fingerprint: None, plan: planned }
     }
@@ -150,11 +148,10 @@ impl Intake {
     }
 
     /// Returns every problem with a request, without planning it.
-    #[must_use]
-    pub fn validate(&self, context: RequestContext<'_>, node: &Node<'_>) -> Vec<FieldProblem> {
+    pub async fn validate(&self, context: RequestContext<'_>, node: &Node<'_>) -> Vec<FieldProblem> {
         let (policy, now) = ((self.deps.policy)(), self.deps.clock.now());
         let validation = self.validation_context(&policy, context, now);
-        validate_in_any_region(node, None, validation).err().map(|refusal| refusal.errors).unwrap_or_default()
+        validate_in_any_region(node, None, validation).await.err().map(|refusal| refusal.errors).unwrap_or_default()
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use belfry_core::message::RenderedContent;
 use belfry_domain::ChannelKind;
+use belfry_sandbox::Requester;
 use belfry_templates::inputs::{ContentSource, RenderInputs};
 
 use super::content_check::{ChannelSlot, ContentCheck, InspectMessage};
@@ -26,26 +27,31 @@ pub(super) struct RenderCache(Mutex<BTreeMap<String, CachedRender>>);
 
 impl RenderCache {
     /// Like [`ContentCheck::render_and_hash`], but reuses an earlier result for the same content.
-    pub(super) fn render_and_hash(
+    pub(super) async fn render_and_hash(
         &self,
         renderer: &dyn ContentCheck,
+        requester: Requester<'_>,
         inputs: &RenderInputs,
         slots: &[ChannelSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
-        let Some(key) = cache_key(inputs, slots) else { return renderer.render_and_hash(inputs, slots, inspect) };
-        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(cached) = entries.get(&key) {
+        let Some(key) = cache_key(inputs, slots) else {
+            return renderer.render_and_hash(requester, inputs, slots, inspect).await;
+        };
+        if let Some(cached) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
             for (index, message) in &cached.messages {
                 inspect(*index, message);
             }
             return Ok(cached.hashes.clone());
         }
         let mut messages = Vec::with_capacity(slots.len());
-        let hashes = renderer.render_and_hash(inputs, slots, &mut |index, message| {
-            inspect(index, message);
-            messages.push((index, message.clone()));
-        })?;
+        let hashes = renderer
+            .render_and_hash(requester, inputs, slots, &mut |index, message| {
+                inspect(index, message);
+                messages.push((index, message.clone()));
+            })
+            .await?;
+        let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if entries.len() < MAX_ENTRIES {
             entries.insert(key, CachedRender { messages, hashes: hashes.clone() });
         }
@@ -80,6 +86,7 @@ mod tests {
     /// The built-in templates, with a count of the renders.
     struct CountingRenderer(TemplateCatalog, AtomicUsize);
 
+    #[async_trait::async_trait]
     impl ContentCheck for CountingRenderer {
         fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
             self.0.pin_template(template, locale)
@@ -89,14 +96,15 @@ mod tests {
             self.0.template_uses_links(template)
         }
 
-        fn render_and_hash(
+        async fn render_and_hash(
             &self,
+            requester: Requester<'_>,
             inputs: &RenderInputs,
             slots: &[ChannelSlot],
             inspect: InspectMessage<'_>,
         ) -> Result<Vec<String>, Vec<FieldProblem>> {
             self.1.fetch_add(1, Ordering::SeqCst);
-            self.0.render_and_hash(inputs, slots, inspect)
+            self.0.render_and_hash(requester, inputs, slots, inspect).await
         }
     }
 
@@ -109,8 +117,9 @@ mod tests {
         })
     }
 
-    #[test]
-    fn only_requests_with_the_same_content_share_a_render() {
+    #[tokio::test]
+    async fn only_requests_with_the_same_content_share_a_render() {
+        let requester = Requester::new("acme", belfry_sandbox::Purpose::Accept);
         let renderer = CountingRenderer(TemplateCatalog::built_in().unwrap(), AtomicUsize::new(0));
         let (cache, template) = (RenderCache::default(), renderer.pin_template("comment", None).unwrap());
         for (recipient, title, time_zone, channel, render_count) in [
@@ -128,10 +137,12 @@ mod tests {
             inputs.to.email = Some(parse_stored_mailbox(&format!("{recipient}@example.com")).unwrap());
             let slots = [(channel, inputs.to.slots(channel).remove(0).0)];
             let mut inspected = Vec::new();
-            let hashes = cache.render_and_hash(&renderer, &inputs, &slots, &mut |_, message| {
-                inspected.push(belfry_templates::hash(message));
-            });
-            let expected = renderer.0.render_and_hash(&inputs, &slots, &mut |_, _| {}).unwrap();
+            let hashes = cache
+                .render_and_hash(&renderer, requester, &inputs, &slots, &mut |_, message| {
+                    inspected.push(belfry_templates::hash(message));
+                })
+                .await;
+            let expected = renderer.0.render_and_hash(requester, &inputs, &slots, &mut |_, _| {}).await.unwrap();
             assert_eq!((&hashes.unwrap(), &inspected), (&expected, &expected), "{json}");
             assert_eq!(renderer.1.load(Ordering::SeqCst), render_count, "{json}");
         }

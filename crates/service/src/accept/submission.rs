@@ -9,7 +9,8 @@ use belfry_core::policy::Policy;
 use belfry_domain::device::SkippedDevice;
 use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::Collapse;
-use belfry_domain::{ChannelKind, Class, UnixMs};
+use belfry_domain::{ChannelKind, Class, Priority, UnixMs};
+use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, InlineMessage, RecipientLinks, RenderInputs};
 use belfry_templates::push::PushFormat;
@@ -126,19 +127,20 @@ pub fn business_key<'n>(node: &'n Node<'_>) -> Option<(&'n str, &'n str)> {
 ///
 /// # Errors
 /// Every invalid field.
-pub fn validate_request(
+pub async fn validate_request(
     node: &Node<'_>,
     extra_member: Option<&str>,
     context: ValidationContext<'_>,
 ) -> Result<Submission, Refusal> {
     match super::regions::other_region_refusal(&context.policy.regions, context.request_context.caller, node) {
         Some(refusal) => Err(refusal),
-        None => validate_in_any_region(node, extra_member, context),
+        // Boxed, because the future holds the whole parsed request, and would be copied with each caller's.
+        None => Box::pin(validate_in_any_region(node, extra_member, context)).await,
     }
 }
 
 /// Validates one request, regardless of the region it belongs to.
-pub(super) fn validate_in_any_region(
+pub(super) async fn validate_in_any_region(
     node: &Node<'_>,
     extra_member: Option<&str>,
     context: ValidationContext<'_>,
@@ -181,7 +183,7 @@ pub(super) fn validate_in_any_region(
         let push_format = push_format(&slots);
         let mut inputs = RenderInputs { to, source, locale, time_zone, links: None, code: None, push_format, brand };
         inputs.links = context.create_links(&class, &inputs, &slots);
-        if let Some(content_hashes) = validator.render_content_hashes(&class, &inputs, &slots, is_digest_class) {
+        if let Some(content_hashes) = validator.render_content_hashes(&class, &inputs, &slots, is_digest_class).await {
             return Ok(Submission {
                 class,
                 inputs,
@@ -237,7 +239,7 @@ impl RequestValidator<'_, '_> {
     }
 
     /// Renders the message for every slot and returns the hashes, or records why it cannot be rendered or sent.
-    fn render_content_hashes(
+    async fn render_content_hashes(
         &mut self,
         class: &Class,
         inputs: &RenderInputs,
@@ -252,9 +254,13 @@ impl RequestValidator<'_, '_> {
                     provider_limits::unsupported_content(&context, &class.name, inputs, &slots[index], message);
             }
         };
+        let tenant = &context.request_context.caller.tenant;
+        let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
         let rendered = match &context.request_context.templates.render_cache {
-            Some(cache) => cache.render_and_hash(context.content_check, inputs, &render_slots, &mut inspect),
-            None => context.content_check.render_and_hash(inputs, &render_slots, &mut inspect),
+            Some(cache) => {
+                cache.render_and_hash(context.content_check, requester, inputs, &render_slots, &mut inspect).await
+            }
+            None => context.content_check.render_and_hash(requester, inputs, &render_slots, &mut inspect).await,
         };
         match unsupported_problem.map_or(rendered, |problem| Err(vec![problem])) {
             Ok(hashes) => Some(hashes),

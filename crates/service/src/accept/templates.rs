@@ -1,5 +1,5 @@
-//! Loads the stored templates that requests name. Loading happens before validation, which does no I/O. A name without
-//! a published version is looked up in the templates folder and the built-in templates instead.
+//! Loads the stored templates that requests name. Loading happens before validation, which reads no store. A name
+//! without a published version is looked up in the templates folder and the built-in templates instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,6 +7,7 @@ use std::sync::Arc;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::notification::TemplateRef;
+use belfry_sandbox::Sandbox;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::stored::StoredTemplates;
 use futures::{StreamExt as _, stream};
@@ -63,6 +64,13 @@ impl Intake {
         Self { stored_templates: Some(stored_templates), ..self }
     }
 
+    /// Returns the sandbox for tenants' templates, conditions and workbooks.
+    #[must_use]
+    pub fn sandbox(&self) -> &Sandbox {
+        static IN_PROCESS: Sandbox = Sandbox::in_process();
+        self.stored_templates.as_ref().map_or(&IN_PROCESS, |stored_templates| stored_templates.sandbox())
+    }
+
     /// Loads the owner's published versions of these templates. They usually come from the node's cache.
     ///
     /// # Errors
@@ -90,10 +98,11 @@ impl Intake {
     /// be current.
     pub(crate) async fn frozen_content_check(
         &self,
+        tenant: &str,
         template: Option<&TemplateRef>,
     ) -> Result<Arc<dyn ContentCheck>, StoreError> {
         if let (Some(stored), Some(template)) = (&self.stored_templates, template)
-            && let Some(catalog) = stored.frozen(&template.version).await?
+            && let Some(catalog) = stored.frozen(tenant, &template.version).await?
         {
             return Ok(catalog);
         }

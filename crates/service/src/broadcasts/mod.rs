@@ -25,9 +25,10 @@ use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, HaltReason, NewBroadcast};
 use belfry_domain::{BroadcastId, UnixMs};
-use tokio::sync::Semaphore;
 
 use self::row_service::RowService;
+pub use self::workbook::ReadWorkbook;
+use self::workbook::WorkbookSlots;
 use crate::accept::Intake;
 use crate::accept::brands::LoadedBrands;
 use crate::accept::canonical::to_canonical_json;
@@ -46,7 +47,7 @@ pub struct BroadcastService {
     pub(super) store: Arc<dyn BroadcastStore>,
     pub(super) caps: Arc<dyn CapStore>,
     /// Limits how many uploaded workbooks (spreadsheet files) are in memory at once.
-    workbook_slots: Arc<Semaphore>,
+    workbook_slots: WorkbookSlots,
 }
 
 /// The outcome of a request to create a broadcast.
@@ -84,7 +85,7 @@ impl BroadcastCommand {
 impl BroadcastService {
     #[must_use]
     pub fn new(intake: Arc<Intake>, store: Arc<dyn BroadcastStore>, caps: Arc<dyn CapStore>) -> Self {
-        let workbook_slots = Arc::new(Semaphore::new(workbook::MAX_WORKBOOKS));
+        let workbook_slots = WorkbookSlots::default();
         Self { rows: RowService::new(&intake), intake, store, caps, workbook_slots }
     }
 
@@ -103,14 +104,14 @@ impl BroadcastService {
     ///
     /// # Errors
     /// Every invalid field.
-    pub fn parse_request(
+    pub async fn parse_request(
         &self,
         (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
         idempotency_key: &str,
         node: &Node<'_>,
     ) -> Result<(Broadcast, String), Vec<FieldProblem>> {
         let now = self.now();
-        let request = request::parse_create_request(&self.intake, (caller, brands, templates), node, now)?;
+        let request = request::parse_create_request(&self.intake, (caller, brands, templates), node, now).await?;
         let new_broadcast = NewBroadcast {
             id: BroadcastId::from_idempotency_key(
                 &caller.tenant,

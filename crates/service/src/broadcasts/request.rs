@@ -97,17 +97,25 @@ pub struct ParsedBroadcastRequest {
 
 /// # Errors
 /// Every invalid field.
-pub fn parse_create_request(
+pub async fn parse_create_request(
     intake: &Intake,
     (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
     node: &Node<'_>,
     now: UnixMs,
 ) -> Result<ParsedBroadcastRequest, Vec<FieldProblem>> {
+    let mut notification_problems = Problems::default();
+    let class = match NewBroadcast::read_fields(node, &mut Problems::default()).notification {
+        Some(notification) => {
+            let notification = Node::from(notification);
+            validate_notification(intake, (caller, brands, templates), &notification, &mut notification_problems).await
+        }
+        None => None,
+    };
     NewBroadcast::parse_with(node, |request, problems| {
-        let NewBroadcast { name, notification, canary, rate, starts_at, local_time } = request;
-        let class = problems.within(NOTIFICATION_MEMBER, |problems| {
-            validate_notification(intake, (caller, brands, templates), &Node::from(notification?), problems)
-        });
+        let NewBroadcast { name, notification: _, canary, rate, starts_at, local_time } = request;
+        for problem in notification_problems.into_sorted() {
+            problems.add(format!("/{NOTIFICATION_MEMBER}{}", problem.pointer), problem.detail);
+        }
         if starts_at.is_some_and(|at| at > now.plus(MAX_SCHEDULE_AHEAD)) {
             problems.add("/starts_at", "must be within 90 days from now");
         }
@@ -118,7 +126,7 @@ pub fn parse_create_request(
 }
 
 /// Validates the parts of the notification that do not come from rows, and returns its class.
-fn validate_notification(
+async fn validate_notification(
     intake: &Intake,
     (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
     node: &Node<'_>,
@@ -138,7 +146,9 @@ fn validate_notification(
     let request = parse(request.as_bytes()).ok()?;
     let no_recipients = StoredRecipients::default();
     let uses_template = template.is_present();
-    for problem in intake.validate(RequestContext { caller, recipients: &no_recipients, brands, templates }, &request) {
+    for problem in
+        intake.validate(RequestContext { caller, recipients: &no_recipients, brands, templates }, &request).await
+    {
         // Ignore errors in values that the rows will supply, since those are not known yet.
         let depends_on_row = problem.pointer.starts_with("/to")
             || (uses_template && ["/data", "/template"].iter().any(|prefix| problem.pointer.starts_with(prefix)));

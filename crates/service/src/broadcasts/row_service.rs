@@ -139,12 +139,15 @@ impl RowService {
             // Yield before each row: planning one takes as long as serving many whole requests, and sockets may not be
             // polled until this task yields.
             tokio::task::yield_now().await;
-            prepared_rows.push(self.prepare_row(
-                broadcast,
-                content,
-                row,
-                RequestContext { caller: &caller, recipients, brands, templates },
-            ));
+            prepared_rows.push(
+                self.prepare_row(
+                    broadcast,
+                    content,
+                    row,
+                    RequestContext { caller: &caller, recipients, brands, templates },
+                )
+                .await,
+            );
         }
         prepared_rows
     }
@@ -190,7 +193,7 @@ impl RowService {
         self.delivery_service.cancel(&broadcast_caller(broadcast), id, "its broadcast was stopped").await.map(drop)
     }
 
-    fn prepare_row(
+    async fn prepare_row(
         &self,
         broadcast: &Broadcast,
         content: &BroadcastContent,
@@ -219,7 +222,7 @@ impl RowService {
         let cell_formats = layout.and_then(|layout| layout.cells.as_ref()).filter(|_| content.uses_template());
         let cells = cell_formats.map(|cell_formats| interpret_cells(row, cell_formats, content));
         let candidate =
-            self.intake.prepare_row(id, context, &arrival, (&node, legacy_request.as_ref()), cells.as_ref());
+            self.intake.prepare_row(id, context, &arrival, (&node, legacy_request.as_ref()), cells.as_ref()).await;
         PreparedRow { line: row.line, zone, send_at, id, candidate }
     }
 }

@@ -8,13 +8,12 @@ use belfry_core::text::suggestions::closest_match;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::{Audience, Broadcast, BroadcastError, MAX_REPORTED_ROWS, RowProblem};
 use belfry_tables::Options;
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::BroadcastService;
 use super::columns::{ColumnUse, describe_columns};
-use super::file::{AudienceReader, AudienceReport, AudienceWarning, RowIdDeriver, SCHEMA, to_field_problems};
+use super::file::{AudienceReader, AudienceReport, AudienceWarning, RowIdDeriver, SCHEMA};
 use super::row::{AudienceRow, BroadcastContent};
-use super::workbook::WorkbookStream;
+use super::workbook::{WorkbookPermit, WorkbookStream};
 use crate::accept::templates::LoadedTemplates;
 use crate::request::fields::FieldProblem;
 
@@ -28,7 +27,7 @@ pub enum UploadError {
     Refused(BroadcastError),
     /// The file as a whole cannot be parsed.
     File(Vec<FieldProblem>),
-    /// The file is a workbook, and this node already has the maximum number of workbooks in memory.
+    /// The file is a workbook, and no sandbox process is available for it.
     Busy,
 }
 
@@ -47,8 +46,8 @@ pub struct AudienceUpload<'d> {
     reserved_chunk_count: u32,
     reader: AudienceReader,
     content: BroadcastContent,
-    /// Held while a workbook is received, and passed on to the stream that reads it.
-    workbook_permit: Option<OwnedSemaphorePermit>,
+    /// Held while a workbook is received and read.
+    workbook_permit: Option<WorkbookPermit>,
     workbook: Option<WorkbookStream>,
     /// Buffered rows of the next chunk to be written.
     chunk_buffer: String,
@@ -149,11 +148,13 @@ impl AudienceUpload<'_> {
     ///
     /// # Errors
     /// [`UploadError`]: the caller must abort the upload.
-    pub fn end_file(&mut self) -> Result<(), UploadError> {
+    pub async fn end_file(&mut self) -> Result<(), UploadError> {
         let workbook = self.reader.finish().map_err(UploadError::File)?;
         self.acquire_workbook_permit()?;
-        self.workbook =
-            workbook.zip(self.workbook_permit.take()).map(|(file, permit)| WorkbookStream::start(file, permit));
+        if let Some(workbook) = workbook {
+            self.workbook =
+                Some(WorkbookStream::start(self.service.intake.sandbox(), &self.owner.tenant, workbook).await?);
+        }
         Ok(())
     }
 
@@ -164,9 +165,7 @@ impl AudienceUpload<'_> {
     /// [`UploadError`]: the caller must abort the upload.
     pub async fn store_remaining_batch(&mut self) -> Result<bool, UploadError> {
         let batch = match &mut self.workbook {
-            Some(workbook) => {
-                workbook.next_batch().await.map_err(|error| UploadError::File(to_field_problems(error)))?
-            }
+            Some(workbook) => workbook.next_batch().await?,
             None => None,
         };
         let has_more = batch.is_some();
@@ -230,8 +229,8 @@ impl AudienceUpload<'_> {
 
     fn acquire_workbook_permit(&mut self) -> Result<(), UploadError> {
         if self.reader.is_workbook() && self.workbook_permit.is_none() {
-            let permit = self.service.workbook_slots.clone().try_acquire_owned();
-            self.workbook_permit = Some(permit.map_err(|_| UploadError::Busy)?);
+            let permit = self.service.workbook_slots.try_acquire(&self.owner.tenant);
+            self.workbook_permit = Some(permit.ok_or(UploadError::Busy)?);
         }
         Ok(())
     }

@@ -1,45 +1,166 @@
-//! Reads an uploaded workbook on a blocking thread, a few rows ahead of the store.
+//! Reads an uploaded workbook in a sandbox process, a few rows ahead of the store.
 
-use belfry_tables::{Item, TableError, Workbook};
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
-use tokio::task::JoinHandle;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::time::Duration;
 
-/// Maximum number of workbooks that a node holds in memory at a time.
-pub(super) const MAX_WORKBOOKS: usize = 2;
+use belfry_sandbox::{Job, JobError, JobIo, JobStream, Sandbox};
+use belfry_tables::{Column, Header, Item, LineProblem, Options, Row, TableError, Workbook};
+use serde::{Deserialize, Serialize};
+
+use super::file::{SCHEMA, to_field_problems};
+use super::upload::UploadError;
+
+/// Maximum number of workbooks that a node reads at a time, and how many of them may be one tenant's.
+const MAX_WORKBOOKS: usize = 3;
+const MAX_WORKBOOKS_PER_TENANT: usize = 2;
 const ITEMS_PER_BATCH: usize = 128;
 
-/// A stream of item batches from a workbook. Dropping it stops the reader thread at its next batch.
-pub(super) struct WorkbookStream {
-    batches: mpsc::Receiver<Vec<Item>>,
-    /// The reader thread. `None` once its result has been returned.
-    reader: Option<JoinHandle<Result<(), TableError>>>,
+/// Holds a workbook slot until it is dropped. The value is the tenant.
+pub(super) type WorkbookPermit = Arc<str>;
+
+#[derive(Default)]
+pub(super) struct WorkbookSlots(Mutex<Vec<Weak<str>>>);
+
+impl WorkbookSlots {
+    pub fn try_acquire(&self, tenant: &str) -> Option<WorkbookPermit> {
+        let mut permits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        permits.retain(|permit| permit.strong_count() > 0);
+        let held_by_tenant = permits.iter().filter_map(Weak::upgrade).filter(|holder| &**holder == tenant).count();
+        (permits.len() < MAX_WORKBOOKS && held_by_tenant < MAX_WORKBOOKS_PER_TENANT).then(|| {
+            let permit = Arc::from(tenant);
+            permits.push(Arc::downgrade(&permit));
+            permit
+        })
+    }
 }
 
+/// A stream of item batches from a workbook. Dropping it ends the process that reads them.
+pub(super) struct WorkbookStream(JobStream);
+
 impl WorkbookStream {
-    /// Starts reading. The permit is held until the workbook's memory is released.
-    pub fn start(workbook: Workbook, permit: OwnedSemaphorePermit) -> Self {
-        let (sender, batches) = mpsc::channel(1);
-        let reader = tokio::task::spawn_blocking(move || {
-            let mut batch = Vec::new();
-            let result = workbook.read(&mut |item| {
-                batch.push(item);
-                batch.len() < ITEMS_PER_BATCH || sender.blocking_send(std::mem::take(&mut batch)).is_ok()
-            });
-            drop((workbook, permit));
-            // Sending fails only if the upload has been abandoned.
-            drop(sender.blocking_send(batch));
-            result
-        });
-        Self { batches, reader: Some(reader) }
+    pub async fn start(sandbox: &Sandbox, tenant: &str, workbook: Workbook) -> Result<Self, UploadError> {
+        let (file, options) = workbook.into_parts();
+        let file: Arc<[u8]> = file.into();
+        let job = ReadWorkbook { settings: options.settings().to_vec() };
+        sandbox.stream(tenant, job, Arc::new(move || file.clone())).await.map(Self).map_err(to_upload_error)
     }
 
     /// Returns the next items, or `None` once the whole sheet has been read.
-    pub async fn next_batch(&mut self) -> Result<Option<Vec<Item>>, TableError> {
-        if let Some(batch) = self.batches.recv().await {
-            return Ok(Some(batch));
+    pub async fn next_batch(&mut self) -> Result<Option<Vec<Item>>, UploadError> {
+        let batch: Option<Batch> = self.0.next().await.map_err(to_upload_error)?;
+        let items = batch.transpose().map_err(|error| UploadError::File(to_field_problems(error)))?;
+        Ok(items.map(|items| items.into_iter().map(Item::from).collect()))
+    }
+}
+
+fn to_upload_error(error: JobError) -> UploadError {
+    let message = match error {
+        JobError::Panicked => "is a workbook that cannot be read".to_owned(),
+        error if error.is_limit() => format!("is a workbook that {error}; save the table as CSV"),
+        _ => return UploadError::Busy,
+    };
+    UploadError::File(to_field_problems(TableError::File(message)))
+}
+
+type Batch = Result<Vec<SerializedItem>, TableError>;
+
+/// Reads the workbook in the job's attachment, and emits its items.
+#[derive(Serialize, Deserialize)]
+pub struct ReadWorkbook {
+    /// The import options, by name.
+    settings: Vec<(String, String)>,
+}
+
+impl Job for ReadWorkbook {
+    const NAME: &'static str = "workbook";
+    type Output = ();
+
+    fn cpu_limit(configured: Duration) -> Duration {
+        configured * 10
+    }
+
+    fn run(self, io: &mut dyn JobIo) {
+        let mut options = Options::default();
+        for (name, value) in &self.settings {
+            options.set(name, value).expect("the server has accepted this option");
         }
-        let Some(reader) = self.reader.take() else { return Ok(None) };
-        let result = reader.await.map_err(|_| TableError::File("is a workbook that cannot be read".into()))?;
-        result.map(|()| None)
+        let workbook = Workbook::new(io.attachment(), &SCHEMA, options);
+        // Items contain only strings and numbers, so serializing them cannot fail.
+        let mut emit = |batch: Batch| io.emit(serde_json::to_vec(&batch).unwrap_or_default());
+        let mut items = Vec::new();
+        let result = workbook.read(&mut |item| {
+            items.push(SerializedItem::from(item));
+            if items.len() == ITEMS_PER_BATCH {
+                emit(Ok(std::mem::take(&mut items)));
+            }
+            true
+        });
+        emit(result.map(|()| items));
+    }
+}
+
+/// An [`Item`] whose columns name their fields with owned strings.
+#[derive(Serialize, Deserialize)]
+enum SerializedItem {
+    Header { line: u64, columns: Vec<SerializedColumn>, is_bare_list: bool },
+    Row(Row),
+    Json { line: u64, text: String },
+    BadRow(LineProblem),
+    Note(LineProblem),
+}
+
+#[derive(Serialize, Deserialize)]
+struct SerializedColumn {
+    name: String,
+    field: Option<String>,
+    data_name: Option<String>,
+}
+
+impl From<Item> for SerializedItem {
+    fn from(item: Item) -> Self {
+        let convert =
+            |Column { name, field, data_name }| SerializedColumn { name, field: field.map(str::to_owned), data_name };
+        match item {
+            Item::Header(Header { line, columns, separator: _, is_bare_list }) => {
+                Self::Header { line, columns: columns.into_iter().map(convert).collect(), is_bare_list }
+            }
+            Item::Row(row) => Self::Row(row),
+            Item::Json { line, text } => Self::Json { line, text },
+            Item::BadRow(problem) => Self::BadRow(problem),
+            Item::Note(note) => Self::Note(note),
+        }
+    }
+}
+
+impl From<SerializedItem> for Item {
+    fn from(item: SerializedItem) -> Self {
+        let convert = |SerializedColumn { name, field, data_name }| {
+            let field = SCHEMA.fields.iter().map(|known| known.name).find(|known| Some(*known) == field.as_deref());
+            Column { name, field, data_name }
+        };
+        match item {
+            SerializedItem::Header { line, columns, is_bare_list } => {
+                let columns = columns.into_iter().map(convert).collect();
+                Self::Header(Header { line, columns, separator: None, is_bare_list })
+            }
+            SerializedItem::Row(row) => Self::Row(row),
+            SerializedItem::Json { line, text } => Self::Json { line, text },
+            SerializedItem::BadRow(problem) => Self::BadRow(problem),
+            SerializedItem::Note(note) => Self::Note(note),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_tenant_cannot_take_every_workbook_slot() {
+        let slots = WorkbookSlots::default();
+        let permits = ["a", "a", "a", "b", "c"].map(|tenant| slots.try_acquire(tenant));
+        assert_eq!(permits.each_ref().map(Option::is_some), [true, true, false, true, false]);
+        drop(permits);
+        assert!(slots.try_acquire("a").is_some());
     }
 }

@@ -20,6 +20,7 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{StepError, step};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, NotificationId, StepContext, UnixMs, hex};
+use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 use futures::{StreamExt as _, stream};
@@ -226,8 +227,8 @@ impl DigestService {
         while item_count > 0 {
             // If the items do not fit in one message, retry with half of them; the rest go into later parts.
             let template = items[item_count - 1].record.notification.template.as_ref();
-            let content_check = self.intake.frozen_content_check(template).await?;
-            match self.plan_digest(due_slot, id, (&items[..item_count], &*content_check), (policy, class)) {
+            let content_check = self.intake.frozen_content_check(&due_slot.owner.tenant, template).await?;
+            match self.plan_digest(due_slot, id, (&items[..item_count], &*content_check), (policy, class)).await {
                 DigestPlan::Planned(new_notification) => {
                     return self.accept_digest(*new_notification, part).await.map(Some);
                 }
@@ -341,7 +342,7 @@ impl DigestService {
     }
 
     /// Renders and plans the digest of these items.
-    fn plan_digest(
+    async fn plan_digest(
         &self,
         due_slot: &DueSlot,
         id: NotificationId,
@@ -372,11 +373,13 @@ impl DigestService {
         let links = self.intake.link_sealer().create_links(policy, link_context);
         let inputs = RenderInputs { links, ..inputs };
         let render_slots = [(slots[0].channel, slots[0].name.clone())];
-        let content_hashes = match content_check.render_and_hash(&inputs, &render_slots, &mut |_, _| {}) {
-            Ok(hashes) => hashes,
-            Err(problems) if problems.iter().any(|problem| problem.timed_out) => return DigestPlan::RenderTimeout,
-            Err(_) => return DigestPlan::Unrenderable,
-        };
+        let requester = Requester::new(&caller.tenant, Purpose::Background);
+        let content_hashes =
+            match content_check.render_and_hash(requester, &inputs, &render_slots, &mut |_, _| {}).await {
+                Ok(hashes) => hashes,
+                Err(problems) if problems.iter().any(|problem| problem.timed_out) => return DigestPlan::RenderTimeout,
+                Err(_) => return DigestPlan::Unrenderable,
+            };
         let common_value = |field: fn(&NotificationRecord) -> &Option<String>| {
             let value = field(&oldest_item.record);
             items.iter().all(|item| field(&item.record) == value).then(|| value.clone()).flatten()
@@ -398,16 +401,17 @@ impl DigestService {
             metadata: None,
         };
         let members: Vec<NotificationId> = items.iter().map(DigestItem::id).collect();
-        let member_id_bytes: Vec<&[u8]> = members.iter().map(|id| id.0.as_bytes().as_slice()).collect();
-        let fingerprint = Fingerprint {
-            request_hash: hex(&self.intake.secret().hash(&member_id_bytes)),
-            field_hashes: BTreeMap::new(),
-        };
+        let fingerprint = self.digest_fingerprint(&members);
         let arrival = Arrival { key: String::new(), via: EntryPoint::Digest, traceparent: None };
         let plan_context = PlanContext { policy, secret: self.intake.secret(), caller: &caller, now };
         let mut digest = plan(submission, id, &arrival, fingerprint, plan_context);
         digest.notification.digest_items = members;
         DigestPlan::Planned(Box::new(digest))
+    }
+
+    fn digest_fingerprint(&self, members: &[NotificationId]) -> Fingerprint {
+        let member_id_bytes: Vec<&[u8]> = members.iter().map(|id| id.0.as_bytes().as_slice()).collect();
+        Fingerprint { request_hash: hex(&self.intake.secret().hash(&member_id_bytes)), field_hashes: BTreeMap::new() }
     }
 }
 

@@ -15,6 +15,7 @@ use belfry_domain::UnixMs;
 use futures::{StreamExt as _, stream};
 
 use super::{DigestService, FlushOutcome};
+use crate::background::TENANT_ROUND_BUDGET;
 
 /// Maximum time between polls, which bounds the delay in noticing items that another node added.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -72,16 +73,21 @@ impl DigestWorker {
         let start_index = usize::try_from(self.rng.next_u64() % slots.len() as u64).unwrap_or(0);
         slots.rotate_left(start_index);
         let is_full_page = slots.len() == usize::from(MAX_SLOTS_PER_POLL);
-        let flushes = slots.into_iter().map(|slot| self.flush_slot(slot, restored_at));
+        let mut fits_budget = self.service.intake.sandbox().round_budget(TENANT_ROUND_BUDGET);
+        let flushes = slots.into_iter().map(|due_slot: DueSlot| {
+            let is_held = restored_at.is_some_and(|restored_at| due_slot.slot.ends_at <= restored_at);
+            let should_postpone = is_held || !fits_budget(&due_slot.owner.tenant);
+            self.flush_slot(due_slot, should_postpone)
+        });
         let results: Vec<_> = stream::iter(flushes).buffer_unordered(MAX_CONCURRENT_SLOTS).collect().await;
         results.into_iter().collect::<Result<Vec<()>, _>>()?;
         Ok(if is_full_page { Some(now) } else { due_page.next_due })
     }
 
-    async fn flush_slot(&self, due_slot: DueSlot, restored_at: Option<UnixMs>) -> Result<(), StoreError> {
-        let outcome = match restored_at {
-            Some(restored_at) if due_slot.slot.ends_at <= restored_at => FlushOutcome::RetryLater,
-            _ => match self.service.flush_slot(&due_slot).await {
+    async fn flush_slot(&self, due_slot: DueSlot, should_postpone: bool) -> Result<(), StoreError> {
+        let outcome = match should_postpone {
+            true => FlushOutcome::RetryLater,
+            false => match self.service.flush_slot(&due_slot).await {
                 // An unreadable slot must not block the other slots.
                 Err(error @ (StoreError::Corrupt(_) | StoreError::Newer(_))) => {
                     self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "gatherings", error });

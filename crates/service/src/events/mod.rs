@@ -230,20 +230,17 @@ impl EventService {
         let templates = &self.intake.load_templates(&caller.owner(), template_names).await?;
         let mut candidates = Vec::with_capacity(routed_events.len());
         for group in routed_events.chunks(8) {
-            for routed_event in group {
-                candidates.push(self.prepare_routed_event(
-                    RequestContext { caller, recipients: &recipients, brands, templates },
-                    rules,
-                    routed_event,
-                )?);
-            }
+            let context = RequestContext { caller, recipients: &recipients, brands, templates };
+            let preparations: Vec<_> =
+                group.iter().map(|routed_event| self.prepare_routed_event(context, rules, routed_event)).collect();
+            candidates.extend(futures::future::try_join_all(preparations).await?);
             // Yield, because each candidate renders its template, and a login code must not wait for a hundred of them.
             tokio::task::yield_now().await;
         }
         Ok(candidates)
     }
 
-    fn prepare_routed_event(
+    async fn prepare_routed_event(
         &self,
         context: RequestContext<'_>,
         rules: &SourceRules,
@@ -258,10 +255,12 @@ impl EventService {
         let legacy_fingerprint = routed_event.legacy_fingerprint_json.as_deref().map(fingerprint_of).transpose()?;
         let (policy, now) = ((self.intake.deps.policy)(), self.intake.deps.clock.now());
         let to_refusal = |problem| Refusal { too_old: false, transient: true, errors: vec![problem] };
-        let planned = routed_event.request.clone().map_err(to_refusal).and_then(|json_text| {
+        let planned = async {
+            let json_text = routed_event.request.clone().map_err(to_refusal)?;
             let node = json::parse(json_text.as_bytes())
                 .map_err(|_| to_refusal(FieldProblem::new("/data", "is nested too deeply")))?;
-            let submission = validate_request(&node, None, self.intake.validation_context(&policy, context, now))?;
+            let submission =
+                validate_request(&node, None, self.intake.validation_context(&policy, context, now)).await?;
             // Reject expired events; otherwise yesterday's login codes would be sent when an outage or a pause ends.
             if !rules.accepts_expired && is_expired(&submission.class, routed_event.time.max(submission.send_at), now) {
                 return Err(to_refusal(FieldProblem::new(
@@ -277,7 +276,8 @@ impl EventService {
                 plan(submission, routed_event.id, &arrival, event_fingerprint.clone(), plan_context);
             new_notification.notification.event_id.clone_from(&routed_event.event_id);
             Ok(new_notification)
-        });
+        }
+        .await;
         Ok(Candidate::from_derived_intent(routed_event.id, routed_event.entry_point, event_fingerprint, planned)
             .with_legacy_fingerprint(legacy_fingerprint))
     }

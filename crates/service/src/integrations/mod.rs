@@ -151,7 +151,7 @@ impl IntegrationService {
     ///
     /// # Errors
     /// Only because of a bug in Belfry.
-    pub fn prepare_copy(
+    pub async fn prepare_copy(
         &self,
         context: RequestContext<'_>,
         message: &InboundMessage,
@@ -168,7 +168,7 @@ impl IntegrationService {
         let parse =
             |text| json::parse(text).map_err(|_| StoreError::Corrupt("an integration built an invalid request".into()));
         let message_fingerprint = fingerprint(self.intake.secret(), &parse(message.fingerprint_json.as_bytes())?, None);
-        let mut candidate = self.intake.prepare(context, &arrival, &parse(request.as_bytes())?, None);
+        let mut candidate = self.intake.prepare(context, &arrival, &parse(request.as_bytes())?, None).await;
         if let Some(reason) = message.rejection_reason {
             candidate.refuse(FieldProblem::new("", reason));
         }

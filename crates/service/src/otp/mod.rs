@@ -115,7 +115,8 @@ impl OtpService {
         let trial_submission = parse_notification(
             &request.notification_json(policy.login_code_rules.digits.into(), &format_time_of_day(now, None)),
             context,
-        )?;
+        )
+        .await?;
         let rules = CodeRules {
             validity: policy.login_code_rules.validity.min(trial_submission.class.expiry),
             ..policy.login_code_rules
@@ -130,7 +131,8 @@ impl OtpService {
             self.intake.deps.vault.update(document_key.into(), issue_code).await?.map_err(SendCodeError::Throttled)?;
 
         let valid_until = format_time_of_day(code.expires_at, trial_submission.inputs.time_zone.as_deref());
-        let mut submission = parse_notification(&request.notification_json(code.digits.len(), &valid_until), context)?;
+        let mut submission =
+            parse_notification(&request.notification_json(code.digits.len(), &valid_until), context).await?;
         let digest_class_error =
             || validation_error(vec![FieldProblem::new("", "cannot be sent: classes.code is a digest class")]);
         submission.inputs = submission.inputs.with_code(None).ok_or_else(digest_class_error)?;
@@ -292,11 +294,11 @@ impl OtpService {
     }
 }
 
-fn parse_notification(request_json: &str, context: ValidationContext<'_>) -> Result<Submission, SendCodeError> {
+async fn parse_notification(request_json: &str, context: ValidationContext<'_>) -> Result<Submission, SendCodeError> {
     let invalid_request_error = |detail| validation_error(vec![FieldProblem::new("", detail)]);
     let node = json::parse(request_json.as_bytes())
         .map_err(|_| invalid_request_error("cannot be converted to a notification"))?;
-    let parsed = submission::validate_request(&node, None, context).map_err(SendCodeError::Refused)?;
+    let parsed = submission::validate_request(&node, None, context).await.map_err(SendCodeError::Refused)?;
     if parsed.slots.iter().any(|slot| slot.channel == ChannelKind::Inbox) {
         return Err(invalid_request_error(
             "must specify channels: classes.code includes the inbox, which API keys can read",

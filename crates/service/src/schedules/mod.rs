@@ -76,12 +76,17 @@ impl ScheduleService {
     ///
     /// # Errors
     /// Every invalid field.
-    pub fn parse(
+    pub async fn parse(
         &self,
         context: RequestContext<'_>,
         name: &str,
         node: &Node<'_>,
     ) -> Result<ScheduleSpec, Vec<FieldProblem>> {
+        let mut notification_problems = Problems::default();
+        let notification = NewSchedule::read_fields(node, &mut Problems::default()).notification.map(Node::from);
+        if let Some(notification) = &notification {
+            self.validate_notification((context, name), notification, &mut notification_problems).await;
+        }
         NewSchedule::parse_with(node, |mut request, problems| {
             let recurrence = request.take_recurrence(self.clock.now(), problems);
             let notification_json = if request.topic.is_present() || request.workflow.is_present() {
@@ -92,9 +97,8 @@ impl ScheduleService {
                 } else if request.notification.is_none() {
                     problems.add("/notification", "is required");
                 }
-                let notification = Node::from(request.notification?);
-                self.validate_notification((context, name), &notification, problems);
-                notification.raw.to_owned()
+                problems.permanent.extend(notification_problems.permanent);
+                notification?.raw.to_owned()
             };
             Some(ScheduleSpec {
                 recurrence: recurrence?,
@@ -126,7 +130,7 @@ impl ScheduleService {
         Ok(problems)
     }
 
-    fn validate_notification(
+    async fn validate_notification(
         &self,
         (context, name): (RequestContext<'_>, &str),
         node: &Node<'_>,
@@ -142,7 +146,7 @@ impl ScheduleService {
                 "is not allowed in a schedule, which sets the timing and identity of each run's notification",
             );
         }
-        let candidate = self.intake.prepare_slot(context, name, self.clock.now(), node);
+        let candidate = self.intake.prepare_slot(context, name, self.clock.now(), node).await;
         for problem in candidate.problems() {
             let pointer = format!("/notification{}", problem.pointer);
             if !problems.has_any_at(&pointer) {

@@ -25,7 +25,7 @@ use crate::accept::brands::find_brand_id;
 use crate::accept::response::AcceptOutcome;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients, may_name_recipient, recipient_id};
 use crate::accept::templates::find_template_name;
-use crate::background::with_store_timeout;
+use crate::background::{TENANT_ROUND_BUDGET, with_store_timeout};
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
@@ -87,7 +87,8 @@ async fn with_timeout<T>(
 /// [`StoreError`]: the next poll picks up what is left.
 pub async fn run_due_schedules(deps: &SchedulerDeps) -> Result<Option<UnixMs>, StoreError> {
     let now = deps.clock.now();
-    let claimed_schedules = deps.schedules.take_due_schedules(now, now.plus(CLAIM_LEASE), MAX_DUE_SCHEDULES).await?;
+    let mut claimed_schedules =
+        deps.schedules.take_due_schedules(now, now.plus(CLAIM_LEASE), MAX_DUE_SCHEDULES).await?;
     if claimed_schedules.unreadable_count > 0 {
         deps.telemetry.record(&TelemetryEvent::SchedulesUnreadable { count: claimed_schedules.unreadable_count });
     }
@@ -96,6 +97,9 @@ pub async fn run_due_schedules(deps: &SchedulerDeps) -> Result<Option<UnixMs>, S
     }
     // Slots due before a restore from a backup are skipped: they may have been sent since the backup was taken.
     let restored_at = deps.holds.active_hold().await?;
+    // A schedule that is left out is claimed again when its lease expires.
+    let mut fits_budget = deps.intake.sandbox().round_budget(TENANT_ROUND_BUDGET);
+    claimed_schedules.schedules.retain(|stored| fits_budget(&stored.schedule.tenant));
     // Run schedules independently, so that one's failure does not affect the others.
     let results =
         join_all(claimed_schedules.schedules.into_iter().map(|stored| run_schedule(deps, stored, restored_at))).await;
@@ -192,7 +196,8 @@ async fn send_slots(
         let node = json::parse(notification_json).map_err(|_| corrupt_error())?;
         let context = RequestContext { caller: &caller, recipients: &recipients, brands, templates };
         let prepare = |slot: &UnixMs| deps.intake.prepare_slot(context, &schedule.name, *slot, &node);
-        slots.iter().map(prepare).collect()
+        let preparations: Vec<_> = slots.iter().map(prepare).collect();
+        join_all(preparations).await
     };
     let outcomes = deps.intake.accept(&caller, candidates).await?;
     let now = deps.clock.now();

@@ -139,17 +139,20 @@ impl WebhookEndpointService {
             traceparent: None,
         };
         // Sent without a brand, so that the warning is still sent if the brand's sender is no longer allowed.
-        let candidate = self.intake.prepare(
-            RequestContext {
-                caller: &caller,
-                recipients: &StoredRecipients::default(),
-                brands: &LoadedBrands::default(),
-                templates: &LoadedTemplates::default(),
-            },
-            &arrival,
-            &node,
-            None,
-        );
+        let candidate = self
+            .intake
+            .prepare(
+                RequestContext {
+                    caller: &caller,
+                    recipients: &StoredRecipients::default(),
+                    brands: &LoadedBrands::default(),
+                    templates: &LoadedTemplates::default(),
+                },
+                &arrival,
+                &node,
+                None,
+            )
+            .await;
         self.intake.accept(&caller, vec![candidate]).await.map(drop)
     }
 }

@@ -10,6 +10,7 @@ use belfry_core::document_cache::MAX_STALENESS;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::UnixMs;
+use belfry_sandbox::Sandbox;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::lint::UnsubscribeByClass;
 use belfry_templates::stored::{Change, MAX_TEMPLATES, MAX_VERSIONS, StoredTemplates, WriteError};
@@ -54,6 +55,7 @@ fn node(h: &Harness, clock: &Arc<SteppedClock>) -> Arc<StoredTemplates> {
         Vault::new(h.store.clone(), clock.clone(), "", &[7; 32]),
         h.store.clone(),
         clock.clone(),
+        Sandbox::in_process(),
     )
 }
 
@@ -90,8 +92,11 @@ async fn a_published_version_is_visible_on_every_node_but_only_to_its_owner(h: H
     }
     writer.purge(&acme(), "note").await.unwrap();
     assert_eq!(live_version(&writer, &acme()).await, None);
-    let frozen =
-        node(&h, &clock).frozen(&second_version).await.unwrap().expect("accepted notifications keep their version");
+    let frozen = node(&h, &clock)
+        .frozen("acme", &second_version)
+        .await
+        .unwrap()
+        .expect("accepted notifications keep their version");
     assert!(frozen.has_version(&second_version));
 }
 

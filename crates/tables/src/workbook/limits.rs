@@ -29,6 +29,14 @@ fn too_large_error(description: &str) -> TableError {
     TableError::File(format!("is a workbook with {description}; save the table as CSV"))
 }
 
+/// Checks the text that a sheet's cells have yielded so far. Any number of cells can share one long string.
+pub(super) fn check_text_bytes(text_bytes: u64) -> Result<(), TableError> {
+    if text_bytes > MAX_DECOMPRESSED_BYTES {
+        return Err(too_large_error(&format!("more than {} MiB of text in its cells", MAX_DECOMPRESSED_BYTES / MIB)));
+    }
+    Ok(())
+}
+
 pub(super) fn check_size_limits(file: &[u8]) -> Result<(), TableError> {
     check_custom_size_limits(file, MAX_DECOMPRESSED_BYTES, MAX_IN_MEMORY_BYTES)
 }

@@ -35,8 +35,15 @@ fn damaged_workbook_error() -> TableError {
 }
 
 impl Workbook {
-    pub(crate) fn new(file: Vec<u8>, schema: &'static Schema, options: Options) -> Self {
+    #[must_use]
+    pub fn new(file: Vec<u8>, schema: &'static Schema, options: Options) -> Self {
         Self { file, schema, options }
+    }
+
+    /// Returns the file and the options.
+    #[must_use]
+    pub fn into_parts(self) -> (Vec<u8>, Options) {
+        (self.file, self.options)
     }
 
     /// Passes each item to `emit`, until `emit` returns false. Takes seconds of CPU time for a large workbook.
@@ -46,7 +53,17 @@ impl Workbook {
     pub fn read(&self, emit: &mut dyn FnMut(Item) -> bool) -> Result<(), TableError> {
         limits::check_size_limits(&self.file)?;
         let mut workbook = Xlsx::new(Cursor::new(self.file.as_slice())).map_err(|_| damaged_workbook_error())?;
-        let sheet_names = self.candidate_sheet_names(&workbook)?;
+        // Read the sheet once without output, so that no row of a file that is refused gets stored.
+        self.read_table(&mut workbook, &mut |_| true)?;
+        self.read_table(&mut workbook, emit)
+    }
+
+    fn read_table(
+        &self,
+        workbook: &mut Xlsx<ArchiveCursor<'_>>,
+        emit: &mut dyn FnMut(Item) -> bool,
+    ) -> Result<(), TableError> {
+        let sheet_names = self.candidate_sheet_names(workbook)?;
         let mut first_sheet_error = None;
         for name in sheet_names.iter().take(MAX_SHEETS) {
             let cells = workbook.worksheet_cells_reader(name).map_err(|_| damaged_workbook_error())?;

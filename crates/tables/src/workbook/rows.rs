@@ -2,7 +2,7 @@
 
 use calamine::XlsxCellReader;
 
-use super::{ArchiveCursor, cell, damaged_workbook_error};
+use super::{ArchiveCursor, cell, damaged_workbook_error, limits};
 use crate::columns::MAX_COLUMNS;
 use crate::item::{Item, LineProblem, Row, TableError};
 use crate::values::number::DecimalMark;
@@ -21,6 +21,7 @@ pub(super) struct SheetRows<'w, 'f> {
     /// The first cell of the next row, if it has been read.
     next_cell: Option<SheetCell>,
     is_done: bool,
+    text_bytes: u64,
     max_row_bytes: usize,
     decimal_mark: DecimalMark,
 }
@@ -35,6 +36,7 @@ impl<'w, 'f> SheetRows<'w, 'f> {
             cells,
             next_cell: None,
             is_done: false,
+            text_bytes: 0,
             max_row_bytes,
             decimal_mark: decimal_mark.unwrap_or(DecimalMark::Point),
         }
@@ -51,6 +53,8 @@ impl<'w, 'f> SheetRows<'w, 'f> {
             let number_format = self.cells.styles().get(style).and_then(|style| style.number_format.as_ref());
             let number_format = number_format.map_or("", |number_format| number_format.format_code.as_str());
             let text = cell::to_text(raw_cell.get_value(), number_format, self.decimal_mark);
+            self.text_bytes += text.len() as u64;
+            limits::check_text_bytes(self.text_bytes)?;
             let (row, column) = raw_cell.get_position();
             // Clamp to one column past the limit, which is enough to detect a header that is too wide.
             let column = usize::try_from(column).unwrap_or(usize::MAX).min(MAX_COLUMNS);

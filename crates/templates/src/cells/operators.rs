@@ -6,7 +6,6 @@ use minijinja::{Environment, Error, State, tests};
 
 use super::{BoundCells, Cell, CellValue};
 use crate::json::Json;
-use crate::metering;
 use crate::regional::local_time_value;
 use crate::strict_filters::ensure_defined;
 use crate::value::{ExactNumber, NumberMode, from_json};
@@ -138,9 +137,6 @@ fn compare(state: &State, left: &Value, operator: &str, right: &Value) -> Result
     let fuel_cost = |value: &Value| value.as_str().map(|text| text.len() / BYTES_PER_FUEL_UNIT).or_else(|| value.len());
     state.consume_fuel(fuel_cost(right).unwrap_or_default() as u64)?;
     let equals = |other: &Value| left == other || typed_value(&cells, left) == typed_value(&cells, other);
-    if matches!(operator, "in" | "not in") {
-        metering::charge_search_if_enabled(state, right)?;
-    }
     let is_contained = || match right.kind() {
         ValueKind::Seq | ValueKind::Iterable => right.try_iter().map(|mut items| items.any(|item| equals(&item))),
         _ => tests::is_in(state, left, right),

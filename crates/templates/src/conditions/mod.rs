@@ -1,6 +1,7 @@
 //! Evaluates the conditions and keys of workflows. [`check_expressions`] validates them when a workflow is saved.
 
 mod check;
+pub(crate) mod sandboxed;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +18,7 @@ use crate::large_data::{LargeData, MIN_LARGE_DATA_BYTES};
 use crate::value::{NumberMode, from_json};
 
 pub use check::check_expressions;
+pub use sandboxed::evaluate_in_sandbox;
 
 /// Maximum number of operations in one evaluation. Comparing and copying large values counts too.
 const MAX_FUEL: u64 = 100_000;

@@ -107,10 +107,9 @@ fn visible_text(text: &str, is_html: bool) -> String {
     loop {
         let openings = ["{{", "{%", "{#", "<style", "<"];
         let delimiters = if is_html { &openings[..] } else { &openings[..3] };
-        let next_opening = delimiters
-            .iter()
-            .filter_map(|open| rest.find(open).map(|offset| (offset, *open)))
-            .min_by_key(|(offset, open)| (*offset, usize::MAX - open.len()));
+        let next_opening = rest.match_indices(['{', '<']).find_map(|(offset, _)| {
+            Some((offset, *delimiters.iter().find(|open| rest[offset..].starts_with(**open))?))
+        });
         let Some((offset, open)) = next_opening else {
             visible.push_str(rest);
             return visible;

@@ -1,93 +1,28 @@
-//! Limits how many template threads can be busy compiling, linting or previewing tenants' drafts. Compiling MJML and
-//! inlining CSS are not limited by the engine's work budget, and a lint renders every locale, so without a limit one
-//! tenant's drafts could delay everybody's messages.
+//! Builds the drafts that authors save and preview.
 
-use std::collections::HashMap;
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
 
 use belfry_core::ports::deliveries::Owner;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use belfry_sandbox::{Purpose, Requester};
 
-use super::draft::Draft;
-use super::{StoredTemplates, lock};
-use crate::TemplateError;
+use super::StoredTemplates;
+use super::draft::{CompileDraft, Draft};
+use crate::files::template_error;
 use crate::folder::FilesByPath;
 use crate::lint::UnsubscribeByClass;
-use crate::thread_pool::AbandonedJobCount;
+use crate::template::Execution;
+use crate::{TemplateCatalog, TemplateError};
 
-/// Maximum concurrent jobs of all tenants: half of the template threads.
-const MAX_CONCURRENT_JOBS: usize = 2;
-/// Maximum jobs of all tenants that timed out and are still running: half of the extra threads that the pool allows for
-/// abandoned jobs.
-const MAX_ABANDONED_JOBS: usize = 4;
-/// Maximum wait for the tenant's earlier jobs and for a free permit.
-const QUEUE_TIMEOUT: Duration = Duration::from_secs(15);
+/// Maximum number of folder templates that are linted at once: half of the template threads.
+pub(super) const MAX_CONCURRENT_LINTS: usize = 2;
+const LIMIT_HINT: &str = "use fewer includes, elements or loop iterations, or shorter styles";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AuthoringError {
     /// The files are not a valid template.
     Invalid(Vec<TemplateError>),
-    /// The job timed out, or no permit became free for it. A retry may succeed.
+    /// The job could not run. A retry may succeed.
     Busy(String),
-}
-
-#[derive(Clone)]
-struct TenantLimit {
-    /// Has one permit, so that the tenant runs one job at a time.
-    permit: Arc<Semaphore>,
-    abandoned_jobs: AbandonedJobCount,
-}
-
-pub(super) struct AuthoringLimiter {
-    node_permits: Arc<Semaphore>,
-    tenants: Mutex<HashMap<String, TenantLimit>>,
-}
-
-impl Default for AuthoringLimiter {
-    fn default() -> Self {
-        Self { node_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_JOBS)), tenants: Mutex::default() }
-    }
-}
-
-impl AuthoringLimiter {
-    /// Returns the tenant's limit, creating it if needed. Also drops the limits that no job is using.
-    fn tenant_limit(&self, tenant: &str) -> TenantLimit {
-        let mut tenants = lock(&self.tenants);
-        tenants.retain(|_, limit| Arc::strong_count(&limit.permit) > 1 || Arc::strong_count(&limit.abandoned_jobs) > 1);
-        let new_limit = || TenantLimit { permit: Arc::new(Semaphore::new(1)), abandoned_jobs: Arc::default() };
-        tenants.entry(tenant.to_owned()).or_insert_with(new_limit).clone()
-    }
-
-    /// Acquires the tenant's permit before the node's, so that each tenant has at most one job in the node's queue.
-    async fn acquire(&self, limit: &TenantLimit) -> Option<[OwnedSemaphorePermit; 2]> {
-        let tenant_permit = Arc::clone(&limit.permit).acquire_owned().await.ok()?;
-        Some([tenant_permit, Arc::clone(&self.node_permits).acquire_owned().await.ok()?])
-    }
-
-    async fn run<T: Send + 'static>(
-        &self,
-        tenant: &str,
-        work: impl FnOnce(&AbandonedJobCount) -> Result<T, AuthoringError> + Send + 'static,
-    ) -> Result<T, AuthoringError> {
-        let busy = |reason: &str| AuthoringError::Busy(reason.to_owned());
-        let limit = self.tenant_limit(tenant);
-        let permits = tokio::time::timeout(QUEUE_TIMEOUT, self.acquire(&limit)).await.ok().flatten();
-        let permits = permits.ok_or_else(|| busy("too many templates are being compiled or previewed"))?;
-        let abandoned_jobs = |limit: &TenantLimit| limit.abandoned_jobs.load(Ordering::Acquire);
-        let all_abandoned_jobs: usize = lock(&self.tenants).values().map(abandoned_jobs).sum();
-        if abandoned_jobs(&limit) > 0 || all_abandoned_jobs >= MAX_ABANDONED_JOBS {
-            return Err(busy("an earlier template timed out and is still running"));
-        }
-        // The job owns the permits, so they are held even if the caller disconnects.
-        let job = move || {
-            let result = work(&limit.abandoned_jobs);
-            drop(permits);
-            result
-        };
-        tokio::task::spawn_blocking(job).await.unwrap_or_else(|_| Err(busy("the job failed unexpectedly")))
-    }
 }
 
 impl StoredTemplates {
@@ -102,37 +37,38 @@ impl StoredTemplates {
         files: FilesByPath,
         classes: UnsubscribeByClass,
     ) -> Result<Draft, AuthoringError> {
-        let (name, folder) = (name.to_owned(), self.folder());
-        let compile =
-            move |abandoned_jobs: &AbandonedJobCount| Draft::compile(&name, files, &folder, &classes, abandoned_jobs);
-        self.authoring.run(&owner.tenant, compile).await
+        let job = CompileDraft::new(name, files, &self.folder(), classes).map_err(AuthoringError::Invalid)?;
+        let compiled = match self.sandbox.run(Requester::new(&owner.tenant, Purpose::Authoring), job, None).await {
+            Ok(compiled) => compiled,
+            Err(error) if error.is_limit() => {
+                let message = format!("compiling the template and rendering its sample {error}; {LIMIT_HINT}");
+                Err(vec![template_error(name, "", message)])
+            }
+            Err(error) => return Err(AuthoringError::Busy(format!("compiling {error}"))),
+        };
+        let (version, summary) = compiled.map_err(AuthoringError::Invalid)?;
+        let files = version.clone().into_compiled_files();
+        let template = summary.into_template(files, Execution::Sandbox(self.sandbox.clone()));
+        Ok(Draft { version, catalog: Arc::new(TemplateCatalog::new(vec![Arc::new(template)])) })
     }
 
-    /// Runs an author's rendering work, such as a preview, within the same limits as compiling.
+    /// Returns a folder or built-in template as a draft, with the files needed to store an identical copy.
     ///
     /// # Errors
     /// [`AuthoringError::Busy`].
-    pub async fn run_for_author<T: Send + 'static>(
+    pub async fn draft_from_folder(
         &self,
-        owner: &Owner,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, AuthoringError> {
-        self.authoring.run(&owner.tenant, move |_: &AbandonedJobCount| Ok(work())).await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_job_that_timed_out_blocks_only_its_own_tenant() {
-        let limiter = AuthoringLimiter::default();
-        let abandoned_jobs = limiter.run("acme", |count: &AbandonedJobCount| Ok(Arc::clone(count))).await.unwrap();
-        abandoned_jobs.fetch_add(1, Ordering::AcqRel);
-        assert!(matches!(limiter.run("acme", |_: &AbandonedJobCount| Ok(())).await, Err(AuthoringError::Busy(_))));
-        assert_eq!(limiter.run("other", |_: &AbandonedJobCount| Ok(())).await, Ok(()));
-        abandoned_jobs.fetch_sub(1, Ordering::AcqRel);
-        assert_eq!(limiter.run("acme", |_: &AbandonedJobCount| Ok(())).await, Ok(()));
+        name: &str,
+        classes: UnsubscribeByClass,
+    ) -> Result<Option<Draft>, AuthoringError> {
+        let name = name.to_owned();
+        let folder = self.folder();
+        let permit = self.lint_permits.clone().acquire_owned().await;
+        // The job owns the permit, so it is held even if the caller disconnects.
+        let job = move || {
+            let _permit = permit;
+            Draft::from_folder(&folder, &name, &classes)
+        };
+        tokio::task::spawn_blocking(job).await.map_err(|_| AuthoringError::Busy("the job failed unexpectedly".into()))
     }
 }

@@ -1,27 +1,28 @@
 //! Compiles the files that an author submits into a template version.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
 use belfry_domain::{ChannelKind, UnixMs};
+use belfry_sandbox::{Job, JobIo};
 use serde::{Deserialize, Serialize};
 
-use super::authoring::AuthoringError;
+use super::sandboxed::Summary;
 use crate::error::TemplateError;
 use crate::files::{SAMPLE, SOURCE_HASH, TemplateFiles, template_error};
 use crate::folder::{FilesByPath, FolderContents, check_submitted_files, referenced_shared_files};
 use crate::lint::{LintFinding, UnsubscribeByClass, lint_template};
 use crate::overlay::find_conflicting_bodies;
-use crate::template::Template;
-use crate::thread_pool::{self, AbandonedJobCount};
-use crate::{TemplateCatalog, describe_job_error, sha256_hex};
+use crate::template::{Execution, Template};
+use crate::{TemplateCatalog, sha256_hex};
 
 /// Maximum total size of a template's submitted files, with attachments counted as base64.
 pub const MAX_TEMPLATE_BYTES: usize = 2 * 1024 * 1024;
 /// Maximum total size after shared files are added, MJML is compiled and CSS is inlined.
 const MAX_COMPILED_BYTES: usize = 6 * 1024 * 1024;
-/// Maximum number of lint findings that are stored with a version.
+/// Maximum number of lint findings that are stored with a version, and of errors that are returned for a draft.
 const MAX_FINDINGS: usize = 200;
 
 /// A lint finding as it is stored with a version.
@@ -117,42 +118,9 @@ pub struct Draft {
 }
 
 impl Draft {
-    pub(super) fn compile(
-        name: &str,
-        files: FilesByPath,
-        folder: &TemplateCatalog,
-        classes: &UnsubscribeByClass,
-        abandoned_jobs: &AbandonedJobCount,
-    ) -> Result<Self, AuthoringError> {
-        let too_large = |limit: usize, stage: &str| {
-            let message = format!("the files must total at most {} MiB{stage}", limit / 1024 / 1024);
-            AuthoringError::Invalid(vec![template_error(name, "", message)])
-        };
-        if files.values().map(String::len).sum::<usize>() > MAX_TEMPLATE_BYTES {
-            return Err(too_large(MAX_TEMPLATE_BYTES, ""));
-        }
-        let sources = check_submitted_files(name, files).map_err(AuthoringError::Invalid)?;
-        let files = with_shared_files_and_source_hash(name, &sources, folder);
-        let conflicts = find_conflicting_bodies(&files);
-        if !conflicts.is_empty() {
-            return Err(AuthoringError::Invalid(conflicts));
-        }
-        let template = thread_pool::run(abandoned_jobs, move || Template::from_source(files))
-            .map_err(|job_error| AuthoringError::Busy(format!("compiling {}", describe_job_error(job_error))))?
-            .map_err(|errors| AuthoringError::Invalid(with_columns(errors, &sources)))?;
-        if template.files.total_bytes() > MAX_COMPILED_BYTES {
-            return Err(too_large(MAX_COMPILED_BYTES, " once MJML is compiled and CSS is inlined"));
-        }
-        let template = Arc::new(Template { abandoned_renders: Arc::clone(abandoned_jobs), ..template });
-        let catalog = Arc::new(TemplateCatalog::new(vec![Arc::clone(&template)]));
-        let lint = lint_template(&catalog, &template, classes);
-        Ok(Self { version: TemplateVersion::new(&template, sources, lint), catalog })
-    }
-
     /// Builds a draft from a folder or built-in template, with the files needed to store an identical copy. Lints it,
     /// which renders every sample.
-    #[must_use]
-    pub fn from_folder(folder: &Arc<TemplateCatalog>, name: &str, classes: &UnsubscribeByClass) -> Option<Self> {
+    pub(super) fn from_folder(folder: &Arc<TemplateCatalog>, name: &str, classes: &UnsubscribeByClass) -> Option<Self> {
         let template = folder.by_name.get(name)?;
         let lint = lint_template(folder, template, classes);
         let version = TemplateVersion::new(template, folder.sources.own_files(name)?, lint);
@@ -160,23 +128,81 @@ impl Draft {
     }
 }
 
-/// Adds the shared files that the sources use but do not include, and a hash of the sources. The hash makes the version
-/// depend on files that no message is rendered from, such as the sample.
-fn with_shared_files_and_source_hash(name: &str, sources: &FilesByPath, folder: &TemplateCatalog) -> TemplateFiles {
+/// The sandbox job that compiles and lints a draft.
+#[derive(Serialize, Deserialize)]
+pub struct CompileDraft {
+    name: String,
+    sources: FilesByPath,
+    added_files: FilesByPath,
+    classes: UnsubscribeByClass,
+}
+
+impl CompileDraft {
+    pub(super) fn new(
+        name: &str,
+        files: FilesByPath,
+        folder: &TemplateCatalog,
+        classes: UnsubscribeByClass,
+    ) -> Result<Self, Vec<TemplateError>> {
+        if files.values().map(String::len).sum::<usize>() > MAX_TEMPLATE_BYTES {
+            return Err(too_large(name, MAX_TEMPLATE_BYTES, ""));
+        }
+        let sources = check_submitted_files(name, files)?;
+        let added_files = shared_files_and_source_hash(name, &sources, folder);
+        Ok(Self { name: name.to_owned(), sources, added_files, classes })
+    }
+}
+
+impl Job for CompileDraft {
+    const NAME: &'static str = "compile";
+    type Output = Result<(TemplateVersion, Summary), Vec<TemplateError>>;
+
+    fn cpu_limit(configured: Duration) -> Duration {
+        configured
+    }
+
+    fn run(self, _: &mut dyn JobIo) -> Self::Output {
+        let Self { name, sources, added_files, classes } = self;
+        let files = TemplateFiles::new(name, sources.clone().into_iter().chain(added_files).collect());
+        let conflicts = find_conflicting_bodies(&files);
+        if !conflicts.is_empty() {
+            return Err(conflicts);
+        }
+        let template = Template::from_source(files).map_err(|errors| with_columns(errors, &sources))?;
+        if template.files.total_bytes() > MAX_COMPILED_BYTES {
+            return Err(too_large(
+                &template.files.name,
+                MAX_COMPILED_BYTES,
+                " once MJML is compiled and CSS is inlined",
+            ));
+        }
+        let template = Arc::new(Template { execution: Execution::Direct, ..template });
+        let lint = lint_template(&TemplateCatalog::new(vec![Arc::clone(&template)]), &template, &classes);
+        Ok((TemplateVersion::new(&template, sources, lint), Summary::of(&template)))
+    }
+}
+
+fn too_large(name: &str, limit: usize, stage: &str) -> Vec<TemplateError> {
+    vec![template_error(name, "", format!("the files must total at most {} MiB{stage}", limit / 1024 / 1024))]
+}
+
+/// Returns the shared files that the sources use but do not include, and a hash of the sources. The hash makes the
+/// version depend on files that no message is rendered from, such as the sample.
+fn shared_files_and_source_hash(name: &str, sources: &FilesByPath, folder: &TemplateCatalog) -> FilesByPath {
     let mut available_shared = FolderContents::built_in().shared;
     // If the folder's layout is incompatible with a built-in template, the stored copy must not use it either.
     if folder.layout_problem(name).is_none() {
         available_shared.extend(folder.sources.shared.clone());
     }
-    let mut files: BTreeMap<String, String> = sources.clone();
-    files.extend(referenced_shared_files(sources, &available_shared));
+    let mut files = referenced_shared_files(sources, &available_shared);
     // Serializing a map of strings cannot fail.
     files.insert(SOURCE_HASH.to_owned(), sha256_hex(&serde_json::to_vec(sources).unwrap_or_default()));
-    TemplateFiles::new(name.to_owned(), files)
+    files
 }
 
 /// Gives every error a line and a column. Where the exact column is unknown, uses the line's first non-blank character.
 fn with_columns(mut errors: Vec<TemplateError>, sources: &FilesByPath) -> Vec<TemplateError> {
+    errors.truncate(MAX_FINDINGS);
     for error in errors.iter_mut().filter(|error| error.column == 0) {
         let Some(source) = sources.get(&error.file) else { continue };
         error.line = error.line.max(1);

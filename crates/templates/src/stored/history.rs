@@ -73,7 +73,9 @@ impl StoredTemplates {
         let Some(version) = self.vault.get::<TemplateVersion>(version_key(owner, entry)).await? else {
             return Ok(None);
         };
-        let catalog = self.compiled.load(&entry.version, async { Ok(Some(version.clone().into_compiled_files())) });
+        let catalog = self
+            .compiled
+            .load(&owner.tenant, &entry.version, async { Ok(Some(version.clone().into_compiled_files())) });
         let catalog = catalog.await?.ok_or_else(|| StoreError::Corrupt("a stored template does not compile".into()))?;
         Ok(Some(Draft { version, catalog }))
     }

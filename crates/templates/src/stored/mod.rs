@@ -1,16 +1,15 @@
 //! Templates that tenants store through the API: drafts, published versions and their history.
 //!
 //! A version is immutable and complete: it holds every shared file that it uses. Once compiled, it is a
-//! [`TemplateCatalog`] with one template, so rendering, previews and the lint treat it like any other.
+//! [`TemplateCatalog`] with one template. Compiling, linting and rendering it happen in the sandbox.
 
 mod authoring;
 mod compiled_cache;
-mod draft;
+pub(crate) mod draft;
 mod history;
 mod listing;
-#[cfg(test)]
-mod metering_tests;
 mod record;
+pub(crate) mod sandboxed;
 mod warnings;
 
 use std::collections::HashMap;
@@ -24,12 +23,12 @@ use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::installation::InstallationStore;
 use belfry_domain::Key;
-use tokio::sync::watch;
+use belfry_sandbox::Sandbox;
+use tokio::sync::{Semaphore, watch};
 
 use crate::files::TemplateFiles;
 use crate::folder::is_valid_template_name;
 use crate::{TemplateCatalog, TemplateImportError};
-use authoring::AuthoringLimiter;
 use compiled_cache::CompiledCache;
 use record::LivePointer;
 
@@ -59,7 +58,8 @@ pub struct StoredTemplates {
     compiled: CompiledCache,
     /// When this node last stored the snapshot of each version.
     snapshot_times: Mutex<HashMap<String, MonotonicTime>>,
-    authoring: AuthoringLimiter,
+    sandbox: Sandbox,
+    lint_permits: Arc<Semaphore>,
 }
 
 impl StoredTemplates {
@@ -70,6 +70,7 @@ impl StoredTemplates {
         vault: Arc<Vault>,
         installation: Arc<dyn InstallationStore>,
         clock: Arc<dyn Clock>,
+        sandbox: Sandbox,
     ) -> Arc<Self> {
         Arc::new(Self {
             pointers: DocumentCache::new("template", MAX_CACHED_POINTERS, vault.clone(), clock.clone()),
@@ -77,10 +78,16 @@ impl StoredTemplates {
             installation,
             clock,
             folder,
-            compiled: CompiledCache::default(),
+            compiled: CompiledCache::new(sandbox.clone()),
             snapshot_times: Mutex::default(),
-            authoring: AuthoringLimiter::default(),
+            sandbox,
+            lint_permits: Arc::new(Semaphore::new(authoring::MAX_CONCURRENT_LINTS)),
         })
+    }
+
+    #[must_use]
+    pub const fn sandbox(&self) -> &Sandbox {
+        &self.sandbox
     }
 
     /// Returns the catalog of folder and built-in templates, which apply where an owner has published none.
@@ -114,7 +121,7 @@ impl StoredTemplates {
         // Box the load, so that this method's future stays small for the common case of a cached version.
         let catalog = match self.compiled.get(&live.version) {
             Some(catalog) => Some(catalog),
-            None => Box::pin(self.compiled.load(&live.version, load_files)).await?,
+            None => Box::pin(self.compiled.load(&owner.tenant, &live.version, load_files)).await?,
         };
         let catalog = catalog.ok_or_else(|| StoreError::Unavailable("a template was deleted while in use".into()))?;
         self.store_snapshot(&catalog, &live.version).await?;
@@ -126,7 +133,7 @@ impl StoredTemplates {
     ///
     /// # Errors
     /// [`StoreError`], also if compiling timed out.
-    pub async fn frozen(&self, version: &str) -> Result<Option<Arc<TemplateCatalog>>> {
+    pub async fn frozen(&self, tenant: &str, version: &str) -> Result<Option<Arc<TemplateCatalog>>> {
         let folder = self.folder();
         if folder.has_version(version) {
             return Ok(Some(folder));
@@ -141,7 +148,7 @@ impl StoredTemplates {
                 files => Ok(files.unwrap_or_default()),
             }
         };
-        Box::pin(self.compiled.load(version, load_files)).await
+        Box::pin(self.compiled.load(tenant, version, load_files)).await
     }
 
     /// Stores a snapshot of a version, from which workers render. This must happen before a notification is accepted

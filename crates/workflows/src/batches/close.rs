@@ -4,6 +4,8 @@
 
 use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, decide_item};
 use belfry_domain::{Key, UnixMs};
+use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::Batch;
 use crate::WorkflowService;
@@ -18,6 +20,8 @@ impl WorkflowService {
             let batched_status = RunStatus::Batched { batch: record.value.id };
             items.retain(|item| item.state().status == batched_status);
             self.load_condition_inputs_of_all(&mut items).await?;
+            let decisions: Vec<_> = items.into_iter().map(|item| self.decide_item(record.value.step, item)).collect();
+            let items = stream::iter(decisions).buffered(MAX_CONCURRENT_RENDERS).try_collect().await?;
             if self.records.commit_all(vec![self.plan_close(&record, items, restored_at)]).await? {
                 return Ok(());
             }
@@ -29,19 +33,27 @@ impl WorkflowService {
         Err(contention_error())
     }
 
+    async fn decide_item(&self, step: u8, item: ActiveRun) -> Result<(ActiveRun, ItemDecision)> {
+        if item.is_cancelled() {
+            return Ok((item, ItemDecision::Cancelled));
+        }
+        let decision = self
+            .evaluate_for_run(&item, |evaluator| decide_item(&item.trigger.workflow, step, item.state(), evaluator))
+            .await?;
+        Ok((item, decision))
+    }
+
     /// Builds the transaction that closes the batch. If no item is kept, it creates no continuation run.
-    fn plan_close(&self, record: &Tracked<Batch>, items: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Change {
+    fn plan_close(
+        &self,
+        record: &Tracked<Batch>,
+        items: Vec<(ActiveRun, ItemDecision)>,
+        restored_at: Option<UnixMs>,
+    ) -> Change {
         let (batch, now) = (&record.value, self.now());
         let (mut change, mut included_items) = (Change::default(), Vec::new());
         change.delete(record, |_| Index::default());
-        for mut item in items {
-            let decision = if item.is_cancelled() {
-                ItemDecision::Cancelled
-            } else {
-                item.with_evaluator(|evaluator| {
-                    decide_item(&item.trigger.workflow, batch.step, item.state(), evaluator)
-                })
-            };
+        for (mut item, decision) in items {
             item.record.value.state.leave_batch(decision, now);
             self.put_run(&mut change, &mut item, now);
             if decision == ItemDecision::Keep {

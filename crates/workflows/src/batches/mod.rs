@@ -9,8 +9,8 @@ mod close;
 mod join;
 
 use belfry_core::ports::workflows::Due;
-use belfry_domain::UnixMs;
 use belfry_domain::workflow::{BatchId, RunId};
+use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::WorkflowService;
@@ -34,6 +34,10 @@ pub(crate) struct Batch {
 impl JsonRecord for Batch {}
 
 impl Batch {
+    pub fn first_item(&self) -> Option<Key> {
+        self.items.first().map(|(run, _)| run.0)
+    }
+
     fn is_full(&self, max_items: u16) -> bool {
         self.items.len() >= usize::from(max_items)
             || self.items.iter().map(|(_, size)| size).sum::<usize>() >= MAX_BATCH_DATA_BYTES

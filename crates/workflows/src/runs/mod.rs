@@ -1,6 +1,7 @@
 //! Runs: executions of a workflow, each for one recipient.
 
 mod dead_letters;
+mod decisions;
 mod encoding;
 mod erasure;
 pub(crate) mod events;

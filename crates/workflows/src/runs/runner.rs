@@ -3,16 +3,15 @@
 //! has no further effect.
 
 use belfry_core::ports::workflows::{CommitResult, Due};
-use belfry_domain::workflow::{
-    ActionResult, Evaluator, NextAction, RunEnd, RunError, RunFacts, RunState, StepOutcome, Workflow, next_action,
-};
+use belfry_domain::workflow::{ActionResult, NextAction, RunEnd, RunError, StepOutcome};
 use belfry_domain::{Lane, UnixMs};
-use belfry_templates::conditions::{RunEvaluator, RunVariables};
+use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
+use belfry_service::background::TENANT_ROUND_BUDGET;
 use futures::future::try_join_all;
-use serde_json::json;
+use futures::{StreamExt as _, stream};
 
 use super::record::{ActiveRun, Run, run_queue};
-use super::sends::{PendingSend, items_json};
+use super::sends::PendingSend;
 use crate::records::{Change, Index, Result};
 use crate::{WORK_LEASE, WorkflowService};
 
@@ -20,51 +19,31 @@ use crate::{WORK_LEASE, WorkflowService};
 /// one run per round can join a given batch.
 const MAX_ROUNDS: usize = 512;
 
-impl ActiveRun {
-    /// Calls `evaluate` with an evaluator for the run's variables.
-    pub(crate) fn with_evaluator<T>(&self, evaluate: impl FnOnce(&dyn Evaluator) -> T) -> T {
-        let recipient = self.trigger.workflow.reads_recipient().then(|| {
-            let profile = self.profile.clone().unwrap_or_default();
-            json!({
-                "id": self.recipient(),
-                "locale": profile.locale,
-                "time_zone": profile.time_zone,
-                "attributes": profile.attributes,
-            })
-            .to_string()
-        });
-        let items = (!self.items.is_empty()).then(|| items_json(&self.items));
-        let content = &self.trigger.content;
-        evaluate(&RunEvaluator::new(&RunVariables {
-            data: &content.data,
-            recipient: recipient.as_deref(),
-            actor: content.actor.as_deref(),
-            brand: content.brand_id(),
-            items: items.as_deref(),
-        }))
-    }
-
-    /// Advances `state` through the steps that need no I/O, and returns the run's next action.
-    fn decide<'w>(&self, workflow: &'w Workflow, state: &mut RunState, now: UnixMs) -> NextAction<'w> {
-        self.with_evaluator(|evaluator| {
-            let facts = RunFacts {
-                tenant: &self.trigger.state.tenant,
-                environment: &self.trigger.state.environment,
-                run_id: self.id(),
-                recipient: self.recipient(),
-                brand: self.trigger.content.brand_id(),
-                zone: self.profile.as_ref().and_then(|profile| profile.time_zone.as_deref()),
-                evaluator,
-            };
-            next_action(workflow, state, &facts, now)
-        })
-    }
-}
-
 impl WorkflowService {
     /// Advances runs that this worker has leased until each waits or ends. Returns the lanes of the new deliveries.
     /// Store errors are reported, and the runs are resumed again when their lease expires.
-    pub(crate) async fn resume(&self, runs: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Vec<Lane> {
+    pub(crate) async fn resume(&self, mut runs: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Vec<Lane> {
+        let mut lanes = Vec::new();
+        let lease_ends_at = self.records.clock.monotonic() + WORK_LEASE;
+        // Slow runs advance in small groups, each of which stores its progress. Those that are left when the lease ends
+        // are read again, because they may have been cancelled or taken by another worker.
+        while let Some(run) = runs.first()
+            && self.records.clock.monotonic() < lease_ends_at
+        {
+            let group_size = self.runs_within_budget(&run.trigger.state.tenant);
+            let later_runs = runs.split_off(runs.len().min(group_size.into()));
+            lanes.extend(self.resume_together(runs, restored_at).await);
+            runs = later_runs;
+        }
+        lanes
+    }
+
+    /// Returns how many of the tenant's runs may take a step together, given what its templates and conditions cost.
+    pub(crate) fn runs_within_budget(&self, tenant: &str) -> u16 {
+        self.deps.intake.sandbox().jobs_within(tenant, TENANT_ROUND_BUDGET)
+    }
+
+    async fn resume_together(&self, runs: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Vec<Lane> {
         let preparations: Vec<_> = runs.into_iter().map(|run| self.prepare_run(run, restored_at)).collect();
         let mut runs = Vec::with_capacity(preparations.len());
         for prepared in futures::future::join_all(preparations).await {
@@ -158,7 +137,9 @@ impl WorkflowService {
         let (workflow, now) = (run.trigger.workflow.clone(), self.now());
         let (mut state, mut is_last_send_recovered) = (run.state().clone(), false);
         loop {
-            match run.decide(&workflow, &mut state, now) {
+            let (next_state, action) = self.decide(run, &workflow, &state, now).await?;
+            state = next_state;
+            match action {
                 NextAction::Throttle(_) => state.apply(ActionResult::Reserved, now),
                 NextAction::Send(send) => {
                     if self.notification_exists(&run.trigger.state.owner(), send.id).await? {
@@ -203,9 +184,13 @@ impl WorkflowService {
         let now = self.now();
         let (mut sends, mut throttles, mut joins) = (Vec::new(), Vec::new(), Vec::new());
         let (mut changes, mut saved_runs) = (Vec::new(), Vec::new());
-        for mut run in runs {
-            let (workflow, mut state) = (run.trigger.workflow.clone(), run.state().clone());
-            let action = run.decide(&workflow, &mut state, now);
+        let workflows: Vec<_> = runs.iter().map(|run| run.trigger.workflow.clone()).collect();
+        let decisions: Vec<_> =
+            runs.iter().zip(&workflows).map(|(run, workflow)| self.decide(run, workflow, run.state(), now)).collect();
+        let decisions: Vec<_> = stream::iter(decisions).buffered(MAX_CONCURRENT_RENDERS).collect().await;
+        for (mut run, decision) in runs.into_iter().zip(decisions) {
+            // The sandbox has reported why it could not run. The run is resumed when its lease expires.
+            let Ok((state, action)) = decision else { continue };
             run.record.value.state = state;
             match action {
                 NextAction::Send(send) => sends.push(PendingSend { run, step: send.step, id: send.id }),

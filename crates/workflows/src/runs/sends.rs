@@ -12,6 +12,7 @@ use belfry_domain::{Lane, NotificationId, UnixMs};
 use belfry_service::accept::Candidate;
 use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::channels::is_missing_address;
+use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
@@ -20,6 +21,7 @@ use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
 use belfry_service::request::json::{Node, Value, parse};
 use futures::future::join_all;
+use futures::{StreamExt as _, stream};
 use serde_json::json;
 
 use super::record::ActiveRun;
@@ -69,17 +71,15 @@ pub(crate) struct StepRequest<'a> {
 }
 
 impl StepRequest<'_> {
-    /// Builds the request and passes it to `validate`. If the recipient has an address on only some of the step's
+    /// Builds the request and passes its JSON to `validate`. If the recipient has an address on only some of the step's
     /// channels, the request is built again without the others.
-    pub fn validate_with<T>(&self, validate: impl Fn(&Node<'_>) -> T, problems_of: fn(&T) -> &[FieldProblem]) -> T {
-        let validate_for = |channels: &[&String]| {
-            let request = self.to_json(channels);
-            // The request is built from valid JSON, so parsing should not fail. Validation rejects the `null` fallback.
-            let node = parse(request.as_bytes()).unwrap_or(Node { raw: "null", value: Value::Null });
-            validate(&node)
-        };
+    pub async fn validate_with<T, F: Future<Output = T>>(
+        &self,
+        validate: impl Fn(String) -> F,
+        problems_of: fn(&T) -> &[FieldProblem],
+    ) -> T {
         let all_channels: Vec<&String> = self.send.channels.iter().collect();
-        let validation_result = validate_for(&all_channels);
+        let validation_result = validate(self.to_json(&all_channels)).await;
         let unaddressable_indexes: Vec<usize> =
             (problems_of(&validation_result).iter().filter(|problem| is_missing_address(problem)))
                 .filter_map(|problem| problem.pointer.strip_prefix("/channels/")?.parse().ok())
@@ -87,9 +87,10 @@ impl StepRequest<'_> {
         if unaddressable_indexes.is_empty() || unaddressable_indexes.len() == all_channels.len() {
             return validation_result;
         }
-        let usable_channels =
-            all_channels.into_iter().enumerate().filter(|(index, _)| !unaddressable_indexes.contains(index));
-        validate_for(&usable_channels.map(|(_, channel)| channel).collect::<Vec<_>>())
+        let usable_channels: Vec<&String> = (all_channels.into_iter().enumerate())
+            .filter_map(|(index, channel)| (!unaddressable_indexes.contains(&index)).then_some(channel))
+            .collect();
+        validate(self.to_json(&usable_channels)).await
     }
 
     /// Builds the request by concatenating JSON text, because parsing the data could round its numbers.
@@ -112,6 +113,11 @@ impl StepRequest<'_> {
         let members: Vec<String> = members.iter().map(|(name, json)| format!("\"{name}\":{json}")).collect();
         format!("{{{}}}", members.join(","))
     }
+}
+
+/// Parses a step's request. It is built from valid JSON, so this should not fail. Validation rejects the `null` fallback.
+pub(crate) fn parse_step_request(json: &str) -> Node<'_> {
+    parse(json.as_bytes()).unwrap_or(Node { raw: "null", value: Value::Null })
 }
 
 impl WorkflowService {
@@ -154,13 +160,16 @@ impl WorkflowService {
             inputs => inputs?,
         };
         let (mut candidates, mut valid_sends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
-        for (index, send) in sends.into_iter().enumerate() {
+        let prepare =
+            |send: PendingSend| async { (self.prepare_send(&caller, &recipients, &templates, &send).await, send) };
+        let mut preparations = stream::iter(sends).map(prepare).buffered(MAX_CONCURRENT_RENDERS).enumerate();
+        while let Some((index, (candidate, send))) = preparations.next().await {
             // Yield regularly: preparing all these sends takes as long as serving many API requests, and sockets may
             // not be polled until this task yields.
             if (index + 1) % SENDS_BETWEEN_YIELDS == 0 {
                 tokio::task::yield_now().await;
             }
-            let Some(candidate) = self.prepare_send(&caller, &recipients, &templates, &send) else { continue };
+            let Some(candidate) = candidate else { continue };
             if candidate.problems().is_empty() {
                 valid_sends.push((send, candidate.lanes()));
                 candidates.push(candidate);
@@ -225,7 +234,7 @@ impl WorkflowService {
     }
 
     /// Builds and validates the step's notification request. Returns `None` if the step is not a `send` step.
-    fn prepare_send(
+    async fn prepare_send(
         &self,
         caller: &Caller,
         recipients: &StoredRecipients,
@@ -243,12 +252,12 @@ impl WorkflowService {
         let brands: LoadedBrands = content.brand.clone().into_iter().collect();
         let context = RequestContext { caller, recipients, brands: &brands, templates };
         let origin =
-            WorkflowOrigin { name: run.trigger.state.workflow.clone(), run: run.id(), step: step_name.to_owned() };
+            &WorkflowOrigin { name: run.trigger.state.workflow.clone(), run: run.id(), step: step_name.to_owned() };
         let traceparent = content.traceparent.as_deref();
-        Some(request.validate_with(
-            |node| self.deps.intake.prepare_step(pending.id, &origin, context, traceparent, node),
-            Candidate::problems,
-        ))
+        let prepare = |json: String| async move {
+            self.deps.intake.prepare_step(pending.id, origin, context, traceparent, &parse_step_request(&json)).await
+        };
+        Some(request.validate_with(prepare, Candidate::problems).await)
     }
 
     /// Records the result of a step whose notification id is already taken by a different request. Usually this step

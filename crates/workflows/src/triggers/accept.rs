@@ -9,6 +9,7 @@ use belfry_core::ports::StoreError;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::workflow::{TriggerId, Workflow, check_trigger};
 use belfry_domain::{Key, UnixMs};
+use belfry_sandbox::{Purpose, Requester};
 use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::canonical::fingerprint;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
@@ -17,7 +18,7 @@ use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::Node;
 use belfry_service::workflows::TriggerTarget;
-use belfry_templates::conditions::{RunEvaluator, RunVariables};
+use belfry_templates::conditions::RunVariables;
 
 use super::audience::SkippedRecipients;
 use super::record::{Phase, Program, TriggerContent, TriggerState, content_key};
@@ -159,7 +160,7 @@ impl WorkflowService {
         };
         let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();
         let templates = self.load_templates(caller, template_names).await?;
-        let problems = self.check_steps(caller, &workflow, &content, &templates);
+        let problems = self.check_steps(caller, &workflow, &content, &templates).await;
         if !problems.is_empty() {
             return Ok(Err(TriggerOutcome::Refused(problems)));
         }
@@ -187,7 +188,7 @@ impl WorkflowService {
     }
 
     /// Returns the problems that every run would have with the trigger's data, each naming its step.
-    fn check_steps(
+    async fn check_steps(
         &self,
         caller: &Caller,
         workflow: &Workflow,
@@ -195,23 +196,32 @@ impl WorkflowService {
         templates: &LoadedTemplates,
     ) -> Vec<FieldProblem> {
         let now = self.now();
-        let evaluator = RunEvaluator::new(&RunVariables {
+        let variables = RunVariables {
             data: &content.data,
             recipient: None,
             actor: content.actor.as_deref(),
             brand: content.brand_id(),
             items: None,
-        });
-        let sends = match check_trigger(workflow, &evaluator, now) {
-            Ok(sends) => sends,
-            Err(error) => return vec![FieldProblem::new("/data", error.to_string())],
+        };
+        let requester = Requester::new(&caller.tenant, Purpose::Accept);
+        let checked =
+            self.evaluate(requester, workflow, &variables, |evaluator| check_trigger(workflow, evaluator, now));
+        let sends = match checked.await {
+            Ok(Ok(sends)) => sends,
+            Ok(Err(error)) => return vec![FieldProblem::new("/data", error.to_string())],
+            Err(error) => {
+                return vec![FieldProblem {
+                    timed_out: true,
+                    ..FieldProblem::new("", format!("an expression {error}"))
+                }];
+            }
         };
         let (recipients, brands): (_, LoadedBrands) =
             (StoredRecipients::default(), content.brand.clone().into_iter().collect());
         let context = RequestContext { caller, recipients: &recipients, brands: &brands, templates };
         let mut problems = Vec::new();
         for possible_send in sends {
-            for problem in self.check_send(context, content, possible_send.send) {
+            for problem in self.check_send(context, content, possible_send.send).await {
                 problems.push(match content.program {
                     Program::Workflow { .. } => {
                         problem_in_step(problem, possible_send.name, possible_send.send.follows_batch)

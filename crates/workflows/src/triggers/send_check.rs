@@ -15,7 +15,7 @@ use belfry_service::request::fields::FieldProblem;
 
 use super::record::TriggerContent;
 use crate::WorkflowService;
-use crate::runs::sends::{StepRequest, item_json};
+use crate::runs::sends::{StepRequest, item_json, parse_step_request};
 
 /// A recipient with addresses on the [`BASIC_CHANNELS`].
 const BASIC_SAMPLE_RECIPIENT: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567"}"#;
@@ -26,7 +26,7 @@ const FULL_SAMPLE_RECIPIENT: &str = r#"{"recipient":"sample","email":"sample@exa
 
 impl WorkflowService {
     /// Returns the problems that runs would have with the step's notification.
-    pub(super) fn check_send(
+    pub(super) async fn check_send(
         &self,
         context: RequestContext<'_>,
         content: &TriggerContent,
@@ -35,7 +35,7 @@ impl WorkflowService {
         let intake = &self.deps.intake;
         let items = send.follows_batch.then(|| (format!("[{}]", item_json(content, self.now())), 1));
         let request = StepRequest { content, send, to: BASIC_SAMPLE_RECIPIENT.to_owned(), items: items.clone() };
-        let mut problems = request.validate_with(|node| intake.validate(context, node), Vec::as_slice);
+        let mut problems = self.validate_step(context, &request).await;
         problems.retain(|problem| !is_missing_address(problem));
         let policy = (intake.deps().policy)();
         let channels = unchecked_channels(send, &policy);
@@ -47,11 +47,17 @@ impl WorkflowService {
         let (send, recipients) = (SendStep { channels, ..send.clone() }, sample_recipient_with_devices());
         let context = RequestContext { recipients: &recipients, ..context };
         let request = StepRequest { content, send: &send, to: FULL_SAMPLE_RECIPIENT.to_owned(), items };
-        let mut problems = request.validate_with(|node| intake.validate(context, node), Vec::as_slice);
+        let mut problems = self.validate_step(context, &request).await;
         // Keep only timeouts and problems with the data. Other problems may concern channels on which no recipient has
         // an address.
         problems.retain(|problem| problem.timed_out || problem.pointer.starts_with("/data"));
         problems
+    }
+
+    async fn validate_step(&self, context: RequestContext<'_>, request: &StepRequest<'_>) -> Vec<FieldProblem> {
+        let validate =
+            |json: String| async move { self.deps.intake.validate(context, &parse_step_request(&json)).await };
+        request.validate_with(validate, Vec::as_slice).await
     }
 }
 

@@ -1,0 +1,81 @@
+//! Applies the workflow rules to a run, with its expressions evaluated where they belong.
+
+use belfry_core::ports::StoreError;
+use belfry_domain::UnixMs;
+use belfry_domain::workflow::{Evaluator, NextAction, RunFacts, RunState, Workflow, next_action};
+use belfry_sandbox::{JobError, Purpose, Requester};
+use belfry_templates::conditions::{RunEvaluator, RunVariables, evaluate_in_sandbox};
+use serde_json::json;
+
+use super::record::ActiveRun;
+use super::sends::items_json;
+use crate::WorkflowService;
+use crate::records::Result;
+
+impl WorkflowService {
+    /// Calls the pure function `decide` with an evaluator. Only the operator's own workflows are evaluated in this
+    /// process.
+    pub(crate) async fn evaluate<T>(
+        &self,
+        requester: Requester<'_>,
+        workflow: &Workflow,
+        variables: &RunVariables<'_>,
+        decide: impl Fn(&dyn Evaluator) -> T,
+    ) -> std::result::Result<T, JobError> {
+        if self.deps.definitions.folder().get(&workflow.name).is_some_and(|own| own.version == workflow.version) {
+            return Ok(decide(&RunEvaluator::new(variables)));
+        }
+        evaluate_in_sandbox(self.deps.intake.sandbox(), requester, variables, decide).await
+    }
+
+    /// Like [`Self::evaluate`], with the run's variables.
+    pub(crate) async fn evaluate_for_run<T>(&self, run: &ActiveRun, decide: impl Fn(&dyn Evaluator) -> T) -> Result<T> {
+        let recipient = run.trigger.workflow.reads_recipient().then(|| {
+            let profile = run.profile.clone().unwrap_or_default();
+            json!({
+                "id": run.recipient(),
+                "locale": profile.locale,
+                "time_zone": profile.time_zone,
+                "attributes": profile.attributes,
+            })
+            .to_string()
+        });
+        let items = (!run.items.is_empty()).then(|| items_json(&run.items));
+        let content = &run.trigger.content;
+        let variables = RunVariables {
+            data: &content.data,
+            recipient: recipient.as_deref(),
+            actor: content.actor.as_deref(),
+            brand: content.brand_id(),
+            items: items.as_deref(),
+        };
+        let requester = Requester::new(&run.trigger.state.tenant, Purpose::Background);
+        let decision = self.evaluate(requester, &run.trigger.workflow, &variables, decide).await;
+        decision.map_err(|error| StoreError::Unavailable(format!("an expression {error}")))
+    }
+
+    /// Advances `state` through the steps that have no side effect. Returns the new state and the run's next action.
+    pub(super) async fn decide<'w>(
+        &self,
+        run: &ActiveRun,
+        workflow: &'w Workflow,
+        state: &RunState,
+        now: UnixMs,
+    ) -> Result<(RunState, NextAction<'w>)> {
+        self.evaluate_for_run(run, |evaluator| {
+            let facts = RunFacts {
+                tenant: &run.trigger.state.tenant,
+                environment: &run.trigger.state.environment,
+                run_id: run.id(),
+                recipient: run.recipient(),
+                brand: run.trigger.content.brand_id(),
+                zone: run.profile.as_ref().and_then(|profile| profile.time_zone.as_deref()),
+                evaluator,
+            };
+            let mut state = state.clone();
+            let action = next_action(workflow, &mut state, &facts, now);
+            (state, action)
+        })
+        .await
+    }
+}
