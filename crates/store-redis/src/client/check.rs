@@ -82,7 +82,7 @@ async fn check_node(
         ));
     }
     let Some(hash_tag) = primaries.hash_tag_for_node(index) else { return findings };
-    if let Err(error) = test_write(servers, node, &hash_tag, deadline).await {
+    if let Err(error) = test_write(node, &hash_tag, deadline).await {
         servers.handle_error(&error, node);
         findings.push(new_finding("writes", error.to_string()));
         return findings;
@@ -109,8 +109,9 @@ pub(super) async fn refused_commands(servers: &ServerMap, deadline: Instant) -> 
     let mut problems = Vec::new();
     for (index, node) in primaries.nodes.iter().enumerate() {
         let Some(hash_tag) = primaries.hash_tag_for_node(index) else { continue };
-        let refusals =
-            commands::find_refused_commands(node, &probe_key(servers, &hash_tag), deadline).await.unwrap_or_default();
+        let refusals = commands::find_refused_commands(node, &node.server.probe_key(&hash_tag), deadline)
+            .await
+            .unwrap_or_default();
         problems.extend(refusals.into_iter().map(|problem| format!("Redis at {}: {problem}", node.server.address)));
     }
     problems
@@ -137,19 +138,10 @@ async fn node_limitations(servers: &ServerMap, node: &RedisNode, deadline: Insta
     notes
 }
 
-fn probe_key(servers: &ServerMap, hash_tag: &[u8]) -> Vec<u8> {
-    [servers.settings.prefix.as_bytes(), b":{", hash_tag, b"}:checked"].concat()
-}
-
 /// Checks that the server accepts a write. Uses a script, as all real writes do.
-async fn test_write(
-    servers: &ServerMap,
-    node: &RedisNode,
-    hash_tag: &[u8],
-    deadline: Instant,
-) -> Result<(), RedisErrorKind> {
+async fn test_write(node: &RedisNode, hash_tag: &[u8], deadline: Instant) -> Result<(), RedisErrorKind> {
     const WRITE_SCRIPT: &str = "return redis.call('SET', KEYS[1], ARGV[1], 'PX', 60000)";
-    let command = redis::cmd("EVAL").arg(WRITE_SCRIPT).arg(1).arg(probe_key(servers, hash_tag)).arg(1).to_owned();
+    let command = redis::cmd("EVAL").arg(WRITE_SCRIPT).arg(1).arg(node.server.probe_key(hash_tag)).arg(1).to_owned();
     match node.query(command, deadline).await.map_err(|error| error.resolve_script_line(WRITE_SCRIPT))? {
         Value::Okay => Ok(()),
         _ => Err(RedisErrorKind::Other("ERR".into())),

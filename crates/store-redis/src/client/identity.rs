@@ -42,6 +42,7 @@ pub(super) async fn info_field(
 /// The server is unavailable.
 pub(super) async fn identify(
     connection: &Connection,
+    key: &[u8],
     known_id: &str,
     deadline: Instant,
 ) -> Result<String, RedisErrorKind> {
@@ -49,8 +50,8 @@ pub(super) async fn identify(
         return Ok(run_id);
     }
     if let Some(hash) = known_id.strip_prefix(MARKER_PREFIX) {
-        match connection.query(redis::cmd("EVALSHA").arg(hash).arg(0), deadline).await {
-            Ok(_) => return Ok(known_id.to_owned()),
+        match run_marker(connection, "EVALSHA", hash, key, deadline).await {
+            Ok(()) => return Ok(known_id.to_owned()),
             Err(RedisErrorKind::NoScript) => {}
             Err(error) => return Err(error),
         }
@@ -59,8 +60,25 @@ pub(super) async fn identify(
     let server_time: Vec<String> = redis::from_redis_value(connection.query(&redis::cmd("TIME"), deadline).await?)
         .map_err(|_| RedisErrorKind::Other("ERR".into()))?;
     let marker_script = format!("return 'belfry {}'", server_time.join(" "));
-    connection.query(redis::cmd("EVAL").arg(&marker_script).arg(0), deadline).await?;
+    run_marker(connection, "EVAL", &marker_script, key, deadline).await?;
     Ok(format!("{MARKER_PREFIX}{}", redis::Script::new(&marker_script).get_hash()))
+}
+
+/// Runs a marker script with a key, which some services require of every script. A Cluster node that does not serve the
+/// key is asked again without it, because it may have no slots at all.
+async fn run_marker(
+    connection: &Connection,
+    command: &str,
+    script: &str,
+    key: &[u8],
+    deadline: Instant,
+) -> Result<(), RedisErrorKind> {
+    match connection.query(redis::cmd(command).arg(script).arg(1).arg(key), deadline).await {
+        Err(RedisErrorKind::Moved { .. } | RedisErrorKind::Ask | RedisErrorKind::ClusterDown) => {
+            connection.query(redis::cmd(command).arg(script).arg(0), deadline).await.map(drop)
+        }
+        result => result.map(drop),
+    }
 }
 
 /// Whether an id from [`identify`] relies on a marker script.

@@ -1,6 +1,7 @@
 //! The Redis connection layer: finds the server for a shard, runs calls with a timeout, and waits for the configured
 //! durability before returning. Handles scripts, keys and replies without interpreting them.
 
+use std::fmt::Display;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -26,6 +27,7 @@ mod identity;
 mod memory;
 mod node;
 mod persistence;
+mod scripting;
 mod sentinel;
 mod settings;
 mod slot;
@@ -154,10 +156,10 @@ impl RedisClient {
         Ok(Self { servers: Opaque::new(Arc::new(servers)), tasks: Mutex::default() })
     }
 
-    /// Connects and checks that every primary can provide the configured durability.
+    /// Connects and checks that every primary can run scripts and provide the configured durability.
     ///
     /// # Errors
-    /// A primary cannot provide it or is unreachable.
+    /// A primary is unsuitable or is unreachable.
     pub async fn open(settings: RedisClientSettings) -> Result<Self, StoreError> {
         Self::connect(settings).await.map_err(|failure| failure.error)
     }
@@ -172,10 +174,9 @@ impl RedisClient {
         client.ensure_topology_watch();
         let is_transient = |failure: &RedisErrorKind| failure.recovery_action() != RecoveryAction::NeedsOperator;
         let primaries = client.servers.primaries(deadline).await;
-        for node in primaries
-            .map_err(|failure| RedisConnectError { transient: is_transient(&failure), error: failure.into() })?
-            .nodes
-        {
+        let primaries = primaries
+            .map_err(|failure| RedisConnectError { transient: is_transient(&failure), error: failure.into() })?;
+        for (index, node) in primaries.nodes.iter().enumerate() {
             let check_result = match node.durability_method(deadline).await {
                 // A server that is loading its data or has lost its disk accepts connections but serves no commands.
                 Ok(_) => node.query(redis::cmd("PING"), deadline).await.map(|_| ()),
@@ -185,6 +186,14 @@ impl RedisClient {
                 transient: is_transient(&failure),
                 error: unavailable_at(&node.server.address, &failure),
             })?;
+            if let Some(hash_tag) = primaries.hash_tag_for_node(index)
+                && let Some(refusal) = scripting::find_refusal(node, &hash_tag, deadline).await
+            {
+                return Err(RedisConnectError {
+                    error: unavailable_at(&node.server.address, &refusal),
+                    transient: false,
+                });
+            }
         }
         Ok(client)
     }
@@ -379,6 +388,6 @@ impl RedisClient {
     }
 }
 
-fn unavailable_at(address: &Address, failure: &RedisErrorKind) -> StoreError {
+fn unavailable_at(address: &Address, failure: &impl Display) -> StoreError {
     StoreError::Unavailable(format!("Redis at {address}: {failure}"))
 }

@@ -133,6 +133,11 @@ impl LazyConnection {
 }
 
 impl ServerContext {
+    /// Returns the key that checks use in a hash tag's slot.
+    pub(super) fn probe_key(&self, hash_tag: &[u8]) -> Vec<u8> {
+        [self.prefix.as_bytes(), b":{", hash_tag, b"}:checked"].concat()
+    }
+
     async fn connect(&self, deadline: Instant) -> Result<OpenConnection, RedisErrorKind> {
         let connection = self.dialer.connect(&self.address, deadline).await?;
         if self.verify_primary {
@@ -156,7 +161,7 @@ impl ServerContext {
         known_id: &str,
         deadline: Instant,
     ) -> Result<String, RedisErrorKind> {
-        let id = identity::identify(connection, known_id, deadline).await?;
+        let id = identity::identify(connection, &self.probe_key(b"0"), known_id, deadline).await?;
         let is_marker = identity::is_marker(&id);
         let was_marker = self.uses_marker.swap(is_marker, Ordering::SeqCst);
         if is_marker && !was_marker {

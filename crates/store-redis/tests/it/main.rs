@@ -18,6 +18,7 @@ mod partial_outage;
 mod permissions;
 mod restore_hold;
 mod script_client;
+mod scripting;
 mod search_index;
 mod tls;
 mod tombstones;

@@ -102,6 +102,22 @@ async fn the_store_works_without_the_info_command_and_reports_its_limitations() 
     assert!(store.server_problems().await.concat().contains("maxmemory-policy is allkeys-lru"));
 }
 
+/// ElastiCache Serverless refuses a script without keys. Without `INFO`, the marker script runs too.
+#[tokio::test]
+async fn every_script_call_has_a_key() {
+    type SlowlogEntry = (u64, u64, u64, Vec<Vec<u8>>, String, String);
+    let server = RedisServer::start_default();
+    let () = server.query(&["CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "100000"]);
+    let clock = ManualClock::new();
+    let store = open_store(&create_documented_user(&server, &["-info"]), Durability::Ack, &clock).await;
+    exercise_store(store, &clock).await;
+    let entries: Vec<redis::Value> = server.query(&["SLOWLOG", "GET", "-1"]);
+    let commands = entries.into_iter().map(|entry| redis::from_redis_value::<SlowlogEntry>(entry).unwrap().3);
+    let calls: Vec<_> = commands.filter(|command| command[0].starts_with(b"EVAL")).collect();
+    assert!(calls.iter().any(|call| call[1].starts_with(b"return 'belfry")));
+    assert_eq!(calls.iter().find(|call| call[2] == b"0"), None);
+}
+
 #[tokio::test]
 async fn the_documented_permissions_are_enough() {
     let fsync_permissions: &[&str] = &["+config|get", "+command|info"];

@@ -1,0 +1,35 @@
+//! Checks at startup that a server can run Belfry's scripts.
+
+use tokio::time::Instant;
+
+use super::errors::RedisErrorKind;
+use super::node::RedisNode;
+use super::{ScriptCall, WaitFor};
+use crate::script::Script;
+
+/// The first version with script flags.
+const MIN_MAJOR_VERSION: u32 = 7;
+const TEST_SCRIPT: &str = "#!lua flags=no-writes\nreturn struct.pack('>I6', redis.call('TIME')[1])";
+
+/// Returns why the server refuses scripts like Belfry's. An outage is not a refusal. The version only explains a
+/// refusal, because servers may hide it or report one that they merely emulate.
+pub(super) async fn find_refusal(node: &RedisNode, hash_tag: &[u8], deadline: Instant) -> Option<String> {
+    let call = ScriptCall {
+        script: &Script::new("scripting check", &[TEST_SCRIPT]),
+        keys: vec![node.server.probe_key(hash_tag)],
+        args: Vec::new(),
+        wait_for: WaitFor::Executed,
+        generation: None,
+    };
+    match node.run(&call, deadline).await.err()?.resolve_script_line(TEST_SCRIPT) {
+        RedisErrorKind::Other(_) => {}
+        RedisErrorKind::Unsupported(reason) => return Some(reason.to_owned()),
+        error => return error.is_refusal().then(|| error.to_string()),
+    }
+    let version = node.info_field("server", "redis_version", deadline).await.ok().flatten().unwrap_or_default();
+    let cause = match version.split('.').next().and_then(|major| major.parse::<u32>().ok()) {
+        Some(major) if major < MIN_MAJOR_VERSION => format!("version {version} is too old"),
+        _ => "the server refuses Lua scripts that use flags (#!lua), the struct library or TIME".to_owned(),
+    };
+    Some(format!("{cause}. Belfry needs Redis {MIN_MAJOR_VERSION}.0 or later, or Valkey; see docs/redis.md"))
+}

@@ -1,0 +1,51 @@
+//! Servers that cannot run Belfry's scripts.
+
+use belfry_store_redis::client::{Durability, RedisClient};
+use belfry_test_support::redis::server::{RedisOptions, RedisServer};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpListener;
+
+use crate::script_client::client_settings;
+
+async fn permanent_connect_error(url: &str) -> String {
+    let failure = RedisClient::connect(client_settings(url, Durability::Ack)).await.err().unwrap();
+    assert!(!failure.transient, "{failure:?}");
+    failure.error.to_string()
+}
+
+/// Serves one connection as a server without script flags does.
+async fn imitate_old_server(listener: TcpListener, version_line: &str) {
+    let (reader, mut writer) = listener.accept().await.unwrap().0.into_split();
+    let mut lines = BufReader::new(reader).lines();
+    let info = format!("run_id:1\r\n{version_line}");
+    while let Ok(Some(line)) = lines.next_line().await {
+        let reply = match line.as_str() {
+            "PING" => "+PONG",
+            "INFO" => &format!("${}\r\n{info}", info.len()),
+            "EVALSHA" => "-NOSCRIPT No matching script. Please use EVAL.",
+            "EVAL" => "-ERR Error compiling script (new function): user_script:1: unexpected symbol near '#'",
+            _ => continue,
+        };
+        writer.write_all(format!("{reply}\r\n").as_bytes()).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn an_old_server_is_refused_even_if_it_hides_its_version() {
+    for (version_line, cause) in [("redis_version:6.2.6", "version 6.2.6 is too old"), ("", "refuses Lua scripts")] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("redis://{}", listener.local_addr().unwrap());
+        let (error, ()) = tokio::join!(permanent_connect_error(&url), imitate_old_server(listener, version_line));
+        assert!(error.contains(cause) && error.contains("needs Redis 7.0 or later"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_server_without_scripting_is_refused() {
+    for (command, cause) in [("EVALSHA", "not support scripts"), ("EVAL", "command EVAL"), ("TIME", "command TIME")] {
+        let server =
+            RedisServer::start(RedisOptions::default().with_config_line(&format!("rename-command {command} ''")));
+        let error = permanent_connect_error(&server.url()).await;
+        assert!(error.contains(cause), "{error}");
+    }
+}
