@@ -10,6 +10,7 @@ use argon2::password_hash::{PasswordHasher, SaltString};
 use belfry_core::crypto::vault::Document;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
+use belfry_core::ports::documents::DocumentKey;
 use belfry_domain::{UnixMs, hex, sha256};
 use serde::{Deserialize, Serialize};
 
@@ -219,7 +220,9 @@ impl Admin {
         let result = self
             .deps
             .vault
-            .update(document_key("users", "").into(), |users: &mut Option<Users>| update(users.get_or_insert_default()))
+            .update(DocumentKey::from(document_key("users", "")).logged(), |users: &mut Option<Users>| {
+                update(users.get_or_insert_default())
+            })
             .await?;
         self.read_users().await.map(|_| result)
     }

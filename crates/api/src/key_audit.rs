@@ -11,6 +11,7 @@ use belfry_admin::Admin;
 use belfry_admin::logs::{LogKind, LogLine};
 use belfry_admin::users::Session;
 use belfry_core::ports::api_keys::ApiKey;
+use belfry_core::store_deadline;
 
 use crate::problem::Problem;
 use crate::state::{Api, SharedApi};
@@ -32,12 +33,17 @@ impl<'a> PendingAudit<'a> {
     /// Those of [`Api::call_store`].
     pub async fn begin(api: &'a Api, admin: &'a Admin, entry: LogLine) -> Result<Self, Problem> {
         api.call_store("audit", admin.write_log(LogKind::Audit, &entry)).await?;
+        // Each durable write can take a second, if Redis syncs its disk that often.
+        store_deadline::renew();
         Ok(Self { api, admin, entry })
     }
 
     /// Adds the action's status. If this write fails, the entry stays without one, as it would after a crash.
     pub async fn finish(mut self, status: StatusCode) {
         self.entry.status = Some(status.as_u16());
+        if status != StatusCode::SERVICE_UNAVAILABLE {
+            store_deadline::renew();
+        }
         self.api.call_store("audit", self.admin.write_log(LogKind::Audit, &self.entry)).await.ok();
     }
 }

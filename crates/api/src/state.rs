@@ -16,6 +16,7 @@ use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::simulated_failures::FailureInjector;
+use belfry_core::store_deadline;
 use belfry_domain::plural;
 use belfry_service::Services;
 use belfry_service::accept::{Intake, PolicySource};
@@ -103,7 +104,7 @@ pub struct Deps {
 /// Timeouts and concurrency limits of the API.
 #[derive(Clone, Debug)]
 pub struct ApiLimits {
-    /// Time after which a store call counts as unavailable. Below 2 s, so that the caller gets a response within 2 s.
+    /// Total time that a request waits for the store. Below 2 s, so that the caller gets a response within 2 s.
     pub store_deadline: Duration,
     /// Maximum time from the first byte of a request body to its last.
     pub body_deadline: Duration,
@@ -217,8 +218,8 @@ impl Api {
     ) -> impl Future<Output = Result<T, StoreError>> {
         // This is not an `async fn`, because its future would reserve space for `call` twice and be copied with every
         // request.
-        tokio::time::timeout(self.deps.limits.store_deadline, call).map(move |result| {
-            let result = result.unwrap_or_else(|_| Err(self.timeout_error()));
+        store_deadline::run(self.deps.limits.store_deadline, Box::pin(call)).map(move |result| {
+            let result = result.unwrap_or_else(|| Err(self.timeout_error()));
             if let Err(error @ (StoreError::Unavailable(_) | StoreError::Newer(_))) = &result {
                 self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error: error.clone() });
             }

@@ -2,6 +2,11 @@
 
 use crate::ports::StoreError;
 
+/// Why a node with history refuses to work on an empty live store.
+pub const EMPTY_STORE_MESSAGE: &str = "the store is empty, but the history database is in use, so sending could ignore \
+    opt-outs and repeat messages. Stop every node. Then correct the [store] section or history.url, or restore a backup \
+    and run `belfry serve --after-restore`. Without a backup, see docs/history.md#the-live-store-is-lost";
+
 /// The history store's status, as last observed by this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryStatus {

@@ -15,6 +15,7 @@ pub mod pause_cache;
 pub mod policy;
 pub mod ports;
 pub mod simulated_failures;
+pub mod store_deadline;
 pub mod store_rules;
 pub mod stored;
 pub mod system;

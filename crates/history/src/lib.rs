@@ -6,6 +6,7 @@
 
 mod archive;
 mod breaker;
+mod change_log;
 mod expiry;
 pub mod memory;
 mod mover;
@@ -16,6 +17,7 @@ mod store;
 use belfry_core::ports::StoreError;
 
 pub use archive::ArchiveView;
+pub use change_log::{ChangeLog, Replay};
 pub use mover::{MoveOutcome, Mover};
 pub use pairing::{ADOPTION_CODE_PREFIX, Pairing};
 pub use store::{CombinedStore, CombinedStoreDeps, LiveStore, RecordHasher, RecordHashes};

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::changes::{CHANGE_PAGE_SIZE, ChangeEntry, ChangePosition};
 use belfry_core::ports::deliveries::{Owner, find_sms_to};
 use belfry_core::ports::history::{
     AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryIdentity, HistoryPage, HistoryRow,
@@ -32,6 +33,8 @@ struct Tables {
     /// By id and creation time.
     entries: BTreeMap<(NotificationId, UnixMs), StoredEntry>,
     markers: BTreeMap<NotificationId, ErasureMarker>,
+    /// Each entry with its expiry.
+    changes: BTreeMap<ChangePosition, (ChangeEntry, UnixMs)>,
     identity: HistoryIdentity,
     /// How many more calls succeed, before a simulated outage. `None` means that no outage is planned.
     calls_left: Option<usize>,
@@ -256,6 +259,7 @@ impl HistoryStore for MemoryHistory {
     async fn expire(&self, request: ExpireRequest) -> Result<()> {
         let mut tables = self.tables()?;
         tables.markers.retain(|_, marker| marker.expires_at > request.now);
+        tables.changes.retain(|_, (_, expires_at)| *expires_at > request.now);
         tables.entries.retain(|_, stored| request.keep_rows || stored.entry.row.expires_at > request.now);
         for stored in tables.entries.values_mut().filter(|stored| stored.entry.content_expires_at <= request.now) {
             stored.entry.content = None;
@@ -294,5 +298,19 @@ impl HistoryStore for MemoryHistory {
         let tombstones: Vec<RebuiltTombstone> = unexpired_tombstones.skip(offset).take(SCAN_PAGE_SIZE).collect();
         let next_cursor = (tombstones.len() == SCAN_PAGE_SIZE).then(|| (offset + SCAN_PAGE_SIZE).to_string());
         Ok(TombstonePage { tombstones, next_cursor })
+    }
+
+    async fn insert_changes(&self, entries: &[ChangeEntry], expires_at: UnixMs) -> Result<()> {
+        let mut tables = self.tables()?;
+        for entry in entries {
+            tables.changes.entry(entry.position).or_insert_with(|| (entry.clone(), expires_at));
+        }
+        Ok(())
+    }
+
+    async fn list_changes(&self, after: ChangePosition) -> Result<Vec<ChangeEntry>> {
+        let tables = self.tables()?;
+        let entries = tables.changes.values().map(|(entry, _)| entry).filter(|entry| entry.position > after);
+        Ok(entries.take(CHANGE_PAGE_SIZE.into()).cloned().collect())
     }
 }

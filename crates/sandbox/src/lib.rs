@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use belfry_core::observe::TelemetrySink;
 use belfry_core::ports::clock::Clock;
+use belfry_core::store_deadline;
 use belfry_core::worker::Supervisor;
 
 pub use job::{Attachment, Job, JobError, JobIo, Purpose, Requester};
@@ -80,7 +81,8 @@ impl Sandbox {
             // Work that barely passed when it was accepted must also pass on a slower or busier node.
             cpu_limit *= 2;
         }
-        decode(&pool.run(requester, EncodedJob::new(job, cpu_limit, attachment)?).await?)
+        let job = EncodedJob::new(job, cpu_limit, attachment)?;
+        decode(&store_deadline::excluding(pool.run(requester, job)).await?)
     }
 
     /// Runs a long job in a child of its own, which ends when the stream is dropped. The caller limits how many such

@@ -55,14 +55,14 @@ impl PostgresHistory {
         Ok(())
     }
 
-    /// Deletes one batch each of expired contents, erasure markers and attachment references. Returns whether more rows
-    /// may be left. Does nothing while another node holds the expiry lock.
+    /// Deletes one batch each of expired contents, erasure markers, changes and attachment references. Returns whether
+    /// more rows may be left. Does nothing while another node holds the expiry lock.
     async fn delete_expired_batch(&self, now: UnixMs) -> Result<bool> {
         let transaction = self.begin(Priority::Background).await?;
         let mut has_more = false;
         if transaction.try_lock(Lock::Expiry).await? {
             let params: [Param<'_>; 2] = [(&now.0, Type::INT8), (&DELETE_BATCH_ROWS, Type::INT4)];
-            for table in [CONTENTS, "belfry_erasures"] {
+            for table in [CONTENTS, "belfry_erasures", "belfry_changes"] {
                 let deleted_count = transaction.execute(&sql::delete_expired(table, ""), &params).await?;
                 has_more |= deleted_count > DELETE_BATCH_ROWS as u64;
             }

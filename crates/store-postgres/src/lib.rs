@@ -4,6 +4,7 @@
 //! described in `migrations/`, and the design in `docs/decisions/0053-postgres-history-store.md`.
 
 mod attachments;
+mod changes;
 mod codec;
 mod error;
 mod expiry;

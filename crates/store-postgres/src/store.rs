@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::changes::{ChangeEntry, ChangePosition};
 use belfry_core::ports::history::{
     AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryIdentity, HistoryPage, HistoryRow,
     HistoryStore, MovedDuplicate, RowVersion, TombstonePage, UpsertResult,
@@ -150,5 +151,13 @@ impl HistoryStore for PostgresHistory {
 
     async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage, StoreError> {
         Ok(self.tombstone_page(after, now).await?)
+    }
+
+    async fn insert_changes(&self, entries: &[ChangeEntry], expires_at: UnixMs) -> Result<(), StoreError> {
+        run_unless_empty(entries, self.store_changes(entries, expires_at)).await
+    }
+
+    async fn list_changes(&self, after: ChangePosition) -> Result<Vec<ChangeEntry>, StoreError> {
+        Ok(self.change_page(after).await?)
     }
 }

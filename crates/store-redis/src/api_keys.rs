@@ -10,6 +10,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::{
     ApiKey, ApiKeyPage, ApiKeyStore, MAX_KEY_PAGE_SIZE, owner_index_entry, parse_owner_index_entry,
 };
+use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::stored;
 use belfry_domain::UnixMs;
@@ -90,6 +91,7 @@ fn encode_api_key(key: &ApiKey) -> Result<Vec<u8>> {
 #[async_trait]
 impl ApiKeyStore for RedisStore {
     async fn create(&self, key: ApiKey) -> Result<()> {
+        let change = Change::KeyCreated(key.clone());
         let args = vec![
             key.id.clone().into_bytes(),
             key.hash.clone().into_bytes(),
@@ -98,7 +100,7 @@ impl ApiKeyStore for RedisStore {
             key.tenant.clone().into_bytes(),
             owner_index_entry(&key.tenant, &key.environment).into_bytes(),
         ];
-        self.run_installation_op("create_key", args, WaitFor::Durable).await.map(drop)
+        self.run_installation_op(&self.logged("create_key", &change), args, WaitFor::Durable).await.map(drop)
     }
 
     async fn find_key_by_hash(&self, hash: &str) -> Result<Option<ApiKey>> {
@@ -136,13 +138,14 @@ impl ApiKeyStore for RedisStore {
     }
 
     async fn revoke(&self, id: &str, now: UnixMs) -> Result<bool> {
+        let change = Change::KeyRevoked { id: id.into(), at: now };
         loop {
             let Some((previous_body, mut key)) = self.load_api_key("key_by_id", id).await? else { return Ok(false) };
             if key.revoked_at.is_none() {
                 key.revoked_at = Some(now);
             }
             let args = vec![id.as_bytes().to_vec(), previous_body, encode_api_key(&key)?];
-            let swap_reply = self.run_installation_op("put_key", args, WaitFor::Durable).await?;
+            let swap_reply = self.run_installation_op(&self.logged("put_key", &change), args, WaitFor::Durable).await?;
             // Any reply but 1 means that the key was modified concurrently, so read it again.
             if matches!(swap_reply, Some(Value::Int(1))) {
                 return Ok(true);

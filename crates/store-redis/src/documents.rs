@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::ports::changes::{Change, DocumentCopy};
 use belfry_core::ports::documents::{DocumentKey, DocumentPart, DocumentStore};
 use belfry_domain::Key;
 use redis::Value;
@@ -23,9 +24,14 @@ impl DocumentStore for RedisStore {
         new_document: &[u8],
         ttl: Option<Duration>,
     ) -> Result<bool> {
+        let operation = if document_key.is_logged {
+            &self.logged("swap", &Change::Document(DocumentCopy::new(document_key, new_document)))
+        } else {
+            "swap"
+        };
         let keys: Vec<Key> = std::iter::once(document_key.key).chain(document_key.list_key).collect();
         let ttl_ms = ttl.map_or(0, |ttl| ttl.as_millis().max(1)).to_string();
-        let args = [b"swap", expected_stamp, new_document, ttl_ms.as_bytes(), document_key.key.as_bytes()];
+        let args = [operation.as_bytes(), expected_stamp, new_document, ttl_ms.as_bytes(), document_key.key.as_bytes()];
         Ok(replies::parse_i64(&self.run_document_script(&keys, &args, WaitFor::Durable).await?)? == 1)
     }
 

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId, DIGEST_LEN};
+use belfry_core::ports::changes::{CHANGE_PAGE_SIZE, Change, ChangeEntry, ChangeLogHead, ChangePosition};
 use belfry_core::ports::history::{
     LiveRecordStore, LiveState, MovableBatch, MovableRequest, MovedTombstone, PositionedPage, RebuiltTombstone,
     RecordContent, RestoreRequest, WholeRecord,
@@ -97,6 +99,44 @@ impl LiveRecordStore for RedisStore {
             self.run_for_value(ShardCall { shard, script, keys, args, wait_for: WaitFor::Executed })
         });
         try_join_all(calls).await?.iter().map(|count| replies::parse_i64(count).map(i64::cast_unsigned)).sum()
+    }
+
+    fn enable_change_log(&self) {
+        self.has_history.store(true, Ordering::SeqCst);
+    }
+
+    fn change_partition_count(&self) -> u16 {
+        self.key_names.shard_count() + 1
+    }
+
+    async fn append_change(&self, change: Change) -> Result<()> {
+        self.run_change_log_op(0, &self.logged("append", &change), 0, WaitFor::Durable).await.map(drop)
+    }
+
+    async fn pending_changes(&self, partition: u16) -> Result<Vec<ChangeEntry>> {
+        let reply = self.run_change_log_op(partition, "pending", CHANGE_PAGE_SIZE.into(), WaitFor::Executed).await?;
+        let parse_entry = |[version, previous_version, body]: [Value; 3]| {
+            Ok(ChangeEntry {
+                position: ChangePosition { version: replies::parse_i64(&version)?, partition },
+                previous_version: replies::parse_i64(&previous_version)?,
+                body: replies::into_bytes(body)?,
+            })
+        };
+        replies::into_rows(reply)?.into_iter().map(parse_entry).collect()
+    }
+
+    async fn remove_changes(&self, last: ChangePosition) -> Result<()> {
+        self.run_change_log_op(last.partition, "remove", last.version, WaitFor::Executed).await.map(drop)
+    }
+
+    async fn change_log_head(&self, partition: u16) -> Result<ChangeLogHead> {
+        let reply = self.run_change_log_op(partition, "head", 0, WaitFor::Executed).await?;
+        let [version, replayed] = replies::into_array(reply)?;
+        Ok(ChangeLogHead { version: replies::parse_i64(&version)?, replayed_version: replies::parse_i64(&replayed)? })
+    }
+
+    async fn mark_replayed(&self, last: ChangePosition) -> Result<()> {
+        self.run_change_log_op(last.partition, "replayed", last.version, WaitFor::Durable).await.map(drop)
     }
 }
 

@@ -1,10 +1,11 @@
 //! Checks that Redis still holds the installation this node started on. Someone may have flushed the server or
 //! initialized another installation on it.
 
-use std::sync::Weak;
 use std::sync::atomic::Ordering;
+use std::sync::{PoisonError, Weak};
 use std::time::Duration;
 
+use belfry_core::history_status::EMPTY_STORE_MESSAGE;
 use belfry_core::ports::StoreError;
 use belfry_core::worker::WorkerContext;
 use redis::Value;
@@ -27,13 +28,18 @@ impl RedisStore {
     /// and a node starting now would generate a different secret. If another installation has been initialized instead,
     /// this node stops working until the original installation is restored.
     pub(super) async fn verify_installation(&self) -> Result<()> {
+        let must_have_templates = self.has_history.load(Ordering::SeqCst)
+            && !self.stored_template_versions.lock().unwrap_or_else(PoisonError::into_inner).is_empty();
         let secret = self.secret.get().map(|secret| secret.to_vec()).unwrap_or_default();
         let args = vec![decimal_arg(LAYOUT_VERSION), decimal_arg(self.key_names.shard_count()), secret.clone()];
         let reply = self
             .run_admin_unchecked("stand", args, WaitFor::Executed)
             .await?
             .ok_or_else(|| corrupt("a script reply"))?;
-        let [layout, shards, stored_secret] = replies::into_array(reply)?;
+        let [has_templates, layout, shards, stored_secret] = replies::into_array(reply)?;
+        if must_have_templates && replies::parse_i64(&has_templates)? == 0 {
+            self.was_emptied.store(true, Ordering::SeqCst);
+        }
         let stored_secret = replies::into_optional_bytes(stored_secret)?.unwrap_or_default();
         let is_same_installation = replies::parse_i64(&layout)? == i64::try_from(LAYOUT_VERSION).unwrap_or(i64::MAX)
             && replies::parse_i64(&shards)? == i64::from(self.key_names.shard_count())
@@ -45,6 +51,9 @@ impl RedisStore {
     /// # Errors
     /// [`StoreError::Unavailable`] if Redis now holds a different installation from the one this node started on.
     pub(super) fn ensure_same_installation(&self) -> Result<()> {
+        if self.was_emptied.load(Ordering::SeqCst) {
+            return Err(StoreError::Unavailable(EMPTY_STORE_MESSAGE.into()));
+        }
         if self.installation_replaced.load(Ordering::SeqCst) {
             let message = "another installation was initialized on this Redis after this node started; restore the previous \
                  installation or restart the node";

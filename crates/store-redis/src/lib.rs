@@ -10,6 +10,7 @@ mod admin;
 mod api_keys;
 mod broadcasts;
 mod caps;
+mod change_log;
 mod claim;
 pub mod client;
 pub mod codec;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::changes::Change;
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, PreferenceStore, RecipientRef};
 use belfry_core::stored;
 use belfry_domain::Key;
@@ -39,10 +40,11 @@ impl PreferenceStore for RedisStore {
         expected: Option<&PreferenceRecord>,
         new_record: Option<&PreferenceRecord>,
     ) -> Result<bool> {
+        let change = Change::Preferences { recipient: recipient.clone(), record: new_record.cloned() };
         let key = self.key_names.preferences(&recipient.preferences_key());
         let reply = self
             .run_preferences_script(
-                "write",
+                &self.logged("write", &change),
                 vec![key],
                 vec![encode_preferences(expected)?, encode_preferences(new_record)?],
                 WaitFor::Durable,
@@ -52,8 +54,11 @@ impl PreferenceStore for RedisStore {
     }
 
     async fn remove_preferences(&self, recipient: &RecipientRef) -> Result<()> {
+        let change = Change::Preferences { recipient: recipient.clone(), record: None };
         let key = self.key_names.preferences(&recipient.preferences_key());
-        self.run_preferences_script("remove", vec![key], Vec::new(), WaitFor::Durable).await.map(drop)
+        self.run_preferences_script(&self.logged("remove", &change), vec![key], Vec::new(), WaitFor::Durable)
+            .await
+            .map(drop)
     }
 
     async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup> {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{
     DeadToken, DeadTokensPage, Device, DeviceRef, MAX_DEVICES, MAX_RECIPIENT_PAGE_SIZE, NewDevice, Profile, Recipient,
@@ -158,6 +159,7 @@ impl RecipientStore for RedisStore {
     }
 
     async fn remove_recipient(&self, owner: &Owner, recipient: &str) -> Result<bool> {
+        let change = Change::RecipientRemoved { owner: owner.clone(), recipient: recipient.into() };
         self.unsubscribe_from_all(owner, recipient).await?;
         let digest = recipient_digest(owner, recipient);
         let key = self.key_names.recipient(&digest);
@@ -178,7 +180,7 @@ impl RecipientStore for RedisStore {
                 tokens_to_release.iter().map(|(key, registration)| self.release_token(key, registration)),
             )
             .await?;
-            if self.delete_stamped_devices(owner, &key, args).await? {
+            if self.delete_stamped_devices(owner, &key, args, Some(&change)).await? {
                 self.wait_until_keys_durable(vec![key]).await?;
                 return Ok(existed);
             }
@@ -221,6 +223,11 @@ impl RecipientStore for RedisStore {
     }
 
     async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<bool> {
+        let change = Change::DeviceRemoved {
+            owner: owner.clone(),
+            recipient: device_ref.recipient.clone(),
+            device: device_ref.device.clone(),
+        };
         let location = DeviceLocation::new(owner, &device_ref.recipient, &device_ref.device);
         let key = self.key_names.recipient(&location.recipient_digest);
         for _ in 0..MAX_CAS_ATTEMPTS {
@@ -232,7 +239,7 @@ impl RecipientStore for RedisStore {
             let registration = Registration { location: location.clone(), stamp };
             self.release_token(&self.token_key(owner, &device), &registration).await?;
             let args = vec![b"0".to_vec(), location.hash_field(), registration.stamp.into_bytes()];
-            if self.delete_stamped_devices(owner, &key, args).await? {
+            if self.delete_stamped_devices(owner, &key, args, Some(&change)).await? {
                 self.wait_until_keys_durable(vec![key]).await?;
                 return Ok(true);
             }
@@ -301,7 +308,7 @@ impl RedisStore {
             let args = vec![b"0".to_vec(), holder.location.hash_field(), holder.stamp.clone().into_bytes()];
             // Delete the previous device only if its stamp is unchanged. Otherwise it has been registered again, and
             // that registration updates the token index itself.
-            self.delete_stamped_devices(owner, &key, args).await?;
+            self.delete_stamped_devices(owner, &key, args, None).await?;
             self.release_token(token_key, &holder).await?;
             written_keys.push(key);
         }
@@ -399,9 +406,18 @@ impl RedisStore {
 
     /// Deletes the devices listed in `args` whose stamps still match. Returns false if a device remains because it was
     /// registered again under a new stamp.
-    async fn delete_stamped_devices(&self, owner: &Owner, key: &[u8], args: Vec<Vec<u8>>) -> Result<bool> {
-        let remaining_count =
-            self.run_indexed_recipient_op(owner, key, "drop", args).await?.ok_or_else(|| corrupt("a script reply"))?;
+    async fn delete_stamped_devices(
+        &self,
+        owner: &Owner,
+        key: &[u8],
+        args: Vec<Vec<u8>>,
+        change: Option<&Change>,
+    ) -> Result<bool> {
+        let operation = change.map_or_else(|| "drop".into(), |change| self.logged("drop", change));
+        let remaining_count = self
+            .run_indexed_recipient_op(owner, key, &operation, args)
+            .await?
+            .ok_or_else(|| corrupt("a script reply"))?;
         Ok(replies::parse_i64(&remaining_count)? == 0)
     }
 

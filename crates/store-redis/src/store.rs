@@ -114,6 +114,10 @@ pub struct RedisStore {
     pub(super) initialized: AtomicBool,
     /// Whether another installation has been initialized in place of this node's.
     pub(super) installation_replaced: AtomicBool,
+    /// Whether a history store is in use, so that changes are logged.
+    pub(super) has_history: AtomicBool,
+    /// Whether Redis lost all its data while a history store was in use. Only a restart clears it.
+    pub(super) was_emptied: AtomicBool,
 }
 
 /// The sequence number and era that this node has seen for a shard. Scripts compare them to detect a rollback.
@@ -195,6 +199,8 @@ impl RedisStore {
             secret: OnceLock::new(),
             initialized: AtomicBool::new(false),
             installation_replaced: AtomicBool::new(false),
+            has_history: AtomicBool::new(false),
+            was_emptied: AtomicBool::new(false),
         });
         for (shard, receiver) in (0..).zip(accept_receivers) {
             let receiver = Arc::new(tokio::sync::Mutex::new(receiver));
@@ -202,8 +208,13 @@ impl RedisStore {
                 accept::run_shard_batches(store, shard, receiver.clone(), context)
             });
         }
-        let weak_store = Arc::downgrade(&store);
-        store.client.subscribe_wakes(Arc::new(move |wake| {
+        store.subscribe_wakes();
+        store
+    }
+
+    fn subscribe_wakes(&self) {
+        let weak_store = self.weak_self.clone();
+        self.client.subscribe_wakes(Arc::new(move |wake| {
             let Some(store) = weak_store.upgrade() else { return };
             match wake {
                 // This node already knows about its own writes; polling again would find nothing.
@@ -212,7 +223,6 @@ impl RedisStore {
                 Wake::Missed => (0..store.key_names.shard_count()).for_each(|shard| store.wake_shard(shard)),
             }
         }));
-        store
     }
 
     /// Checks that this node can use the installation: the layout version and shard count, fixed by the first node ever
@@ -271,6 +281,9 @@ impl RedisStore {
             ScriptCall { script: request.script, keys, args, wait_for: request.wait_for, generation: Some(generation) };
         let mut reply = self.client.try_run(&call).await;
         if reply.as_ref().is_err_and(recovery::is_rollback_error) {
+            if self.has_history.load(Ordering::SeqCst) && self.verify_installation().await.is_ok() {
+                self.ensure_same_installation()?;
+            }
             call.generation = Some(self.client.generation());
             shard.observe_generation(self.client.generation());
             self.recover_shard(request.shard).await?;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{
     Addressee, MAX_SUPPRESSIONS_PER_PAGE, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage,
@@ -65,6 +66,7 @@ impl SuppressionStore for RedisStore {
         entry: &SuppressionEntry,
         on_conflict: OnConflict,
     ) -> Result<PutSuppressionResult> {
+        let change = Change::Suppressed { owner: owner.clone(), entry: entry.clone(), on_conflict };
         let id = entry.id(owner);
         self.ensure_suppression_is_not_newer(owner, id).await?;
         let body =
@@ -79,7 +81,15 @@ impl SuppressionStore for RedisStore {
             decimal_arg(max_entries(entry.category.as_ref()) as u64),
             decimal_arg(on_conflict == OnConflict::KeepLonger),
         ];
-        match self.run_suppression_script("put", self.suppression_keys(owner, id), args, WaitFor::Durable).await? {
+        match self
+            .run_suppression_script(
+                &self.logged("put", &change),
+                self.suppression_keys(owner, id),
+                args,
+                WaitFor::Durable,
+            )
+            .await?
+        {
             Value::Int(reply::LIMIT_REACHED) => Ok(PutSuppressionResult::TooMany),
             stored_value => {
                 Ok(PutSuppressionResult::Stored(Box::new(decode_suppression(&replies::into_bytes(stored_value)?)?)))
@@ -88,8 +98,16 @@ impl SuppressionStore for RedisStore {
     }
 
     async fn remove_suppression(&self, owner: &Owner, id: SuppressionId) -> Result<()> {
+        let change = Change::Lifted { owner: owner.clone(), id };
         let args = vec![id.rule_key.as_bytes().to_vec()];
-        self.run_suppression_script("lift", self.suppression_keys(owner, id), args, WaitFor::Durable).await.map(drop)
+        self.run_suppression_script(
+            &self.logged("lift", &change),
+            self.suppression_keys(owner, id),
+            args,
+            WaitFor::Durable,
+        )
+        .await
+        .map(drop)
     }
 
     async fn find_suppressions(&self, addressees: Vec<Addressee>) -> Vec<SuppressionLookupResult> {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
+use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::{
     RecipientTopic, Subscriber, SubscriberChangeCounts, SubscriberChanges, TopicPage, TopicStore, TopicSummary,
@@ -52,7 +53,15 @@ impl TopicStore for RedisStore {
         let mut calls = Vec::with_capacity(by_shard.len());
         for (shard, (add, remove)) in by_shard {
             let add_count = add.len().to_string();
-            let args = script_args("update", owner, &[vec![topic, add_count.as_str()], add, remove].concat());
+            let to_strings = |ids: &[&str]| ids.iter().copied().map(String::from).collect();
+            let change = Change::Subscribers {
+                owner: owner.clone(),
+                topic: topic.into(),
+                add: to_strings(&add),
+                remove: to_strings(&remove),
+            };
+            let operation = self.logged("update", &change);
+            let args = script_args(&operation, owner, &[vec![topic, add_count.as_str()], add, remove].concat());
             calls.push(self.run_topic_script(shard, args, WaitFor::Durable));
         }
         let mut counts = SubscriberChangeCounts::default();
@@ -65,7 +74,8 @@ impl TopicStore for RedisStore {
     }
 
     async fn delete_topic(&self, owner: &Owner, topic: &str) -> Result<u64> {
-        let args = script_args("delete", owner, &[topic, &REMOVAL_BATCH_SIZE.to_string()]);
+        let change = Change::TopicDeleted { owner: owner.clone(), topic: topic.into() };
+        let args = script_args(&self.logged("delete", &change), owner, &[topic, &REMOVAL_BATCH_SIZE.to_string()]);
         self.run_topic_script_on_all_shards(args, WaitFor::Durable).await?.iter().map(parse_count::<u64>).sum()
     }
 
@@ -110,7 +120,9 @@ impl TopicStore for RedisStore {
     }
 
     async fn set_topic_muted(&self, owner: &Owner, recipient: &str, topic: &str, is_muted: bool) -> Result<()> {
-        let args = script_args(if is_muted { "mute" } else { "unmute" }, owner, &[recipient, topic]);
+        let change = Change::Muted { owner: owner.clone(), topic: topic.into(), recipient: recipient.into(), is_muted };
+        let args =
+            script_args(&self.logged(if is_muted { "mute" } else { "unmute" }, &change), owner, &[recipient, topic]);
         self.run_topic_script(self.subscription_shard(owner, recipient), args, WaitFor::Durable).await.map(drop)
     }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::ports::changes::{Change, DocumentCopy};
 use belfry_core::ports::documents::{DocumentKey, DocumentPart, DocumentStore, version_stamp};
 use belfry_domain::{Key, UnixMs};
 use rusqlite::{OptionalExtension, params};
@@ -12,7 +13,6 @@ use crate::errors::StoreResult;
 use crate::read::ReadQueries;
 use crate::sql;
 use crate::store::SqliteStore;
-use crate::writer::AckMode::OnDisk;
 
 /// Number of expired documents deleted with each write, because the purge alone might not keep up.
 const CLEANUP_PER_WRITE: u16 = 2;
@@ -26,6 +26,8 @@ impl DocumentStore for SqliteStore {
         new_document: &[u8],
         ttl: Option<Duration>,
     ) -> StoreResult<bool> {
+        let is_logged = document_key.is_logged && expected_stamp != version_stamp(new_document);
+        let change = is_logged.then(|| Change::Document(DocumentCopy::new(document_key, new_document)));
         let (expected_stamp, new_document) = (expected_stamp.to_vec(), new_document.to_vec());
         let operation = move |db: &mut SqliteCore, now: UnixMs| {
             let current_stamp = db.reads().document(document_key.key, DocumentPart::Stamp)?;
@@ -48,7 +50,7 @@ impl DocumentStore for SqliteStore {
             }
             Ok(true)
         };
-        self.executor.write(OnDisk, operation).await
+        self.write_logged_if(change, |is_swapped| *is_swapped, operation).await
     }
 
     async fn get_documents(&self, keys: Vec<Key>, part: DocumentPart) -> Vec<StoreResult<Vec<u8>>> {

@@ -8,6 +8,7 @@ mod accept;
 mod attachments;
 mod broadcasts;
 mod caps;
+mod change_log;
 mod claim;
 mod database;
 mod digests;

@@ -209,6 +209,9 @@ statements! {
         AND created_at >= ?1 AND (created_at, seq) > (?1, ?2) ORDER BY created_at, seq LIMIT ?3";
     KEY_OWNERS = "SELECT json_extract(body, '$.tenant') || '/' || json_extract(body, '$.environment') AS entry
         FROM api_keys WHERE json_valid(body) AND entry > ?1 GROUP BY entry ORDER BY entry LIMIT ?2";
+    ADD_LOG_ENTRY = "INSERT INTO change_log (version, previous, body) VALUES (?1, ?2, ?3)";
+    LOG_ENTRIES = "SELECT version, previous, body FROM change_log WHERE version > 0 ORDER BY version LIMIT ?1";
+    DROP_LOG_ENTRIES = "DELETE FROM change_log WHERE version <= ?1";
     GET_META = "SELECT value FROM meta WHERE key = ?1";
     ADD_META = "INSERT INTO meta (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO NOTHING";
     DROP_META = "DELETE FROM meta WHERE key = ?1 AND value = ?2";

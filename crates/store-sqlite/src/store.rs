@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyPage, ApiKeyStore};
 use belfry_core::ports::caps::{CapStore, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
+use belfry_core::ports::changes::Change;
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{
@@ -49,6 +51,7 @@ use crate::writer::AckMode::{Committed, OnDisk};
 /// The embedded store, in a file or in memory.
 pub struct SqliteStore {
     pub(super) executor: Executor,
+    pub(super) logs_changes: AtomicBool,
     /// The nodes' shares of each send rate limit. Held in memory, because only one process has the file open, so no
     /// share needs to outlive this process.
     shares: Mutex<BTreeMap<String, PaceShares>>,
@@ -76,7 +79,7 @@ impl SqliteStore {
     }
 
     fn new(executor: Executor) -> Arc<Self> {
-        Arc::new(Self { executor, shares: Mutex::default() })
+        Arc::new(Self { executor, logs_changes: AtomicBool::new(false), shares: Mutex::default() })
     }
 
     /// Finishes queued operations, checkpoints the WAL and releases the file's lock. Later calls fail as unavailable.
@@ -276,7 +279,8 @@ impl CapStore for SqliteStore {
 #[async_trait]
 impl ApiKeyStore for SqliteStore {
     async fn create(&self, key: ApiKey) -> StoreResult<()> {
-        self.executor.write(OnDisk, move |db, _| db.create_key(&key)).await
+        let change = Change::KeyCreated(key.clone());
+        self.write_logged(change, move |db, _| db.create_key(&key)).await
     }
 
     async fn find_key_by_hash(&self, hash: &str) -> StoreResult<Option<ApiKey>> {
@@ -300,8 +304,9 @@ impl ApiKeyStore for SqliteStore {
     }
 
     async fn revoke(&self, id: &str, now: UnixMs) -> StoreResult<bool> {
+        let change = Change::KeyRevoked { id: id.into(), at: now };
         let id = id.to_owned();
-        self.executor.write(OnDisk, move |db, _| db.revoke_key(&id, now)).await
+        self.write_logged_if(Some(change), |exists| *exists, move |db, _| db.revoke_key(&id, now)).await
     }
 }
 
@@ -376,9 +381,10 @@ impl RecipientStore for SqliteStore {
     }
 
     async fn remove_recipient(&self, owner: &Owner, recipient: &str) -> StoreResult<bool> {
+        let change = Change::RecipientRemoved { owner: owner.clone(), recipient: recipient.into() };
         self.unsubscribe_from_all(owner, recipient).await?;
         let (owner, recipient) = (owner.clone(), recipient.to_owned());
-        self.executor.write(OnDisk, move |db, _| db.remove_recipient(&owner, &recipient)).await
+        self.write_logged(change, move |db, _| db.remove_recipient(&owner, &recipient)).await
     }
 
     async fn register_device(
@@ -393,8 +399,13 @@ impl RecipientStore for SqliteStore {
     }
 
     async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> StoreResult<bool> {
+        let change = Change::DeviceRemoved {
+            owner: owner.clone(),
+            recipient: device_ref.recipient.clone(),
+            device: device_ref.device.clone(),
+        };
         let (owner, device_ref) = (owner.clone(), device_ref.clone());
-        self.executor.write(OnDisk, move |db, _| db.remove_device(&owner, &device_ref)).await
+        self.write_logged_if(Some(change), |existed| *existed, move |db, _| db.remove_device(&owner, &device_ref)).await
     }
 
     async fn get_device(&self, owner: &Owner, device_ref: &DeviceRef) -> StoreResult<Option<Device>> {
@@ -437,13 +448,20 @@ impl SuppressionStore for SqliteStore {
         entry: &SuppressionEntry,
         on_conflict: OnConflict,
     ) -> StoreResult<PutSuppressionResult> {
+        let change = Change::Suppressed { owner: owner.clone(), entry: entry.clone(), on_conflict };
         let (owner, entry) = (owner.clone(), entry.clone());
-        self.executor.write(OnDisk, move |db, _| db.put_suppression(&owner, &entry, on_conflict)).await
+        self.write_logged_if(
+            Some(change),
+            |result| *result != PutSuppressionResult::TooMany,
+            move |db, _| db.put_suppression(&owner, &entry, on_conflict),
+        )
+        .await
     }
 
     async fn remove_suppression(&self, owner: &Owner, id: SuppressionId) -> StoreResult<()> {
+        let change = Change::Lifted { owner: owner.clone(), id };
         let owner = owner.clone();
-        self.executor.write(OnDisk, move |db, _| db.remove_suppression(&owner, id)).await
+        self.write_logged(change, move |db, _| db.remove_suppression(&owner, id)).await
     }
 
     async fn find_suppressions(&self, addressees: Vec<Addressee>) -> Vec<SuppressionLookupResult> {
@@ -473,15 +491,17 @@ impl PreferenceStore for SqliteStore {
         expected: Option<&PreferenceRecord>,
         new_record: Option<&PreferenceRecord>,
     ) -> StoreResult<bool> {
+        let change = Change::Preferences { recipient: recipient.clone(), record: new_record.cloned() };
         let (recipient, expected, new_record) = (recipient.clone(), expected.cloned(), new_record.cloned());
         let operation =
             move |db: &mut SqliteCore, _| db.write_preferences(&recipient, expected.as_ref(), new_record.as_ref());
-        self.executor.write(OnDisk, operation).await
+        self.write_logged_if(Some(change), |is_swapped| *is_swapped, operation).await
     }
 
     async fn remove_preferences(&self, recipient: &RecipientRef) -> StoreResult<()> {
+        let change = Change::Preferences { recipient: recipient.clone(), record: None };
         let recipient = recipient.clone();
-        self.executor.write(OnDisk, move |db, _| db.remove_preferences(&recipient)).await
+        self.write_logged(change, move |db, _| db.remove_preferences(&recipient)).await
     }
 
     async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup> {

@@ -20,7 +20,12 @@ pub const FULL_SCHEMA: &[&str] = &[
 
 /// Tables, with their indexes, that are created whenever they are missing. They need no layout version, because an
 /// older Belfry ignores them.
-pub const COMPATIBLE_TABLES: &[&str] = &[TOPICS, WORKFLOWS, HISTORY];
+pub const COMPATIBLE_TABLES: &[&str] = &[TOPICS, WORKFLOWS, HISTORY, CHANGE_LOG];
+
+/// The entries of the change log that the history store may still lack.
+const CHANGE_LOG: &str = "
+CREATE TABLE IF NOT EXISTS change_log (version INTEGER PRIMARY KEY, previous INTEGER NOT NULL, body BLOB NOT NULL);
+";
 
 /// Indexes that are created whenever they are missing. They need no layout version, because SQLite also maintains them
 /// for an older Belfry. A query uses them only if it repeats their expressions and their condition exactly.

@@ -1,6 +1,7 @@
 //! Topics, subscriptions and mutes. A subscription is one row, indexed by topic and by recipient.
 
 use async_trait::async_trait;
+use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::{
     RecipientTopic, Subscriber, SubscriberChangeCounts, SubscriberChanges, TopicPage, TopicStore, TopicSummary,
@@ -30,11 +31,18 @@ impl TopicStore for SqliteStore {
         topic: &str,
         changes: &SubscriberChanges,
     ) -> StoreResult<SubscriberChangeCounts> {
+        let change = Change::Subscribers {
+            owner: owner.clone(),
+            topic: topic.into(),
+            add: changes.add.clone(),
+            remove: changes.remove.clone(),
+        };
         let (owner, topic, changes) = (owner.clone(), topic.to_owned(), changes.clone());
-        self.executor.write(OnDisk, move |db, _| db.update_subscribers(&owner, &topic, &changes)).await
+        self.write_logged(change, move |db, _| db.update_subscribers(&owner, &topic, &changes)).await
     }
 
     async fn delete_topic(&self, owner: &Owner, topic: &str) -> StoreResult<u64> {
+        let change = Change::TopicDeleted { owner: owner.clone(), topic: topic.into() };
         let (owner, topic) = (owner.clone(), topic.to_owned());
         let operation = move |db: &mut SqliteCore, _| {
             let Some(topic) = db.reads().find_topic(&owner, &topic)? else { return Ok(0) };
@@ -42,7 +50,7 @@ impl TopicStore for SqliteStore {
             db.purge_subscribers(topic.id)?;
             Ok(topic.subscriber_count)
         };
-        self.executor.write(OnDisk, operation).await
+        self.write_logged(change, operation).await
     }
 
     async fn count_subscribers(&self, owner: &Owner, topic: &str) -> StoreResult<u64> {
@@ -99,6 +107,7 @@ impl TopicStore for SqliteStore {
     }
 
     async fn set_topic_muted(&self, owner: &Owner, recipient: &str, topic: &str, is_muted: bool) -> StoreResult<()> {
+        let change = Change::Muted { owner: owner.clone(), topic: topic.into(), recipient: recipient.into(), is_muted };
         let (owner, recipient, topic) = (owner.clone(), recipient.to_owned(), topic.to_owned());
         let operation = move |db: &mut SqliteCore, _| {
             let owner_id = db.intern_owner(&owner)?;
@@ -106,7 +115,7 @@ impl TopicStore for SqliteStore {
             db.conn.prepare_cached(sql)?.execute(params![owner_id, recipient, topic])?;
             Ok(())
         };
-        self.executor.write(OnDisk, operation).await
+        self.write_logged(change, operation).await
     }
 
     async fn erase_recipient_topics(&self, owner: &Owner, recipient: &str) -> StoreResult<()> {

@@ -39,7 +39,7 @@ impl HistoryMetrics {
         registry.register("history_restored_records", help, self.restored_records.clone());
         let help = "Duplicate requests answered from a tombstone because the history store did not respond";
         registry.register("history_short_answers", help, self.tombstone_answers.clone());
-        let help = "Failed attempts to move or expire records, by operation";
+        let help = "Failed attempts to move or expire records or to copy changes, by operation";
         registry.register("history_failures", help, self.failures.clone());
     }
 
@@ -78,6 +78,12 @@ impl HistoryMetrics {
             }
             HistoryEvent::TombstonesRebuilt { count: tombstones, is_complete: true } => {
                 info!(target: LOG_TARGET, fact = "history_rebuilt", tombstones, "rebuilt the tombstones from the history store");
+            }
+            HistoryEvent::ChangesReplayed { count: changes } => {
+                info!(target: LOG_TARGET, fact = "changes_replayed", changes, "applied the opt-outs, erasures and revocations that the backup lacked, as far back as history.change_retention");
+            }
+            HistoryEvent::ChangesUndone => {
+                warn!(target: LOG_TARGET, fact = "changes_undone", "the restore undid all suppressions, unsubscribes, preferences, erasures, API key revocations and changes to dashboard users and webhook endpoints since the backup; repeat them before you send, see docs/restore.md");
             }
             HistoryEvent::NotConfigured { until } => {
                 error!(target: LOG_TARGET, fact = "history_not_configured", until_ms = until.0, "records have moved to a history store, but history.url is not set; this node cannot find them, and refuses erasures and exports");

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use belfry_core::observe::flows::FlowEvent;
 use belfry_core::observe::incidents::{Incident, IncidentKind};
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::observe::store_health::StoreHealthEvent;
@@ -34,7 +35,7 @@ pub(super) struct IncidentTracker(Mutex<ObservedEvents>);
 
 #[derive(Default)]
 struct ObservedEvents {
-    /// Maps (kind, provider name or an empty string) to the (time, summary) of the latest such event.
+    /// Maps (kind, subject) to the (time, summary) of the latest such event.
     latest_events: BTreeMap<(IncidentKind, String), (MonotonicTime, String)>,
     certificate_expiries: BTreeMap<String, UnixMs>,
 }
@@ -50,9 +51,15 @@ impl IncidentTracker {
     }
 
     pub fn observe(&self, event: &TelemetryEvent, clock: &dyn Clock) {
+        let flow;
         let (kind, subject, summary) = match event {
             TelemetryEvent::Store(StoreHealthEvent::WritesLost { .. }) => {
                 (IncidentKind::StoreLostWrites, "", "The store has lost acknowledged writes.".to_owned())
+            }
+            TelemetryEvent::Flow(side, name, FlowEvent::Lost(1..)) => {
+                flow = format!("{} {name}", side.name());
+                let summary = format!("Events of the {flow} were deleted before they could be processed.");
+                (IncidentKind::EventsLost, flow.as_str(), summary)
             }
             TelemetryEvent::DuplicateDetected { hop, age, window, .. }
                 if window_fraction(*age, *window) >= NEAR_WINDOW_END_FRACTION =>

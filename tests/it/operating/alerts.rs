@@ -145,3 +145,23 @@ fn old_unknown_outcome_alerts_by_chat_and_email_while_paused_and_not_again_after
         runtime.block_on(relay.wait_for_messages(2)).iter().filter_map(|email| email.header("Subject")).collect();
     assert_eq!(subjects, ["[Shop] warning: unknown_outcomes", "[Shop] resolved: unknown_outcomes"]);
 }
+
+#[test]
+fn pending_stream_entries_that_were_trimmed_before_the_node_started_raise_an_alert() {
+    let redis = RedisServer::start_default();
+    redis.query::<()>(&["XADD", "in", "*", "data", "{}"]);
+    redis.query::<()>(&["XGROUP", "CREATE", "in", "belfry", "0"]);
+    redis.query::<()>(&["XREADGROUP", "GROUP", "belfry", "dead", "STREAMS", "in", ">"]);
+    redis.query::<()>(&["XTRIM", "in", "MAXLEN", "0"]);
+    let runtime = Runtime::new().unwrap();
+    let stub = HttpStub::start(&runtime);
+    let config = format!(
+        "{FAST_ALERTS_CONFIG}mute = ['store_away', 'flow_troubled']\n{}[transports.t]\nurl = '{}'\n\
+         [sources.s]\ntransport = 't'\nfrom = 'in'\n\
+         [routes.r]\ntype = 'joined'\nclass = 'receipt'\ntemplate = 'welcome'\nto.email = '/data/email'\n",
+        webhook_target_config(&stub),
+        redis.url()
+    );
+    let _nodes = start_nodes::<1>(&redis, &config);
+    assert_eq!(expect_alert(&stub, "firing", "events_lost")["about"], "source s");
+}

@@ -13,6 +13,7 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission, MAX_KEY_PAGE_SIZE};
+use belfry_core::store_deadline;
 use belfry_service::request::fields::{FieldProblem, Problems};
 use belfry_service::request::instant::rfc3339;
 use belfry_service::request::object::request;
@@ -189,6 +190,7 @@ pub async fn list(
     loop {
         let page = api.deps.api_keys.list_key_page(tenant, cursor, limit);
         let page = api.call_store("list", page).await?;
+        store_deadline::renew();
         let visible_keys = page.keys.iter().filter(|key| can_manage(&auth.key, &key.tenant, &key.environment));
         keys.extend(visible_keys.map(KeyView::new));
         cursor = page.next_cursor;

@@ -12,6 +12,7 @@ use axum::http::{HeaderMap, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_core::policy::integrations::IntegrationTarget;
+use belfry_core::store_deadline;
 use belfry_service::accept::stored_recipients::RequestContext;
 use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::integrations::InboundMessage;
@@ -90,6 +91,7 @@ async fn relay(api: &SharedApi, caller: &Caller, message: InboundMessage) -> Res
             Ok(copies)
         });
         let outcomes = api.call_store("accept", api.deps.intake.accept(caller, copies.await?)).await?;
+        store_deadline::renew();
         results.extend(outcomes.into_iter().map(into_response_body));
     }
     combine_results(results)

@@ -16,6 +16,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::store_deadline;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{DeliveryId, NotificationId};
 use belfry_service::accept::Candidate;
@@ -300,6 +301,7 @@ pub async fn send_batch(
         let item_results =
             keys.into_iter().zip(outcomes).map(|(key, outcome)| item_result(key, outcome, &docs_url, &request_path));
         results.data.extend(item_results);
+        store_deadline::renew();
     }
     Ok(Json(results).into_response())
 }

@@ -8,6 +8,7 @@ use axum::http::{HeaderValue, Method, Response as HttpResponse, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use belfry_core::observe::TelemetryEvent;
+use belfry_core::store_deadline;
 use futures::FutureExt as _;
 
 use super::cors::Cors;
@@ -202,7 +203,7 @@ pub(super) fn redact_path<'a>(path: &'a str, matched_route: Option<&'a str>) -> 
 }
 
 async fn run_catching_panics(api: &SharedApi, request: Request, next: Next) -> Response {
-    match AssertUnwindSafe(next.run(request)).catch_unwind().await {
+    match AssertUnwindSafe(store_deadline::scope(next.run(request))).catch_unwind().await {
         Ok(response) => response,
         Err(_) => {
             api.deps.telemetry.record(&TelemetryEvent::TaskPanicked { task: "http" });

@@ -17,10 +17,14 @@ pub enum HistoryEvent {
     /// The live store has this many records. `has_backlog` means that the task that moves records has been busy without
     /// a break since the last measurement.
     Measured { live_records: u64, has_backlog: bool },
-    /// Background work failed and will be retried. `operation` is `move` or `expire`.
+    /// Background work failed and will be retried. `operation` is `move`, `copy` or `expire`.
     Failed { operation: &'static str, error: String },
     /// After a restore from a backup, this many tombstones have been rebuilt so far.
     TombstonesRebuilt { count: usize, is_complete: bool },
+    /// After a restore, this many lost changes to consent and access were applied again.
+    ChangesReplayed { count: usize },
+    /// A store without history was restored, so its later changes to consent and access are lost.
+    ChangesUndone,
     /// This node has no history store configured, although moved records exist there until this time.
     NotConfigured { until: UnixMs },
 }

@@ -22,12 +22,13 @@ pub enum IncidentKind {
     CertificateExpiring,
     #[serde(rename = "flow_troubled")]
     FlowFailing,
+    EventsLost,
     WorkerStalled,
     EncryptionKeyMissing,
 }
 
 impl IncidentKind {
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::StoreUnavailable,
         Self::StoreLostWrites,
         Self::HeldAfterRestore,
@@ -39,6 +40,7 @@ impl IncidentKind {
         Self::SetupRefused,
         Self::CertificateExpiring,
         Self::FlowFailing,
+        Self::EventsLost,
         Self::WorkerStalled,
         Self::EncryptionKeyMissing,
     ];
@@ -57,6 +59,7 @@ impl IncidentKind {
             Self::SetupRefused => "setup_refused",
             Self::CertificateExpiring => "certificate_ends",
             Self::FlowFailing => "flow_troubled",
+            Self::EventsLost => "events_lost",
             Self::WorkerStalled => "worker_stalled",
             Self::EncryptionKeyMissing => "encryption_key_missing",
         }
@@ -71,6 +74,7 @@ impl IncidentKind {
                 | Self::StoreLostWrites
                 | Self::CircuitOpen
                 | Self::LaneStuck
+                | Self::EventsLost
                 | Self::WorkerStalled
                 | Self::EncryptionKeyMissing
         )
@@ -80,7 +84,7 @@ impl IncidentKind {
     /// reported as resolved.
     #[must_use]
     pub const fn is_event(self) -> bool {
-        matches!(self, Self::StoreLostWrites | Self::DuplicatesNearWindowEnd | Self::SetupRefused)
+        matches!(self, Self::StoreLostWrites | Self::DuplicatesNearWindowEnd | Self::SetupRefused | Self::EventsLost)
     }
 }
 

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, Delivery, DeliveryId, Lane, Notification, NotificationId, Priority, UnixMs};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::StoreError;
 use super::claim_at_accept::{AcceptedBatch, ClaimOffer};
@@ -181,7 +181,7 @@ pub struct ReclaimRequest {
 }
 
 /// The tenant and environment whose records a caller may access.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Owner {
     pub tenant: String,
     pub environment: String,

@@ -21,6 +21,8 @@ pub fn version_stamp(document: &[u8]) -> &[u8] {
 pub struct DocumentKey {
     pub key: Key,
     pub list_key: Option<Key>,
+    /// Whether a write goes to the [change log](super::changes).
+    pub is_logged: bool,
 }
 
 impl DocumentKey {
@@ -28,13 +30,19 @@ impl DocumentKey {
     /// sharded store puts both on one shard.
     #[must_use]
     pub fn in_list(list_key: Key, key: Key) -> Self {
-        Self { key: key.in_partition_of(list_key), list_key: Some(list_key) }
+        Self { key: key.in_partition_of(list_key), list_key: Some(list_key), is_logged: false }
+    }
+
+    /// Marks a write that a restore must not undo. Only for permanent documents.
+    #[must_use]
+    pub const fn logged(self) -> Self {
+        Self { is_logged: true, ..self }
     }
 }
 
 impl From<Key> for DocumentKey {
     fn from(key: Key) -> Self {
-        Self { key, list_key: None }
+        Self { key, list_key: None, is_logged: false }
     }
 }
 

@@ -15,6 +15,7 @@ use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
 
 use super::StoreError;
+use super::changes::{Change, ChangeEntry, ChangeLogHead, ChangePosition};
 use super::deliveries::CollapseGroup;
 use super::retention::RecordVersion;
 use super::search::SearchQuery;
@@ -166,6 +167,26 @@ pub trait LiveRecordStore: Send + Sync + 'static {
 
     /// Returns the number of records in the live store, finished or not, for progress reports. May be an estimate.
     async fn count_records(&self) -> Result<u64, StoreError>;
+
+    /// Makes this handle append to the [change log](super::changes) from now on.
+    fn enable_change_log(&self);
+
+    /// Returns the number of the change log's partitions.
+    fn change_partition_count(&self) -> u16;
+
+    /// Appends a change that is not a single write of this store.
+    async fn append_change(&self, change: Change) -> Result<(), StoreError>;
+
+    /// Returns a page of a partition's entries, oldest first.
+    async fn pending_changes(&self, partition: u16) -> Result<Vec<ChangeEntry>, StoreError>;
+
+    /// Removes a partition's entries up to and including `last`. Need not be durable.
+    async fn remove_changes(&self, last: ChangePosition) -> Result<(), StoreError>;
+
+    async fn change_log_head(&self, partition: u16) -> Result<ChangeLogHead, StoreError>;
+
+    /// Raises both versions of a partition's head to at least `last`.
+    async fn mark_replayed(&self, last: ChangePosition) -> Result<(), StoreError>;
 }
 
 /// Identifies one version of a history row. An id can be used again after its tombstone has expired, so a row's key is
@@ -354,7 +375,7 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// Stores the markers and deletes the rows that they block, with their content, attachments and duplicate logs.
     async fn erase(&self, markers: &[ErasureMarker]) -> Result<(), StoreError>;
 
-    /// Deletes expired content, rows and markers, each at most a day late. Every scheduler node calls it once per purge
+    /// Deletes expired content, rows, markers and changes, each at most a day late. Every scheduler node calls it once per purge
     /// interval, so it must be cheap when there is nothing to do.
     async fn expire(&self, request: ExpireRequest) -> Result<(), StoreError>;
 
@@ -369,4 +390,10 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// markers, in any order. Omits a row's tombstone if its `dedup_until` is at or before `now`, and a marker if it
     /// has expired.
     async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage, StoreError>;
+
+    /// Stores entries of the change log until `expires_at`. Existing ones stay unchanged.
+    async fn insert_changes(&self, entries: &[ChangeEntry], expires_at: UnixMs) -> Result<(), StoreError>;
+
+    /// Returns the next page of the change log, in the order of positions. It is empty at the end.
+    async fn list_changes(&self, after: ChangePosition) -> Result<Vec<ChangeEntry>, StoreError>;
 }

@@ -5,6 +5,7 @@ pub mod api_keys;
 pub mod broadcasts;
 pub mod callback;
 pub mod caps;
+pub mod changes;
 pub mod claim_at_accept;
 pub mod clock;
 pub mod deliveries;

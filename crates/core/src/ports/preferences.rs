@@ -11,7 +11,7 @@ use super::StoreError;
 use super::deliveries::Owner;
 
 /// Identifies a recipient by owner and the caller's id.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecipientRef {
     pub owner: Owner,
     pub recipient: String,

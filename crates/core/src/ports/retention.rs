@@ -7,6 +7,7 @@ use belfry_domain::NotificationId;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 
 use super::StoreError;
+use super::changes::CompletedErasure;
 use super::deliveries::{PurgeCounts, PurgeRequest};
 
 /// Identifies the version of a record that was read.
@@ -53,4 +54,9 @@ pub trait RetentionStore: Send + Sync + 'static {
     /// record nor a tombstone, so that no notification can be accepted under that id until it expires. Skips one that
     /// has already expired. Durable on return.
     async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<(), StoreError>;
+
+    /// Adds an erasure to the [change log](super::changes), which only a store with history has.
+    async fn log_erasure(&self, _erasure: CompletedErasure) -> Result<(), StoreError> {
+        Ok(())
+    }
 }

@@ -149,7 +149,7 @@ impl SuppressionEntry {
 
 /// Id of a suppression: `sup_` and 48 hex digits. The first half is the key of the address, so a store can locate the
 /// entry from the id alone. The second half is the key of the kind, category and sender.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SuppressionId {
     pub address_key: Key,
     pub rule_key: Key,
@@ -176,7 +176,8 @@ impl FromStr for SuppressionId {
 }
 
 /// What a write does if an entry with the same id exists.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum OnConflict {
     Replace,
     /// Leaves the stored entry unchanged if it lasts longer than the new one, so that the order of writes does not

@@ -40,6 +40,14 @@ impl CombinedStore {
         result
     }
 
+    /// Returns whether any installation has used the history database, without pairing the stores.
+    ///
+    /// # Errors
+    /// The history store is unavailable.
+    pub async fn is_database_in_use(&self) -> Result<bool> {
+        Ok(self.history.probe().await?.installation.is_some())
+    }
+
     /// Checks the history store once. After a failed probe, calls to it fail immediately until a probe succeeds.
     ///
     /// # Errors

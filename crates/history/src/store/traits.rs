@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use belfry_core::history_status::HistoryStatus;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::caps::CapLimit;
+use belfry_core::ports::changes::{Change, CompletedErasure};
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
@@ -206,6 +207,10 @@ impl RetentionStore for CombinedStore {
 
     async fn insert_tombstones_if_absent(&self, batch: Vec<Tombstone>) -> Result<()> {
         self.live.insert_tombstones_if_absent(batch).await
+    }
+
+    async fn log_erasure(&self, erasure: CompletedErasure) -> Result<()> {
+        self.live.append_change(Change::Erased(erasure)).await
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
 use belfry_core::observe::{MaintenanceEvent, TelemetryEvent};
+use belfry_core::ports::changes::CompletedErasure;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::Recipient;
 use belfry_core::ports::retention::RecordVersion;
@@ -106,6 +107,18 @@ struct ErasureState {
     actor_cursor: Option<String>,
 }
 
+impl ErasureState {
+    fn new(address_hashes: AddressHashes, now: UnixMs) -> Self {
+        Self {
+            address_hashes,
+            stage: ErasureStage::Recipient,
+            report: ErasureReport::default(),
+            updated_at: now,
+            actor_cursor: None,
+        }
+    }
+}
+
 impl Document for ErasureState {
     fn retain_until(&self) -> Option<UnixMs> {
         Some(self.updated_at.plus(ERASURE_RETENTION))
@@ -121,6 +134,8 @@ pub(super) struct ErasureStep<'a> {
     pub address_hashes: AddressHashes,
     pub report: ErasureReport,
     pub next_actor_cursor: Option<String>,
+    /// If the erasure is being repeated after a restore, when it first ended.
+    pub erased_at: Option<UnixMs>,
 }
 
 impl PrivacyService {
@@ -133,14 +148,7 @@ impl PrivacyService {
         let hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
         let document_key = owner.document_key("erasure", &[&self.erasure_id(subject)]).into();
         let start_or_resume = |saved_state: &mut Option<ErasureState>| {
-            let initial_state = ErasureState {
-                address_hashes: hashes.clone(),
-                stage: ErasureStage::Recipient,
-                report: ErasureReport::default(),
-                updated_at: now,
-                actor_cursor: None,
-            };
-            let state = saved_state.get_or_insert(initial_state);
+            let state = saved_state.get_or_insert_with(|| ErasureState::new(hashes.clone(), now));
             if stored_recipient.is_some() || now.since(state.updated_at) > STALE_AFTER {
                 state.address_hashes.from_profile.extend(hashes.from_profile.iter().cloned());
                 (state.stage, state.updated_at) = (ErasureStage::Recipient, now);
@@ -148,17 +156,20 @@ impl PrivacyService {
             state.clone()
         };
         let previous_state = deps.vault.update(document_key, start_or_resume).await?;
-        let (hashes, report) = (previous_state.address_hashes.clone(), previous_state.report.clone());
         let mut step = ErasureStep {
             privacy: self,
             caller,
             owner,
             subject,
-            address_hashes: hashes,
-            report,
-            next_actor_cursor: None,
+            address_hashes: previous_state.address_hashes.clone(),
+            report: previous_state.report.clone(),
+            next_actor_cursor: previous_state.actor_cursor.clone(),
+            erased_at: None,
         };
-        let stage = step.run(&previous_state, stored_recipient, purposes).await?;
+        let stage = step.run(previous_state.stage.clone(), stored_recipient, purposes).await?;
+        if stage == ErasureStage::Done {
+            self.retention.log_erasure(step.to_completed(purposes)).await?;
+        }
         if let Some(home) = (deps.policy)().regions.intent_home(&caller.tenant, subject.recipient.as_deref()) {
             step.report.note_retained(format!("region {}", home.region));
         }
@@ -203,14 +214,28 @@ fn is_pending(delivery: &Delivery) -> bool {
 }
 
 impl ErasureStep<'_> {
+    fn to_completed(&self, purposes: &[String]) -> CompletedErasure {
+        CompletedErasure {
+            owner: self.owner.clone(),
+            key_id: self.caller.key_id.clone(),
+            namespace: self.caller.namespace.clone(),
+            recipient: self.subject.recipient.clone(),
+            requested_hashes: self.address_hashes.from_request.clone(),
+            profile_hashes: self.address_hashes.from_profile.clone(),
+            purposes: purposes.to_vec(),
+            at: self.privacy.intake.deps.clock.now(),
+        }
+    }
+
     /// Does one step of the current stage, and returns the next stage.
-    async fn run(
+    pub async fn run(
         &mut self,
-        state: &ErasureState,
+        stage: ErasureStage,
         stored_recipient: Option<Recipient>,
         purposes: &[String],
     ) -> Result<ErasureStage> {
-        match state.stage.clone() {
+        let actor_cursor = self.next_actor_cursor.take();
+        match stage {
             ErasureStage::Recipient => self.erase_recipient(stored_recipient).await,
             ErasureStage::Schedules(after) => self.erase_schedules(after).await,
             ErasureStage::Records { query_index, after, needs_another_pass } => {
@@ -220,7 +245,7 @@ impl ErasureStep<'_> {
             ErasureStage::DeadTokens(after) => self.erase_dead_tokens(after).await,
             ErasureStage::DeadLetters(after) => self.erase_dead_letters(after).await,
             ErasureStage::RemainingData | ErasureStage::Done => {
-                self.erase_remaining(state.actor_cursor.as_deref(), purposes).await
+                self.erase_remaining(actor_cursor.as_deref(), purposes).await
             }
         }
     }
@@ -243,6 +268,7 @@ impl ErasureStep<'_> {
         let page = self.privacy.intake.deps.deliveries.search_including_expired(query).await?;
         let mut records = page.records;
         records.retain(|record| !self.address_hashes.subject_deliveries(self.subject, record).is_empty());
+        records.retain(|record| self.erased_at.is_none_or(|erased_at| record.notification.created_at <= erased_at));
         self.cancel_pending_deliveries(&mut records).await?;
         let mut ended_records = Vec::new();
         let mut needs_another_pass = needs_another_pass;
@@ -250,7 +276,8 @@ impl ErasureStep<'_> {
             let in_flight_count =
                 self.deliveries_to_cancel(record).into_iter().filter(|delivery| is_pending(delivery)).count() as u32;
             self.report.in_flight_count += in_flight_count;
-            needs_another_pass |= in_flight_count > 0;
+            // A replay cannot wait, because it runs before any worker.
+            needs_another_pass |= in_flight_count > 0 && self.erased_at.is_none();
             if !record.deliveries.iter().any(is_pending) {
                 ended_records.push(record);
             } else if in_flight_count == 0 {

@@ -141,11 +141,11 @@ impl WebhookEndpointService {
             endpoint.credentials = credentials;
             PutEndpointResult::Updated(endpoint.clone())
         };
-        self.intake.deps.vault.replace(endpoint_document_key(owner, name), upsert).await
+        self.intake.deps.vault.replace(endpoint_document_key(owner, name).logged(), upsert).await
     }
 
     pub async fn remove(&self, owner: &Owner, name: &str) -> Result<()> {
-        self.intake.deps.vault.remove(endpoint_document_key(owner, name)).await?;
+        self.intake.deps.vault.remove(endpoint_document_key(owner, name).logged()).await?;
         self.intake.deps.vault.remove(LastFailure::key(owner, name).into()).await
     }
 
@@ -166,7 +166,7 @@ impl WebhookEndpointService {
             endpoint.health = transition(endpoint.health, self.intake.deps.clock.now());
             Some(endpoint.clone())
         };
-        self.intake.deps.vault.update(endpoint_document_key(owner, name), update).await
+        self.intake.deps.vault.update(endpoint_document_key(owner, name).logged(), update).await
     }
 
     /// Rotates the signing key once per idempotency `key`: a retry must not evict the secret that the receiver still
@@ -201,7 +201,7 @@ impl WebhookEndpointService {
             }
             RotateKeyResult::Done(Box::new(endpoint.clone()))
         };
-        self.intake.deps.vault.update(endpoint_document_key(&caller.owner(), name), rotate).await
+        self.intake.deps.vault.update(endpoint_document_key(&caller.owner(), name).logged(), rotate).await
     }
 
     /// Redrives the endpoint's parked and failed deliveries, newest first, each once per idempotency `key`. Deliveries

@@ -20,13 +20,13 @@ local function read_layout()
 end
 
 -- Restores lost installation data from what a node remembers, and records that the API keys were lost with it. ARGV[4]:
--- the secret, or empty if the node does not need it. Returns the stored values.
+-- the secret, or empty if the node does not need it. Returns whether any template is stored, then the stored values.
 local function restore_installation()
   if call('HEXISTS', KEYS[1], 'layout') == 0 then
     call('HSET', KEYS[1], 'layout', ARGV[2], 'shards', ARGV[3], 'keyslost', 1)
   end
   if ARGV[4] ~= '' then call('HSETNX', KEYS[1], 'secret', ARGV[4]) end
-  return call('HMGET', KEYS[1], 'layout', 'shards', 'secret')
+  return { call('EXISTS', root .. 'templates'), unpack(call('HMGET', KEYS[1], 'layout', 'shards', 'secret')) }
 end
 
 -- Returns `key`, or KEYS_LOST if it is missing and the keys were lost, since it may then have existed. ARGV[3]: 1 if
@@ -90,6 +90,7 @@ local function create_key()
   local member = string.format('%0' .. KEY_COUNTER_DIGITS .. 'd', call('HLEN', root .. 'keys')) .. ARGV[2]
   call('ZADD', root .. 'keyages', ARGV[4], member)
   index_key(member, ARGV[6], ARGV[7])
+  log_change()
   return 1
 end
 
@@ -113,6 +114,7 @@ end
 local function put_key()
   if call('HGET', root .. 'keys', ARGV[2]) ~= ARGV[3] then return 0 end
   call('HSET', root .. 'keys', ARGV[2], ARGV[4])
+  log_change()
   return 1
 end
 

@@ -9,11 +9,12 @@ local function swap()
   if next_ == '' then
     call('DEL', KEYS[1])
     if KEYS[2] then call('ZREM', KEYS[2], ARGV[5]) end
-    return 1
+  else
+    call('SET', KEYS[1], next_)
+    if ARGV[4] ~= '0' then call('PEXPIRE', KEYS[1], ARGV[4]) end
+    if KEYS[2] then call('ZADD', KEYS[2], 0, ARGV[5]) end
   end
-  call('SET', KEYS[1], next_)
-  if ARGV[4] ~= '0' then call('PEXPIRE', KEYS[1], ARGV[4]) end
-  if KEYS[2] then call('ZADD', KEYS[2], 0, ARGV[5]) end
+  if now ~= string.sub(next_, ${document.STAMP.range}) then log_change() end
   return 1
 end
 

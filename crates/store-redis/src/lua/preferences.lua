@@ -8,6 +8,7 @@ local function write()
   if now == ARGV[3] then return 1 end
   if now ~= ARGV[2] then return 0 end
   if ARGV[3] == '' then call('DEL', KEYS[1]) else call('SET', KEYS[1], ARGV[3]) end
+  log_change()
   return 1
 end
 
@@ -20,7 +21,9 @@ end
 
 -- KEYS: recipient.
 local function remove()
-  return call('DEL', KEYS[1])
+  call('DEL', KEYS[1])
+  log_change()
+  return 1
 end
 
 local verbs = { write = write, remove = remove, find = find }

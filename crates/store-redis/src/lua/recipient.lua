@@ -59,6 +59,7 @@ local function drop()
     local digest = string.sub(KEYS[1], -${NAME_DIGEST_LEN})
     call('ZREMRANGEBYLEX', KEYS[2], '[' .. digest, '(' .. digest .. '\255')
   end
+  log_change()
   return others
 end
 

@@ -37,6 +37,7 @@ local function put()
   if before then call('ZREM', KEYS[2], list_member(before, field)) end
   call('HSET', KEYS[1], field, value)
   call('ZADD', KEYS[2], 0, list_member(value, field))
+  log_change()
   return value
 end
 
@@ -44,6 +45,7 @@ end
 local function lift()
   local value = call('HGET', KEYS[1], ARGV[2])
   if value and call('ZREM', KEYS[2], list_member(value, ARGV[2])) == 1 then call('HDEL', KEYS[1], ARGV[2]) end
+  log_change()
   return 1
 end
 

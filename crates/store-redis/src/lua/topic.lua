@@ -138,4 +138,6 @@ function verbs.unsubscribe_all()
   return call('ZCARD', key)
 end
 
-return { verbs[ARGV[1]]() }
+local result = verbs[ARGV[1]]()
+log_change()
+return { result }

@@ -4,7 +4,10 @@ mod queue;
 mod restore;
 mod tombstones;
 
+use std::sync::atomic::Ordering;
+
 use async_trait::async_trait;
+use belfry_core::ports::changes::{Change, ChangeEntry, ChangeLogHead, ChangePosition};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::history::{
     LiveRecordStore, LiveState, MovableBatch, MovableRequest, MovedTombstone, PositionedPage, RebuiltTombstone,
@@ -75,6 +78,34 @@ impl LiveRecordStore for SqliteStore {
 
     async fn count_records(&self) -> StoreResult<u64> {
         self.executor.read(|reads, _| reads.count_records()).await
+    }
+
+    fn enable_change_log(&self) {
+        self.logs_changes.store(true, Ordering::SeqCst);
+    }
+
+    fn change_partition_count(&self) -> u16 {
+        1
+    }
+
+    async fn append_change(&self, change: Change) -> StoreResult<()> {
+        self.write_logged(change, |_, _| Ok(())).await
+    }
+
+    async fn pending_changes(&self, _partition: u16) -> StoreResult<Vec<ChangeEntry>> {
+        self.executor.read(|reads, _| reads.pending_changes()).await
+    }
+
+    async fn remove_changes(&self, last: ChangePosition) -> StoreResult<()> {
+        self.executor.write(Committed, move |db, _| db.remove_changes(last.version)).await
+    }
+
+    async fn change_log_head(&self, _partition: u16) -> StoreResult<ChangeLogHead> {
+        self.executor.read(|reads, _| reads.change_log_head()).await
+    }
+
+    async fn mark_replayed(&self, last: ChangePosition) -> StoreResult<()> {
+        self.executor.write(OnDisk, move |db, _| db.mark_replayed(last.version)).await
     }
 }
 

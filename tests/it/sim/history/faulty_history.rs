@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::changes::{ChangeEntry, ChangePosition};
 use belfry_core::ports::history::{
     AttentionCounts, ErasureMarker, ExpireRequest, HistoryEntry, HistoryIdentity, HistoryPage, HistoryRow,
     HistoryStore, MovedDuplicate, RowVersion, TombstonePage, UpsertResult,
@@ -191,5 +192,13 @@ impl HistoryStore for FaultyHistory {
 
     async fn scan_tombstones(&self, after: Option<&str>, now: UnixMs) -> Result<TombstonePage> {
         self.with_faults(self.inner.scan_tombstones(after, now)).await
+    }
+
+    async fn insert_changes(&self, entries: &[ChangeEntry], expires_at: UnixMs) -> Result<()> {
+        self.with_faults(self.inner.insert_changes(entries, expires_at)).await
+    }
+
+    async fn list_changes(&self, after: ChangePosition) -> Result<Vec<ChangeEntry>> {
+        self.with_faults(self.inner.list_changes(after)).await
     }
 }

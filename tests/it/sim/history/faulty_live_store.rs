@@ -6,6 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::CapLimit;
+use belfry_core::ports::changes::{Change, ChangeEntry, ChangeLogHead, ChangePosition};
 use belfry_core::ports::deliveries::PurgeRequest;
 use belfry_core::ports::history::{
     LiveRecordStore, LiveState, MovableBatch, MovableRequest, MovedTombstone, PositionedPage, RebuiltTombstone,
@@ -64,6 +65,34 @@ impl LiveRecordStore for FaultyStore {
 
     async fn count_records(&self) -> Result<u64> {
         self.with_faults(self.inner.count_records()).await
+    }
+
+    fn enable_change_log(&self) {
+        self.inner.enable_change_log();
+    }
+
+    fn change_partition_count(&self) -> u16 {
+        self.inner.change_partition_count()
+    }
+
+    async fn append_change(&self, change: Change) -> Result<()> {
+        self.with_faults(self.inner.append_change(change)).await
+    }
+
+    async fn pending_changes(&self, partition: u16) -> Result<Vec<ChangeEntry>> {
+        self.with_faults(self.inner.pending_changes(partition)).await
+    }
+
+    async fn remove_changes(&self, last: ChangePosition) -> Result<()> {
+        self.with_faults(self.inner.remove_changes(last)).await
+    }
+
+    async fn change_log_head(&self, partition: u16) -> Result<ChangeLogHead> {
+        self.with_faults(self.inner.change_log_head(partition)).await
+    }
+
+    async fn mark_replayed(&self, last: ChangePosition) -> Result<()> {
+        self.with_faults(self.inner.mark_replayed(last)).await
     }
 }
 

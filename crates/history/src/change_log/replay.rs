@@ -1,0 +1,113 @@
+//! Finds the entries that the live store has lost.
+//!
+//! Those are the entries after a partition's head, and those that a later entry skips with its `previous_version`. An
+//! entry skips others if the store was written between the loss and the replay.
+
+use std::collections::BTreeMap;
+
+use belfry_core::ports::changes::{Change, ChangeEntry, ChangePosition};
+use belfry_core::stored;
+
+use super::ChangeLog;
+use super::conflicts::Conflicts;
+use crate::Result;
+
+/// A range of lost versions.
+struct Gap {
+    after: i64,
+    last: i64,
+}
+
+#[derive(Default)]
+struct Partition {
+    last_version: i64,
+    gaps: Vec<Gap>,
+}
+
+impl Partition {
+    /// Records that the live store continued from `version`, and so lacked all later entries that were read so far.
+    fn continue_from(&mut self, version: i64) {
+        if version < self.last_version {
+            self.gaps.push(Gap { after: version, last: self.last_version });
+        }
+    }
+}
+
+/// The changes to apply after a restore. They must not be logged again. An interrupted replay starts over.
+pub struct Replay<'a> {
+    log: &'a ChangeLog,
+    partitions: BTreeMap<u16, Partition>,
+    conflicts: Conflicts,
+    cursor: ChangePosition,
+}
+
+fn decode(entry: &ChangeEntry) -> Result<Change> {
+    stored::decode("a change", &entry.body)
+}
+
+impl ChangeLog {
+    /// Compares the live store with the log.
+    pub async fn begin_replay(&self) -> Result<Replay<'_>> {
+        self.flush().await?;
+        let partitions = self.find_gaps().await?;
+        let start = partitions.values().flat_map(|partition| &partition.gaps).map(|gap| gap.after).min();
+        let mut cursor = ChangePosition { version: start.unwrap_or(i64::MAX), partition: 0 };
+        let mut replay = Replay { log: self, partitions, conflicts: Conflicts::default(), cursor };
+        let mut follows_a_loss = false;
+        while let Some(entries) = self.read_page(&mut cursor).await? {
+            for entry in entries {
+                if replay.is_lost(entry.position) {
+                    follows_a_loss = true;
+                } else if follows_a_loss {
+                    replay.conflicts.note_kept(&decode(&entry)?, entry.position.version);
+                }
+            }
+        }
+        Ok(replay)
+    }
+
+    async fn find_gaps(&self) -> Result<BTreeMap<u16, Partition>> {
+        let mut partitions = BTreeMap::<u16, Partition>::new();
+        let mut cursor = ChangePosition::default();
+        while let Some(entries) = self.read_page(&mut cursor).await? {
+            for entry in entries {
+                let partition = partitions.entry(entry.position.partition).or_default();
+                partition.continue_from(entry.previous_version);
+                partition.last_version = entry.position.version;
+            }
+        }
+        // The heads are read last, so that a running node's new entries are not taken for lost ones.
+        for (number, partition) in &mut partitions {
+            let head = self.store.live.change_log_head(*number).await?;
+            partition.continue_from(head.version);
+            partition.gaps.retain(|gap| gap.last > head.replayed_version);
+        }
+        Ok(partitions)
+    }
+}
+
+impl Replay<'_> {
+    fn is_lost(&self, ChangePosition { version, partition }: ChangePosition) -> bool {
+        let mut gaps = self.partitions.get(&partition).into_iter().flat_map(|partition| &partition.gaps);
+        gaps.any(|gap| gap.after < version && version <= gap.last)
+    }
+
+    /// Returns the next changes in their original order, or `None` at the end.
+    pub async fn next_page(&mut self) -> Result<Option<Vec<Change>>> {
+        let Some(entries) = self.log.read_page(&mut self.cursor).await? else { return Ok(None) };
+        let mut changes = Vec::new();
+        for entry in entries {
+            let is_lost = self.is_lost(entry.position);
+            changes.extend(self.conflicts.resolve(decode(&entry)?, entry.position.version, is_lost));
+        }
+        Ok(Some(changes))
+    }
+
+    /// Records that every change has been applied.
+    pub async fn finish(self) -> Result<()> {
+        for (partition, Partition { last_version: version, .. }) in self.partitions {
+            self.log.store.live.mark_replayed(ChangePosition { version, partition }).await?;
+        }
+        Ok(())
+    }
+}
