@@ -195,7 +195,10 @@ impl ErasureStep<'_> {
                 .clear(&RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() })
                 .await?;
             let preferences = PreferenceService::new(deps.preferences.clone(), deps.clock.clone(), deps.policy.clone());
-            preferences.delete(&self.owner, recipient_id).await?;
+            // This deletion has its own entry in the change log, which yields to newer preferences.
+            if self.erased_at.is_none() {
+                preferences.delete(&self.owner, recipient_id).await?;
+            }
             self.privacy.topics.erase_recipient_topics(&self.owner, recipient_id).await?;
             for purpose in purposes {
                 let scope = CodeScope { recipient: recipient_id.clone(), purpose: purpose.clone() };

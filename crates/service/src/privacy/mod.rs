@@ -3,6 +3,7 @@
 mod erasure;
 mod erasure_steps;
 mod export;
+mod replay;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
