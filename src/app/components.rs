@@ -312,9 +312,7 @@ pub(super) fn generate_secret() -> [u8; 32] {
 }
 
 fn api_limits(config: &Config) -> ApiLimits {
-    // Server-sent event streams get at most half of the connections, so that open browser tabs cannot starve requests
-    // for login codes.
-    let max_streams = usize::try_from(config.http.max_connections / 2).unwrap_or_default();
+    let max_streams = super::SocketBudget::reserve(&config.http).streams;
     let body_budget = BodyBudget::new(config.http.body_memory_mib as usize * 1024 * 1024);
     ApiLimits { body_deadline: config.http.body_timeout.0, body_budget, max_streams, ..ApiLimits::default() }
 }

@@ -17,6 +17,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::system::SystemRng;
 use belfry_domain::Delivery;
 use belfry_engine::{MessageRenderError, MessageRenderer};
+use belfry_service::accept::Intake;
 use belfry_telemetry::Recorder;
 use belfry_templates::TemplateCatalog;
 use tokio::sync::watch;
@@ -107,7 +108,7 @@ impl AppComponents {
     }
 
     /// Builds the dashboard backend and starts its heartbeat task.
-    pub(super) fn start_admin(&self, config: &Config) -> Arc<Admin> {
+    pub(super) async fn start_admin(&self, config: &Config, intake: &Intake) -> Arc<Admin> {
         let (location, is_shared) = match config.store.kind {
             _ if self.stores.is_in_memory() => ("Memory".into(), false),
             StoreKind::Sqlite => (format!("SQLite at {}", config.store.sqlite.path.display()), false),
@@ -136,6 +137,9 @@ impl AppComponents {
             sso: config.oidc.as_ref().and_then(|oidc| self.build_sso(oidc)),
             trusted_proxies: TrustedProxies::parse(&config.http.trusted_proxies).unwrap_or_default(),
         });
+        let catalog = self.template_catalog.borrow().clone();
+        admin.announce_configuration(super::fingerprint(config, &catalog, &self.workflow_definitions.folder())).await;
+        intake.attach_rollout_monitor(Arc::<Admin>::downgrade(&admin));
         self.supervisor.spawn("heartbeat", admin.clone(), Admin::run_heartbeats);
         admin
     }

@@ -4,6 +4,8 @@ mod components;
 mod dashboard;
 mod drill;
 pub mod events;
+mod file_limit;
+mod fingerprint;
 mod frontend;
 mod history;
 mod keys;
@@ -47,6 +49,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::config::{Config, ConfigErrors, ConfigWarning, StoreKind};
 use components::AppComponents;
+use file_limit::SocketBudget;
+use fingerprint::fingerprint;
 use frontend::{Frontend, StartupMonitor};
 use policy::PolicyManager;
 use providers::ProviderFactory;
@@ -183,9 +187,9 @@ pub async fn start_with_callback(
     // Join the cluster before anything relies on this node's clock.
     components.join_cluster().await;
     let (api_deps, workflows) = components.build_api_deps(&config, &provider_factory, &frontend.drain).await?;
+    let admin = components.start_admin(&config, &api_deps.intake).await;
     let engine = components.start_workers(&config, receipt_receiver, &api_deps.intake).await?;
     components.start_workflow_worker(workflows);
-    let admin = components.start_admin(&config);
     frontend.start_serving(roles, api_deps, &admin);
     let AppComponents {
         supervisor,
@@ -251,8 +255,10 @@ async fn run_detached<T: Send + 'static>(
 }
 
 fn server_limits(config: &Config) -> ServerLimits {
+    let budget = SocketBudget::reserve(&config.http);
     ServerLimits {
-        max_connections: usize::try_from(config.http.max_connections).unwrap_or(usize::MAX),
+        max_connections: budget.connections,
+        spare_connections: budget.spare_connections,
         header_timeout: config.http.header_timeout.0,
         idle_timeout: config.http.idle_timeout.0,
         write_timeout: config.http.write_timeout.0,
@@ -306,6 +312,7 @@ impl RunningApp {
         let policy = self.provider_factory.build_policy(&new_config, self.address)?;
         let alert_plan = monitoring::build_alert_plan(&new_config)?;
         render::store_current_templates(&catalog, self.stores.installation.as_ref()).await?;
+        self.admin.announce_configuration(fingerprint(&new_config, &catalog, &workflows)).await;
         self.recorder.set_label_names(label_names(&new_config));
         providers::report_certificates(&policy, &*self.recorder);
         self.template_catalog.send_replace(Arc::new(catalog));
@@ -325,8 +332,9 @@ impl RunningApp {
         let config = self.config.lock().unwrap_or_else(PoisonError::into_inner);
         let workflow_warnings = workflow_warnings(&self.workflow_definitions.folder(), &catalog);
         let warnings = [config.warnings(), template_warnings(&config, &catalog), workflow_warnings].concat();
+        let file_limit_warning = SocketBudget::reserve(&config.http).warning(&config.http);
         drop(config);
-        warnings.into_iter().for_each(|warning| self.report_config_warning(warning));
+        warnings.into_iter().chain(file_limit_warning).for_each(|warning| self.report_config_warning(warning));
     }
 
     /// Logs a warning about the configuration.

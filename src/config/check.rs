@@ -142,6 +142,7 @@ impl ConfigValidator<'_> {
         }
         for (key, count) in [
             ("http.max_connections", config.http.max_connections),
+            ("http.max_streams", config.http.max_streams),
             ("outbox.max_messages", config.outbox.max_messages),
             ("outbox.concurrency", config.outbox.concurrency.into()),
         ] {

@@ -387,6 +387,7 @@ impl Config {
             ("http.idle_timeout", self.http.idle_timeout != new_config.http.idle_timeout),
             ("http.trusted_proxies", self.http.trusted_proxies != new_config.http.trusted_proxies),
             ("http.max_connections", self.http.max_connections != new_config.http.max_connections),
+            ("http.max_streams", self.http.max_streams != new_config.http.max_streams),
             (
                 "integrations.smtp: enabled, listen, max_connections",
                 self.integrations.smtp.listener_settings() != new_config.integrations.smtp.listener_settings(),

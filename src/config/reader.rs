@@ -261,8 +261,18 @@ fn describe_value(found: &Actual) -> String {
 /// Whether later validation also rejects 0 for this key.
 fn must_be_positive(key: &str) -> bool {
     let leaf_name = key.rsplit('.').next().unwrap_or_default();
-    ["max_connections", "max_messages", "concurrency", "connections", "streams", "messages", "max_attempts", "burst"]
-        .contains(&leaf_name)
+    [
+        "max_connections",
+        "max_streams",
+        "max_messages",
+        "concurrency",
+        "connections",
+        "streams",
+        "messages",
+        "max_attempts",
+        "burst",
+    ]
+    .contains(&leaf_name)
 }
 
 /// Translates Rust type names such as `u16` into wording for operators.

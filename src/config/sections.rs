@@ -33,6 +33,7 @@ pub struct HttpConfig {
     pub write_timeout: ConfigDuration,
     pub idle_timeout: ConfigDuration,
     pub max_connections: u32,
+    pub max_streams: u32,
     /// Origins of the web pages that may call the routes that accept a recipient's token.
     pub cors_origins: Vec<String>,
     /// Addresses and networks of the reverse proxies whose `X-Forwarded-For` header is trusted.

@@ -67,6 +67,12 @@ impl LiveServer {
         self.start_app(sections, false);
     }
 
+    /// Restarts as `serve --roles` does.
+    pub fn restart_with_roles(&mut self, sections: &str, roles: &str) {
+        self.stop();
+        self.start_app_with(sections, StartOptions { roles: roles.parse().unwrap(), ..StartOptions::default() });
+    }
+
     /// Restarts as `serve --after-restore` does.
     pub fn restart_after_restore(&mut self, sections: &str) {
         self.stop();

@@ -3,7 +3,7 @@ const assert = require("node:assert/strict");
 const fs = require("node:fs");
 
 require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, open, picture, KEY, PASSWORD }) => {
-  const second = await another();
+  const second = await another('classes.news.order = "send_then_record"');
   const ask = (at, call, headers, body) =>
     fetch(at + call.split(" ")[1], {
       method: call.split(" ")[0],
@@ -26,6 +26,9 @@ require("./stage.cjs")(async ({ url, page, api, another, until, sees, click, ope
         .getByText(/^node-/)
         .count()) === 2,
   );
+  await sees("The nodes' configurations differ");
+  assert.equal(new Set(await page.getByText(/^classes [0-9a-f]{8}$/).allTextContents()).size, 2);
+  await picture("nodes-differ");
 
   // What one has counted, the other shows: 6 of the shop's, and 3 more with a repeat.
   const data = JSON.parse(fs.readFileSync("templates/order_shipped/sample.json"));

@@ -169,6 +169,32 @@ fn a_token_grants_temporary_access_to_one_inbox_from_configured_origins() {
 }
 
 #[test]
+fn streams_have_their_own_budget_which_no_tenant_can_use_up() {
+    let config = format!("{CONFIG}[http]\nmax_connections = 2\nmax_streams = 10\n");
+    let server = LiveServer::start(Runtime::new().unwrap(), &config, &[]);
+    let other_key = server.post("/v1/keys", "key", &json!({"name": "beta", "tenant": "beta", "can": ["read"]}));
+    let client = reqwest::Client::new();
+    let open = |key: &str, user: usize| {
+        let request = client.get(format!("{}/v1/inbox/user{user}/stream", server.url())).bearer_auth(key);
+        server.runtime.block_on(async { request.send().await.unwrap() })
+    };
+    let mut streams = Vec::new();
+    for (key, allowed_count) in [(crate::server::KEY, 9), (other_key["key"].as_str().unwrap(), 1)] {
+        streams.extend((0..allowed_count).map(|user| open(key, user).error_for_status().unwrap()));
+        let refusal = open(key, allowed_count);
+        assert_eq!(refusal.status(), 503);
+        assert_eq!(refusal.headers()["connection"], "close");
+    }
+    send_to_inbox(&server, "a");
+    let has_metric = |line: &str| server.metrics().lines().any(|metric| metric == line);
+    assert!(has_metric("belfry_inbox_streams 10") && has_metric("belfry_inbox_streams_limit 10"));
+
+    drop(streams);
+    wait_until("no stream is counted", Duration::from_secs(60), || has_metric("belfry_inbox_streams 0").then_some(()));
+    assert_eq!(open(crate::server::KEY, 0).status(), 200);
+}
+
+#[test]
 fn the_inbox_bell_widget_works_in_chromium() {
     let server = LiveServer::start(Runtime::new().unwrap(), &CONFIG.replace("https://app.example.com", "*"), &[]);
     stdout_of(node(include_str!("bell.cjs")).args([&server.url(), crate::server::KEY]));
