@@ -20,7 +20,7 @@ use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::phone;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, DeviceSummary, RenderInputs};
 use belfry_templates::stored::StoredTemplates;
-use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog, TemplateImportError, hash};
+use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog, TemplateImportError, hash, plain};
 use tokio::sync::watch;
 
 /// The current templates, replaced as a whole on reload.
@@ -166,6 +166,9 @@ impl Templates {
     ) -> Result<RenderedContent, MessageRenderError> {
         let Delivery { tenant, channel, slot, lane, .. } = delivery;
         let requester = Requester { tenant, purpose: Purpose::Delivery, is_urgent: lane.priority == Priority::High };
+        let with_text =
+            self.add_text_part(requester, inputs, *channel == ChannelKind::Email).await.map_err(to_message_error)?;
+        let inputs = with_text.as_deref().unwrap_or(inputs);
         let catalog = match (&self.stored_templates, inputs.source.template_ref()) {
             (Some(stored_templates), Some(template)) => {
                 let catalog =
@@ -181,12 +184,19 @@ impl Templates {
             }
             result => result,
         }
-        .map_err(|problem| match (problem.kind, problem.retry_after) {
-            (_, Some(retry_after)) => MessageRenderError::Busy { retry_after },
-            // Treated like a template that is temporarily unavailable: the delivery waits.
-            (RenderErrorKind::TimedOut, _) => MessageRenderError::Store(StoreError::Unavailable(problem.to_string())),
-            _ => MessageRenderError::Permanent(problem.to_string()),
-        })
+        .map_err(to_message_error)
+    }
+
+    async fn add_text_part(
+        &self,
+        requester: Requester<'_>,
+        inputs: &RenderInputs,
+        has_email: bool,
+    ) -> Result<Option<Box<RenderInputs>>, RenderError> {
+        match self.stored_templates.as_ref().filter(|_| has_email) {
+            Some(stored_templates) => plain::add_text_part(stored_templates.sandbox(), requester, inputs).await,
+            None => Ok(None),
+        }
     }
 
     /// Loads the separately stored attachment contents into `inputs`. Missing ones are left out, which makes rendering
@@ -230,6 +240,15 @@ impl Templates {
     }
 }
 
+fn to_message_error(problem: RenderError) -> MessageRenderError {
+    match (problem.kind, problem.retry_after) {
+        (_, Some(retry_after)) => MessageRenderError::Busy { retry_after },
+        // Treated like a template that is temporarily unavailable: the delivery waits.
+        (RenderErrorKind::TimedOut, _) => MessageRenderError::Store(StoreError::Unavailable(problem.to_string())),
+        _ => MessageRenderError::Permanent(problem.to_string()),
+    }
+}
+
 fn missing_version_error(template: &TemplateRef) -> MessageRenderError {
     MessageRenderError::Permanent(format!("{}: its frozen version is no longer stored", template.name))
 }
@@ -254,11 +273,15 @@ impl ContentCheck for Templates {
 
     async fn render_and_hash(
         &self,
-        _: Requester<'_>,
+        requester: Requester<'_>,
         inputs: &RenderInputs,
         slots: &[ChannelSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
+        let has_email = slots.iter().any(|(channel, _)| *channel == ChannelKind::Email);
+        let with_text = self.add_text_part(requester, inputs, has_email).await;
+        let with_text = with_text.map_err(|problem| vec![to_field_problem(inputs, problem.at_pointer("/html"))])?;
+        let inputs = with_text.as_deref().unwrap_or(inputs);
         let catalog = self.catalog();
         let hash_results: Vec<Result<String, RenderError>> = slots
             .iter()

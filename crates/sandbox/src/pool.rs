@@ -141,8 +141,14 @@ impl Turn<'_> {
                     Err(error) => return self.finish_job(Err(error), Duration::ZERO),
                 },
             };
+            // Filling the memory can take seconds, so avoid compiling a draft twice only to refuse it.
+            let has_memory_to_itself =
+                self.jobs.len() == 1 && self.jobs[0].purpose == Purpose::Authoring && child.uses_little_memory();
             match self.run_batch(&mut child).await {
                 Ok(()) => return lock(&pool.idle_children).push((child, pool.clock.monotonic())),
+                Err(error @ JobError::MemoryLimit(_)) if has_memory_to_itself => {
+                    return self.finish_job(Err(error), Duration::ZERO);
+                }
                 // Earlier jobs may have filled the child's memory, or it may have been killed while it was idle.
                 Err(JobError::MemoryLimit(_) | JobError::Unavailable(_)) if !child.is_fresh => {
                     needs_fresh_child = true;

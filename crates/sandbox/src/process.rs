@@ -61,6 +61,14 @@ impl ChildProcess {
         }
     }
 
+    /// Whether earlier jobs have left so little in the child's memory that it cannot be why the next one fails.
+    pub fn uses_little_memory(&self) -> bool {
+        let status = self.child.id().and_then(|id| std::fs::read_to_string(format!("/proc/{id}/status")).ok());
+        let used_kib =
+            status.and_then(|status| status.split_once("RssAnon:")?.1.split_whitespace().next()?.parse().ok());
+        used_kib.is_some_and(|kib: u32| kib / 1024 < self.memory_mib / 8)
+    }
+
     pub async fn send(&mut self, jobs: &[&EncodedJob]) -> Result<(), JobError> {
         let mut batch = Vec::new();
         jobs.iter().for_each(|job| batch.extend_from_slice(&job.frame));

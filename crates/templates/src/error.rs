@@ -4,6 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use belfry_sandbox::JobError;
 use serde::{Deserialize, Serialize};
 
 /// An error in a template's files, found when they are loaded.
@@ -89,6 +90,12 @@ impl RenderError {
     #[must_use]
     pub fn new(kind: RenderErrorKind, message: impl Into<String>) -> Self {
         Self { kind, file: String::new(), line: 0, pointer: None, message: message.into(), retry_after: None }
+    }
+
+    pub(crate) fn from_job_error(error: &JobError, message: String) -> Self {
+        let kind = if error.is_limit() { RenderErrorKind::LimitExceeded } else { RenderErrorKind::TimedOut };
+        let retry_after = if let JobError::Busy { retry_after } = error { Some(*retry_after) } else { None };
+        Self { retry_after, ..Self::new(kind, message) }
     }
 
     #[must_use]

@@ -10,6 +10,7 @@ use belfry_sandbox::{Purpose, Requester};
 
 use crate::conditions::sandboxed::Evaluate;
 use crate::inputs::RenderInputs;
+use crate::plain::sandboxed::ConvertHtml;
 use crate::render::{CurrentFile, NumberCheck, complete, render_content};
 use crate::stored::draft::CompileDraft;
 use crate::stored::sandboxed::{self, LoadTemplate, RenderTemplate};
@@ -17,7 +18,8 @@ use crate::template::{Execution, Template};
 use crate::{RenderError, RenderErrorKind, TemplateCatalog, describe_job_error, thread_pool};
 
 /// The jobs that this crate sends to the sandbox.
-pub const SANDBOX_JOBS: [Handler; 4] = [
+pub const SANDBOX_JOBS: [Handler; 5] = [
+    Handler::of::<ConvertHtml>(),
     Handler::of::<CompileDraft>(),
     Handler::of::<LoadTemplate>(),
     Handler::of::<RenderTemplate>(),

@@ -244,9 +244,7 @@ fn build_email(
     }
     let text = match (body.text, &body.html) {
         (Some(text), _) => text,
-        (None, Some(html)) => plain::from_html(html).ok_or_else(|| {
-            RenderError::new(RenderErrorKind::Failed, "the HTML cannot be converted to plain text; provide a text part")
-        })?,
+        (None, Some(html)) => plain::from_html(html).ok_or_else(unconvertible_html_error)?,
         (None, None) => return Err(missing_part_error("an email needs a text or an HTML part")),
     };
     Ok(EmailMessage {
@@ -262,6 +260,10 @@ fn build_email(
         alternatives: Vec::new(),
         raw_headers: Vec::new(),
     })
+}
+
+pub fn unconvertible_html_error() -> RenderError {
+    RenderError::new(RenderErrorKind::Failed, "the HTML cannot be converted to plain text; provide a text part")
 }
 
 fn build_sms(text: &str) -> Result<RenderedContent, RenderError> {

@@ -81,9 +81,9 @@ fn a_costly_condition_refuses_the_trigger_or_fails_the_run() {
 fn a_message_that_exceeds_the_limit_after_accept_is_a_dead_letter_without_an_attempt() {
     let node = Node::start("60s");
     let tenant = node.operator();
-    tenant.publish("slow", SLOW_TEXT);
+    tenant.publish("slow", &SLOW_TEXT.replace("10000", "50"));
     let pause = tenant.expect("POST", "/v1/pauses", &json!({"what": "class", "name": "transactional"}));
-    let id = tenant.expect("POST", "/v1/notifications", &email("slow", &json!({"list": vec![1; 1_000]})))["id"].take();
+    let id = tenant.expect("POST", "/v1/notifications", &email("slow", &endless_data()))["id"].take();
     drop(node.server);
 
     let node = Node::start_in(node.dir, "100ms");
@@ -109,9 +109,22 @@ fn workbooks_are_read_in_a_child_and_shared_text_counts_against_their_size() {
         send(&tenant.request("PUT", &path).header("content-type", "application/octet-stream").body(file))
     };
     let (status, summary) = upload("Hello", 300);
-    assert_eq!((status, &summary["audience"]["rows"]), (200, &json!(300)), "{summary}");
+    assert_eq!((status, &summary["broadcast"]["rows"]), (200, &json!(300)), "{summary}");
     for note in ["x", " "] {
         let (status, problem) = upload(&note.repeat(30_000), 5_000);
         assert!(status == 422 && problem.to_string().contains("more than 128 MiB of text"), "{problem}");
     }
+}
+
+#[test]
+fn complex_inline_html_is_converted_to_text_in_a_child() {
+    let node = Node::start("60s");
+    let tenant = node.operator();
+    let request = |html: String| json!({"class": "transactional", "to": {"email": "ann@example.com"}, "content": {"subject": "Hello", "html": html}});
+    tenant.expect("POST", "/v1/notifications", &request(format!("<p>One{} two</p>", "<b></b>".repeat(1_500))));
+    assert_eq!(tenant.wait_for("/v1/outbox", "Hello")["messages"][0]["message"]["text"], "One two\n");
+    let memory_before = node.server.peak_memory_mib();
+    let table = format!("<table><tr>{}</tr>{}", "<td>a".repeat(10_000), "<tr><td>a</td></tr>".repeat(10_000));
+    assert_refused(&tenant.call("POST", "/v1/notifications", &request(table)), "/content/html", "provide a text part");
+    assert!(node.server.peak_memory_mib() < memory_before + 50);
 }

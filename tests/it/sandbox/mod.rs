@@ -16,8 +16,8 @@ use crate::cli::server_process::ServerProcess;
 
 const OPERATOR_KEY: &str = "sandbox-test-key-0123456789abcdef0123456789";
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// Stays within the template engine's work budget, and takes minutes for [`endless_data`].
-const SLOW_TEXT: &str = "{% for i in range(30000) %}{% if loop.changed(list) %}x{% endif %}{% endfor %}";
+/// Stays within the template engine's work budget, and takes over a minute for [`endless_data`].
+const SLOW_TEXT: &str = "{% for i in range(10000) %}{% if loop.changed(list) %}x{% endif %}{% endfor %}";
 
 fn endless_data() -> Value {
     json!({"list": vec![1; 50_000]})

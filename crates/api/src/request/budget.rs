@@ -2,10 +2,10 @@
 //!
 //! A body is charged to the budget in two phases. While it arrives, it is charged for the bytes actually received, so a
 //! slow sender holds only as much memory as it has sent. Once complete, it waits to reserve the memory needed to
-//! process it. The sender cannot prolong this second phase.
+//! process it. A slow template can prolong this second phase, so one sender gets only half of that memory.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -96,12 +96,40 @@ struct ReceivedBytes {
 struct ProcessingPool {
     semaphore: Arc<Semaphore>,
     total_permits: u32,
+    /// Limits each API key to half of the pool, or to one body that is larger than that.
+    shares: Mutex<HashMap<Arc<str>, Weak<Semaphore>>>,
 }
 
 impl ProcessingPool {
     fn new(bytes: usize) -> Self {
         let capacity = to_permits(bytes);
-        Self { semaphore: Arc::new(Semaphore::new(capacity as usize)), total_permits: capacity }
+        Self {
+            semaphore: Arc::new(Semaphore::new(capacity as usize)),
+            total_permits: capacity,
+            shares: Mutex::default(),
+        }
+    }
+
+    /// Acquires the sender's share first, so that the bodies beyond it are not in the pool's queue.
+    async fn reserve(&self, sender: &BodySender, permits: u32) -> Option<ProcessingReservation> {
+        let share = match sender {
+            BodySender::Anonymous => None,
+            BodySender::Key(key) => {
+                Some(self.share_of(key).acquire_many_owned(permits.min(self.total_permits / 2)).await.ok()?)
+            }
+        };
+        let pool = Arc::clone(&self.semaphore).acquire_many_owned(permits.min(self.total_permits)).await.ok()?;
+        Some(ProcessingReservation { pool, share })
+    }
+
+    fn share_of(&self, key: &Arc<str>) -> Arc<Semaphore> {
+        let mut shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
+        shares.get(key).and_then(Weak::upgrade).unwrap_or_else(|| {
+            shares.retain(|_, share| share.strong_count() > 0);
+            let share = Arc::new(Semaphore::new(self.total_permits as usize / 2));
+            shares.insert(key.clone(), Arc::downgrade(&share));
+            share
+        })
     }
 }
 
@@ -149,9 +177,7 @@ impl BodyBudget {
             BodySender::Key(_) if cost <= MAX_SMALL_BODY_COST => &self.0.small,
             BodySender::Key(_) => &self.0.large,
         };
-        let acquire = Arc::clone(&pool.semaphore).acquire_many_owned(to_permits(cost).min(pool.total_permits));
-        let permit = tokio::time::timeout(timeout, acquire).await.ok().and_then(Result::ok);
-        permit.map(ProcessingReservation).ok_or(OverBudget)
+        tokio::time::timeout(timeout, pool.reserve(sender, to_permits(cost))).await.ok().flatten().ok_or(OverBudget)
     }
 
     /// Returns the bytes charged for bodies that are arriving or waiting to be processed.
@@ -227,13 +253,18 @@ impl Drop for ReceiveReservation {
 
 /// Memory for processing a complete body. Released when dropped.
 #[derive(Debug)]
-pub struct ProcessingReservation(OwnedSemaphorePermit);
+pub struct ProcessingReservation {
+    pool: OwnedSemaphorePermit,
+    share: Option<OwnedSemaphorePermit>,
+}
 
 impl ProcessingReservation {
     /// Releases everything beyond `cost` bytes.
     pub fn shrink_to(&mut self, cost: usize) {
-        let excess_permits = self.0.num_permits().saturating_sub(to_permits(cost) as usize);
-        drop(self.0.split(excess_permits));
+        for permit in std::iter::once(&mut self.pool).chain(&mut self.share) {
+            let excess_permits = permit.num_permits().saturating_sub(to_permits(cost) as usize);
+            drop(permit.split(excess_permits));
+        }
     }
 }
 
@@ -305,5 +336,16 @@ mod tests {
     fn many_small_values_cost_more_than_text() {
         let (numbers, text) = (BodySize::measure("0,".repeat(500).as_bytes()), BodySize::measure(&[b'x'; 1000]));
         assert_eq!((numbers.processing_cost(), text.processing_cost()), (264_000, 8_000));
+    }
+
+    #[tokio::test]
+    async fn one_key_with_slow_requests_leaves_processing_memory_to_the_others() {
+        let budget = BodyBudget::default();
+        let slow = key_sender("slow");
+        let reserve = |sender| Box::pin(budget.reserve_processing(sender, MIB, Duration::from_secs(60)));
+        let mut requests: Vec<_> = (0..40).map(|_| reserve(&slow)).collect();
+        let held: Vec<_> = requests.iter_mut().filter_map(|request| request.now_or_never()).collect();
+        assert_eq!(held.len(), 16);
+        assert!(budget.reserve_processing(&key_sender("other"), MIB, Duration::ZERO).await.is_ok());
     }
 }

@@ -228,8 +228,9 @@ impl AppriseRequest {
         let mut content = build_content(&stripped_text);
         content.insert("attachments".into(), Value::Array(files));
         let fingerprint_json = content_hashes_json(&content);
-        // If the HTML is too large to convert to formatted text, the tag-stripped text is used.
+        // If the HTML is too large or complex to convert to formatted text, the tag-stripped text is used.
         if format == "html"
+            && plain::is_simple(body)
             && let Some(text) = plain::from_html(body)
         {
             content.extend(build_content(text.trim_end()));

@@ -6,6 +6,7 @@
 
 mod links;
 mod long_words;
+pub(crate) mod sandboxed;
 
 use html2text::config;
 
@@ -13,6 +14,7 @@ use crate::page::markup::html_comment_len;
 use crate::text::with_trailing_newline;
 use links::PlainTextDecorator;
 use long_words::{LongWords, sanitize_markers};
+pub use sandboxed::{add_text_part, is_simple};
 
 /// Line width, as is usual for plain-text email.
 const LINE_WIDTH: usize = 76;

@@ -18,7 +18,7 @@ use crate::files::TemplateFiles;
 use crate::inputs::{ContentSource, RenderInputs};
 use crate::render::{self, CurrentFile, NumberCheck};
 use crate::template::{Compiled, Execution, Template};
-use crate::{RenderError, RenderErrorKind, TemplateImportError, TemplateMeta, TemplateOrigin};
+use crate::{RenderError, TemplateImportError, TemplateMeta, TemplateOrigin};
 
 /// Maximum estimated memory of the versions that one child keeps compiled.
 const MAX_CHILD_CACHE_BYTES: usize = 64 * 1024 * 1024;
@@ -110,9 +110,7 @@ pub async fn render(
 }
 
 pub fn to_render_error(template: &Template, error: &JobError) -> RenderError {
-    let kind = if error.is_limit() { RenderErrorKind::LimitExceeded } else { RenderErrorKind::TimedOut };
-    let retry_after = if let JobError::Busy { retry_after } = error { Some(*retry_after) } else { None };
-    RenderError { retry_after, ..RenderError::new(kind, format!("rendering {error}")).in_file(&template.files.name) }
+    RenderError::from_job_error(error, format!("rendering {error}")).in_file(&template.files.name)
 }
 
 fn to_json(files: &TemplateFiles) -> Arc<[u8]> {
