@@ -109,6 +109,7 @@ impl AppComponents {
             workflows: workflows.clone(),
             deliveries: self.stores.deliveries.clone(),
             api_keys: self.stores.api_keys.clone(),
+            reencryptor: Arc::new(self.stores.reencryptor(config).await?),
             restore_holds: Arc::new(self.stores.hold_service(self.clock.clone(), self.recorder.clone())),
             recipients: Arc::new(RecipientService::new(self.stores.recipients.clone(), self.clock.clone(), &secret)),
             suppressions: Arc::new(suppression_service),

@@ -1,6 +1,7 @@
 //! Adds the history store to the live store, and starts its background work.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context as _;
 use belfry_core::crypto::vault::Vault;
@@ -14,7 +15,9 @@ use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::store_rules::collapse::collapse_groups_of;
-use belfry_history::{ArchiveView, CombinedStore, CombinedStoreDeps, Mover, Pairing, RecordHasher, RecordHashes};
+use belfry_history::{
+    ArchiveView, ChangeLog, CombinedStore, CombinedStoreDeps, Mover, Pairing, RecordHasher, RecordHashes,
+};
 use belfry_service::accept::canonical::Secret;
 use belfry_service::request::address::recipient_hash;
 use belfry_store_postgres::PostgresHistory;
@@ -22,6 +25,9 @@ use belfry_store_postgres::PostgresHistory;
 use super::components::{AppComponents, generate_secret};
 use super::{Role, Stores};
 use crate::config::Config;
+
+/// How long a process that is ending waits to copy the change log.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Stores {
     /// If a history store is configured, replaces the record stores with ones that also read from it. Does not connect
@@ -52,8 +58,21 @@ impl Stores {
         stores.retention = combined_store.clone();
         stores.support = combined_store.clone();
         stores.journal = combined_store.clone();
+        let retention = config.history.change_retention.0;
+        stores.change_log = Some(Arc::new(ChangeLog::new(combined_store.clone(), &secret, retention)));
+        // After a restore, logging begins when the replay has ended.
+        if !is_after_restore {
+            stores.live_records.enable_change_log();
+        }
         stores.history = Some(combined_store);
         Ok(stores)
+    }
+
+    /// Tries to copy the change log before this process ends. A `scheduler` node copies whatever is left.
+    pub async fn flush_change_log(&self) {
+        if let Some(change_log) = &self.change_log {
+            tokio::time::timeout(FLUSH_TIMEOUT, change_log.flush()).await.ok();
+        }
     }
 
     /// Returns the store that the archiver takes expired records from.
@@ -93,6 +112,9 @@ impl AppComponents {
         self.supervisor.spawn("history monitor", combined_store.clone(), CombinedStore::monitor);
         if !self.roles.has(Role::Scheduler) {
             return;
+        }
+        if let Some(change_log) = &self.stores.change_log {
+            self.supervisor.spawn("history changes", change_log.clone(), ChangeLog::run);
         }
         let interval = config.engine.purge_interval.0;
         self.supervisor

@@ -3,6 +3,8 @@
 mod components;
 mod dashboard;
 mod drill;
+mod empty_store;
+mod encryption;
 pub mod events;
 mod file_limit;
 mod fingerprint;
@@ -16,6 +18,7 @@ mod policy;
 pub mod probe;
 mod providers;
 pub mod render;
+mod replay;
 pub mod restore_hold;
 mod roles;
 pub mod sandbox;
@@ -147,11 +150,13 @@ pub async fn start_with_callback(
     restore_hold::init_restore_hold(&stores, clock.as_ref(), startup_monitor.as_ref(), options.after_restore).await?;
     if options.after_restore {
         stores.rebuild_tombstones(startup_monitor.as_ref()).await?;
+    } else {
+        stores.refuse_lost_store(startup_monitor.as_ref()).await;
     }
+    let (stores, vault) = stores.with_encryption(&config, recorder.clone()).await?;
     let catalog = load_templates(&config)?;
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
-    let vault = components::open_vault(&config, &stores).await?;
     let provider_factory =
         ProviderFactory::new(&config, stores.outbox.clone(), vault.clone(), clock.clone(), receipt_sender);
     let template_catalog = watch::Sender::new(Arc::new(catalog));
@@ -188,6 +193,9 @@ pub async fn start_with_callback(
     components.join_cluster().await;
     let (api_deps, workflows) = components.build_api_deps(&config, &provider_factory, &frontend.drain).await?;
     let admin = components.start_admin(&config, &api_deps.intake).await;
+    if options.after_restore {
+        components.replay_changes(&api_deps.privacy, startup_monitor.as_ref()).await?;
+    }
     let engine = components.start_workers(&config, receipt_receiver, &api_deps.intake).await?;
     components.start_workflow_worker(workflows);
     frontend.start_serving(roles, api_deps, &admin);
@@ -393,7 +401,7 @@ impl RunningApp {
         tokio::time::timeout(SETTLE_GRACE, self.supervisor.wait_for_graceful_workers()).await.ok();
         let aborted_count = self.engine.in_flight();
         self.tasks.shutdown().await;
-        tokio::join!(self.admin.deregister(), self.monitoring.stop());
+        tokio::join!(self.admin.deregister(), self.monitoring.stop(), self.stores.flush_change_log());
         self.stores.close().await;
         self.recorder.record(&TelemetryEvent::Stopped {
             duration: SystemClock.monotonic().saturating_sub(started_at),

@@ -32,7 +32,7 @@ use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::WorkflowStore;
 use belfry_core::system::SystemRng;
-use belfry_history::{CombinedStore, LiveStore};
+use belfry_history::{ChangeLog, CombinedStore, LiveStore};
 use belfry_store_redis::client::{
     Address, Durability, RedisClient, RedisClientSettings, RedisConfig, RedisConnectError, RedisTarget, ServerMemory,
     Topology,
@@ -70,6 +70,7 @@ pub struct Stores {
     /// The combined live and history store, if `[history]` is configured. `deliveries`, `retention`, `support` and
     /// `journal` then use it.
     pub history: Option<Arc<CombinedStore>>,
+    pub(super) change_log: Option<Arc<ChangeLog>>,
     pub(super) live_records: Arc<dyn LiveStore>,
     /// One sentence describing what a crash of the store can lose.
     pub durability: String,
@@ -77,7 +78,7 @@ pub struct Stores {
 }
 
 /// Delay between attempts to reach unavailable servers.
-const RETRY_DELAY: Duration = Duration::from_secs(1);
+pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 enum StoreBackend {
@@ -178,6 +179,7 @@ impl Stores {
             workflows: store.clone(),
             live_records: store.clone(),
             history: None,
+            change_log: None,
             broadcasts: store,
             durability,
             backend,

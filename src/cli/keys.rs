@@ -111,6 +111,7 @@ pub async fn run(context: &CommandContext, command: KeysCommand) -> anyhow::Resu
         StoreAccess::Api(client) => run_via_api(context, &command, &client).await,
         StoreAccess::Store(stores) => {
             let result = run_via_store(context, &command, &config, &stores).await;
+            stores.flush_change_log().await;
             stores.close().await;
             result
         }

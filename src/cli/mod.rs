@@ -43,6 +43,7 @@ mod serve;
 mod shadow;
 mod sources;
 mod status;
+mod store;
 mod store_access;
 mod suppressions;
 mod systemd;
@@ -118,6 +119,9 @@ enum Command {
     Keys(keys::KeysCommand),
     /// Show, release or cancel the deliveries held since the store was restored from a backup
     Restored(restored::RestoredArgs),
+    /// Maintain the store
+    #[command(subcommand)]
+    Store(store::StoreCommand),
     /// Compare intents with their effects, using attempts, receipts and provider logs; exit code 3 on findings
     Reconcile(reconcile::ReconcileArgs),
     /// Erase one person: cancel pending deliveries, remove content and addresses; duplicates still send nothing
@@ -266,6 +270,7 @@ fn run(context: &CommandContext, command: Command) -> anyhow::Result<Exit> {
         Command::Alerts(command) => build_runtime()?.block_on(alerts::run(context, &command)),
         Command::Keys(command) => build_runtime()?.block_on(keys::run(context, command)),
         Command::Restored(args) => build_runtime()?.block_on(restored::run(context, &args)),
+        Command::Store(command) => build_runtime()?.block_on(store::run(context, &command)),
         Command::Reconcile(args) => build_runtime()?.block_on(reconcile::run(context, &args)),
         Command::Erase(args) => build_runtime()?.block_on(privacy::erase(context, &args)),
         Command::Export(args) => build_runtime()?.block_on(privacy::export(context, &args)),

@@ -76,6 +76,11 @@ pub async fn run(context: &CommandContext, args: &RestoredArgs) -> anyhow::Resul
     result
 }
 
+const UNDONE_CHANGES_NOTE: &str = "
+Without history, the restore undid all suppressions, unsubscribes, preferences, erasures, API key revocations and
+changes to dashboard users and webhook endpoints since the backup. Repeat them before you release; see docs/restore.md.
+";
+
 struct RestoreHoldRunner<'a> {
     context: &'a CommandContext,
     config: &'a Config,
@@ -180,6 +185,9 @@ impl RestoreHoldRunner<'_> {
             .collect();
         text.push('\n');
         text.push_str(&format_table(output, &["DELIVERY", "CLASS", "CHANNEL", "STATE", "DUE"], &rows));
+        if self.config.history.url.is_none() {
+            text.push_str(UNDONE_CHANGES_NOTE);
+        }
         let example_class = held_view.counted.first().map_or("marketing", |entry| entry.class.as_str());
         text.push_str(&format!(
             "\nRelease all:       belfry restored release --yes{flags}\nCancel some first: belfry restored cancel \

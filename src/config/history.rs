@@ -27,6 +27,7 @@ pub struct HistoryConfig {
     pub ca: Option<String>,
     pub move_after: ConfigDuration,
     pub move_records: bool,
+    pub change_retention: ConfigDuration,
     pub max_connections: u16,
     pub abandoned: bool,
     pub adopt: Option<String>,
@@ -61,6 +62,7 @@ impl HistoryConfig {
         expose_optional_secret(self.url.as_ref()) == expose_optional_secret(other.url.as_ref())
             && expose_optional_secret(self.password.as_ref()) == expose_optional_secret(other.password.as_ref())
             && self.ca == other.ca
+            && self.change_retention == other.change_retention
             && self.adopt == other.adopt
             && plain_settings(self) == plain_settings(other)
     }
@@ -71,6 +73,7 @@ impl HistoryConfig {
         let is_valid_adoption_code = self.adopt.as_ref().is_none_or(|code| code.starts_with(ADOPTION_CODE_PREFIX));
         let checks = [
             (self.move_after <= ConfigDuration::from_secs(MAX_MOVE_AFTER_SECS), "move_after", "must be at most 30d"),
+            (self.change_retention >= ConfigDuration::from_secs(24 * 3_600), "change_retention", "must be at least 1d"),
             ((2..=256).contains(&self.max_connections), "max_connections", "must be from 2 to 256"),
             (has_url || self.password_file.is_none(), "password_file", "requires url"),
             (has_url || self.ca_file.is_none(), "ca_file", "requires url"),

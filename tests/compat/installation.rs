@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::api::{Api, BOOTSTRAP_KEY};
 use crate::mock_provider::MockProvider;
-use crate::program::{belfry_command, copy_directory};
+use crate::program::{belfry_command, copy_directory, isolated_command};
 use crate::wait::wait_for;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,6 +44,10 @@ pub struct Installation {
     /// Whether webhooks may go to loopback. False for recorded stores: their endpoints name a port that may now belong
     /// to something else.
     pub allow_loopback_receivers: bool,
+    /// A build to run instead of the one under test.
+    pub program: Option<String>,
+    redis_port: u16,
+    clock_offset_secs: i64,
 }
 
 /// A child that is killed when dropped.
@@ -78,7 +82,18 @@ impl Installation {
         let provider = MockProvider::start();
         fs::write(directory.path().join("mock-ca.pem"), &provider.certificate_pem).unwrap();
         let postgres = (store == Store::History).then(PostgresServer::start);
-        Self { server: None, redis: None, store, postgres, directory, provider, allow_loopback_receivers: false }
+        Self {
+            server: None,
+            redis: None,
+            store,
+            postgres,
+            directory,
+            provider,
+            allow_loopback_receivers: false,
+            program: None,
+            redis_port: 0,
+            clock_offset_secs: 0,
+        }
     }
 
     pub fn store_file(&self) -> PathBuf {
@@ -89,11 +104,14 @@ impl Installation {
         self.directory.path().join(file)
     }
 
-    /// Starts the store and the server with their clocks set to `time`, and waits until the server is ready.
-    pub fn start(&mut self, time: &str) -> Api {
-        let clock_offset_secs = clock_offset_secs(time);
-        let mut command = belfry_command(self.directory.path());
-        command.args(["serve", "--config", "belfry.toml", "--port", "0"]);
+    /// Builds a command with the configuration and the clock of the last start.
+    fn command(&self, arguments: &str) -> Command {
+        let directory = self.directory.path();
+        let mut command = self
+            .program
+            .as_ref()
+            .map_or_else(|| belfry_command(directory), |program| isolated_command(program, directory));
+        command.args(arguments.split_whitespace()).args(["--config", "belfry.toml"]);
         command.env("BELFRY_BOOTSTRAP_KEY", BOOTSTRAP_KEY);
         command.env("BELFRY__STORE__KIND", if self.store == Store::Sqlite { "sqlite" } else { "redis" });
         if let Some(postgres) = &self.postgres {
@@ -106,10 +124,42 @@ impl Installation {
             command.env("BELFRY__PROVIDERS__HOOKS__ALLOW_NETWORKS", r#"["127.0.0.1/32"]"#);
         }
         if self.store != Store::Sqlite {
-            command
-                .env("BELFRY__STORE__REDIS__URL", format!("redis://127.0.0.1:{}", self.start_redis(clock_offset_secs)));
+            command.env("BELFRY__STORE__REDIS__URL", format!("redis://127.0.0.1:{}", self.redis_port));
         }
-        shift_clock(&mut command, clock_offset_secs);
+        shift_clock(&mut command, self.clock_offset_secs);
+        command
+    }
+
+    /// Runs a command, checks that it exits with one of `exit_codes`, and returns all that it printed.
+    #[track_caller]
+    pub fn run(&self, arguments: &str, exit_codes: &[i32]) -> String {
+        let output = self.command(arguments).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(exit_codes.contains(&output.status.code().unwrap()), "{arguments}: {}\n{text}", output.status);
+        text
+    }
+
+    /// Starts the store and the server with their clocks set to `time`, and waits until the server is ready.
+    pub fn start(&mut self, time: &str) -> Api {
+        self.start_with(time, "")
+    }
+
+    pub fn start_with(&mut self, time: &str, flags: &str) -> Api {
+        self.clock_offset_secs = clock_offset_secs(time);
+        if self.store != Store::Sqlite {
+            self.redis_port = self.start_redis(self.clock_offset_secs);
+        }
+        self.start_server(flags)
+    }
+
+    /// Restarts the server, while Redis and the clock keep running.
+    pub fn restart(&mut self) -> Api {
+        self.server.take().unwrap().terminate();
+        self.start_server("")
+    }
+
+    fn start_server(&mut self, flags: &str) -> Api {
+        let mut command = self.command(&format!("serve --port 0 {flags}"));
         command.stdout(Stdio::null()).stderr(File::create(self.path("belfry.log")).unwrap());
         let mut server = ChildGuard(command.spawn().unwrap());
         let address = wait_for("the server to start", || {

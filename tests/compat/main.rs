@@ -17,6 +17,7 @@ mod installation;
 mod json;
 mod mock_provider;
 mod newer_records;
+mod procedures;
 mod program;
 mod raw_store;
 mod recorder;
@@ -39,4 +40,5 @@ fn the_scenario_emits_and_stores_the_released_names() {
     fixture::assert_none_removed(telemetry::LOG_FIELDS, &telemetry::log_fields(&installation));
     stored_names::assert_same_as_released(&installation.store_file());
     newer_records::assert_render_inputs_drop_no_field(&installation.store_file());
+    procedures::assert_rotation_misses_nothing(&installation);
 }

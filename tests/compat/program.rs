@@ -11,6 +11,10 @@ pub fn env_var(name: &str) -> Option<String> {
 /// Builds a command that runs the `belfry` binary in `directory`, without inheriting any environment variables.
 pub fn belfry_command(directory: &Path) -> Command {
     let program = env_var("BELFRY_TEST_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_belfry").to_owned());
+    isolated_command(&program, directory)
+}
+
+pub fn isolated_command(program: &str, directory: &Path) -> Command {
     let mut command = Command::new(std::path::absolute(program).unwrap());
     command.env_clear().env("AWS_EC2_METADATA_DISABLED", "true").current_dir(directory);
     command

@@ -16,7 +16,7 @@ pub struct Replay {
     /// results that differ.
     pub start_times: [&'static str; 2],
     /// Makes the calls, given the fixture's manifest, and returns their results.
-    run: fn(&Api, &Value) -> Value,
+    pub run: fn(&Api, &Value) -> Value,
     /// The same for topics, templates, brands and workflows, if the fixture has them.
     run_workflows: fn(&Api, &Value) -> Value,
 }
@@ -45,13 +45,17 @@ impl Replay {
     pub fn run_and_collect(&self, fixture: &Fixture, store: Store, time: &str) -> Value {
         let mut installation = fixture.open(store);
         let api = installation.start(time);
-        let manifest = fixture.read_json(store, "manifest");
-        let mut results = (self.run)(&api, &manifest);
-        if manifest.get("triggers").is_some() {
-            results["workflows"] = (self.run_workflows)(&api, &manifest);
-        }
+        let results = self.collect(&api, &fixture.read_json(store, "manifest"));
         let newer_record = installation.log().into_iter().find(|line| line["fact"] == "store_newer_record");
         assert_eq!(newer_record, None, "a field that this release stored is no longer known");
+        results
+    }
+
+    pub fn collect(&self, api: &Api, manifest: &Value) -> Value {
+        let mut results = (self.run)(api, manifest);
+        if manifest.get("triggers").is_some() {
+            results["workflows"] = (self.run_workflows)(api, manifest);
+        }
         results
     }
 

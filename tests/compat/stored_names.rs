@@ -20,7 +20,7 @@ const ENUM_MEMBER_NAMES: &str = "can channel code is kind outcome policy priorit
 
 /// The kinds of encrypted record whose names are compared, each with a member that identifies it. Statistics and other
 /// records whose members depend on timing are left out.
-const ENCRYPTED_KINDS: [(&str, &str); 10] = [
+const ENCRYPTED_KINDS: [(&str, &str); 11] = [
     ("brand", "logo_url"),
     ("template", "publications"),
     ("template_version", "sources"),
@@ -31,6 +31,7 @@ const ENCRYPTED_KINDS: [(&str, &str); 10] = [
     ("inbox", "entries"),
     ("inbox_message", "payload"),
     ("endpoint", "url"),
+    ("templates.files", "files"),
 ];
 
 /// Returns every JSON path in the database, such as `deliveries.body.timeline.entries[].what=attempt`.

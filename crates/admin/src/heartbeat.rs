@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::crypto::vault::Document;
+use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::observe::counters::{Counters, OMITTED_ANNOTATIONS, Tally, TallyGauges};
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::observe::outcomes::OutcomeTally;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, UnixMs};
@@ -25,7 +26,7 @@ const NODE_PAGE_SIZE: u16 = 127;
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Heartbeat {
     pub node: String,
-    version: String,
+    pub(super) version: String,
     roles: String,
     started_at: UnixMs,
     pub(super) at: UnixMs,
@@ -97,6 +98,18 @@ pub(super) struct HeartbeatState {
 
 fn heartbeat_key(node: &str) -> DocumentKey {
     DocumentKey::in_list(document_key("nodes", ""), document_key("node", node))
+}
+
+pub(crate) async fn heartbeat_keys(vault: &Vault) -> Result<Vec<Key>> {
+    let mut keys = Vec::new();
+    loop {
+        let after = keys.last().copied();
+        let page = vault.documents.list_document_keys(document_key("nodes", ""), after, NODE_PAGE_SIZE).await?;
+        keys.extend_from_slice(&page);
+        if page.len() < usize::from(NODE_PAGE_SIZE) {
+            return Ok(keys);
+        }
+    }
 }
 
 impl Admin {
@@ -172,7 +185,8 @@ impl Admin {
         heartbeat: Heartbeat,
         last_reload_nonce: &mut Option<Option<ReloadNonce>>,
     ) -> Result<()> {
-        let reload_nonce = self.deps.vault.get(document_key("reload", "")).await?;
+        let reload_nonce =
+            self.deps.vault.get(document_key("reload", "")).await.or_else(StoreError::absent_if_missing_key)?;
         if last_reload_nonce.replace(reload_nonce).is_some_and(|previous| previous != reload_nonce)
             && reload_nonce.is_some()
         {
@@ -231,14 +245,16 @@ impl Admin {
 
     /// Returns the nodes' heartbeats, deleting those that have expired.
     pub(super) async fn load_heartbeats(&self) -> Result<Vec<Heartbeat>> {
-        let (mut heartbeats, mut cursor) = (Vec::<Heartbeat>::new(), None);
-        loop {
-            let (page, next_cursor) =
-                self.deps.vault.list_page::<Heartbeat>(document_key("nodes", ""), cursor, NODE_PAGE_SIZE).await?;
-            heartbeats.extend(page);
-            cursor = next_cursor;
-            if cursor.is_none() {
-                break;
+        let vault = &self.deps.vault;
+        let keys = heartbeat_keys(vault).await?;
+        let mut heartbeats = Vec::<Heartbeat>::new();
+        for (key, heartbeat) in keys.clone().into_iter().zip(vault.get_each::<Heartbeat>(keys).await) {
+            match heartbeat {
+                // Its age is unknown. A node that is still running stores another.
+                Err(StoreError::Corrupt(_)) => {
+                    vault.remove(DocumentKey::in_list(document_key("nodes", ""), key)).await?
+                }
+                heartbeat => heartbeats.extend(heartbeat?),
             }
         }
         for expired_heartbeat in
@@ -259,7 +275,7 @@ impl Admin {
     pub async fn request_reload(&self) -> Result<()> {
         self.deps
             .vault
-            .update(document_key("reload", "").into(), |stored| *stored = Some(ReloadNonce(self.deps.rng.next_u64())))
+            .replace(document_key("reload", "").into(), |stored| *stored = Some(ReloadNonce(self.deps.rng.next_u64())))
             .await
     }
 

@@ -15,6 +15,7 @@ pub mod oidc;
 pub mod outcomes;
 pub mod overview;
 pub mod recipients;
+pub mod reencryption;
 pub mod rollout;
 pub mod same_content;
 pub mod sso;

@@ -32,6 +32,7 @@ pub mod schedules;
 pub mod server;
 pub mod state;
 pub mod static_pages;
+pub mod store;
 pub mod suppressions;
 pub mod templates;
 pub mod topics;
@@ -122,6 +123,7 @@ fn documented_routes() -> Routes {
         .merge(receipts::routes())
         .merge(recipients::routes())
         .merge(restore::routes())
+        .merge(store::routes())
         .merge(schedules::routes())
         .merge(suppressions::routes())
         .merge(templates::routes())

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_admin::reencryption::Reencryptor;
 use belfry_core::history_status::{HistoryFault, HistoryStatus};
 use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::observe::flows::FlowStatusesFn;
@@ -55,6 +56,7 @@ pub struct Deps {
     pub api_keys: Arc<dyn ApiKeyStore>,
     /// Manages deliveries that are on hold after a restore from backup.
     pub restore_holds: Arc<RestoreHoldService>,
+    pub reencryptor: Arc<Reencryptor>,
     /// Manages stored recipients.
     pub recipients: Arc<RecipientService>,
     pub privacy: Arc<PrivacyService>,
@@ -195,6 +197,13 @@ impl Api {
         call: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> impl Future<Output = Result<T, Problem>> {
         self.call_store_raw(operation, call).map_err(|error| match error {
+            StoreError::Corrupt(ref reason) if error.missing_key().is_some() => Problem::new(
+                Code::Internal,
+                format!(
+                    "The request cannot be served, because {reason}. An operator must add that key again, or the \
+                     record must be replaced or deleted."
+                ),
+            ),
             StoreError::Corrupt(_) => Problem::new(
                 Code::Internal,
                 "The store contains data that cannot be read; an operator must investigate.",

@@ -53,6 +53,14 @@ impl IncidentTracker {
     pub fn observe(&self, event: &TelemetryEvent, clock: &dyn Clock) {
         let flow;
         let (kind, subject, summary) = match event {
+            TelemetryEvent::StoreUnavailable { error, .. } => {
+                let Some(key) = error.missing_key() else { return };
+                let summary = format!(
+                    "Stored records need encryption key {key}, which is not in encryption.keys_file. Requests that use \
+                     them fail, and their messages wait."
+                );
+                (IncidentKind::EncryptionKeyMissing, "", summary)
+            }
             TelemetryEvent::Store(StoreHealthEvent::WritesLost { .. }) => {
                 (IncidentKind::StoreLostWrites, "", "The store has lost acknowledged writes.".to_owned())
             }

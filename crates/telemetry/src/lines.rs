@@ -161,6 +161,10 @@ fn log_store_unavailable(verb: &str, why: &StoreError) {
         warn!(target: STORE_TARGET, fact = "store_newer_record", verb, %why, "a record is left unchanged until an upgraded node takes it");
         return;
     }
+    if why.missing_key().is_some() {
+        error!(target: STORE_TARGET, fact = "encryption_key_missing", %why, "a record cannot be decrypted");
+        return;
+    }
     error!(target: STORE_TARGET, fact = "store_unavailable", verb, %why, "the store is unavailable");
 }
 

@@ -226,7 +226,7 @@ impl Metrics {
     }
 
     fn count_store_failure(&self, operation: &'static str, error: &StoreError) {
-        if let StoreError::Newer(_) = error {
+        if error.is_newer_or_missing_key() {
             self.families.unreadable_deliveries.inc();
             return;
         }

@@ -15,7 +15,8 @@ use crate::app::probe::{self, OpenStoreError};
 use crate::config::Config;
 
 const NEW_STORE_MESSAGE: &str = "the history database belongs to an existing installation, but the store is new. \
-     Correct history.url or the [store] section. If the store was lost, see docs/history.md#replace-a-lost-store";
+     Correct history.url or the [store] section. If the store was lost, restore a backup or see \
+     docs/history.md#replace-a-lost-store";
 
 /// Connects to the history database and creates missing tables, as a node does at startup, but does not record it as
 /// this store's database (pairing). Returns nothing if history is off.
@@ -39,6 +40,9 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
             CheckVerdict::Note,
             "Postgres is reachable, but history.move_records is false, so this node moves no records to it".into(),
         ),
+        Err(problem) if problem == NEW_STORE_MESSAGE => {
+            (CheckVerdict::Finding, format!("{problem}\nNodes are not ready and send nothing"))
+        }
         Err(problem) => (
             CheckVerdict::Finding,
             format!(
@@ -75,6 +79,7 @@ async fn check_pairing(
 ) -> Result<Option<&'static str>, String> {
     const STORE_UNAVAILABLE: &str = "the store cannot be read to check that it is the right database";
     match store {
+        Ok(stores) if stores.is_lost().await == Ok(true) => Err(NEW_STORE_MESSAGE.to_owned()),
         Ok(stores) => match probe::check_pairing(config, stores, identity).await {
             Ok(()) => Ok(None),
             Err(error) => match HistoryFault::from_error(&error) {

@@ -10,6 +10,7 @@ use super::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print,
 use crate::app::probe::{self, OpenStoreError, open_store};
 use crate::config::{Config, StoreKind};
 
+mod encryption;
 mod history;
 mod host;
 mod memory;
@@ -72,6 +73,7 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
     }));
     let open_result = open_store(&config).await;
     let history_check = history::check_database(&config, &open_result).await;
+    let encryption_check = encryption::check_keys(&config, &open_result).await;
     // The store's lock shows whether a server is using the store. A response at the listen address does not, because it
     // may come from a server on another store.
     match open_result {
@@ -90,6 +92,7 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
         }
     }
     checks.extend(history_check);
+    checks.extend(encryption_check);
     checks.push(host::check_folder(&config));
     checks.push(host::check_disk(&config));
     checks.push(host::check_clock());

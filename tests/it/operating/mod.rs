@@ -5,6 +5,7 @@ mod cardinality;
 mod dashboards;
 mod incidents;
 mod index_page;
+mod missing_key;
 mod rollout;
 mod traces;
 mod workers;

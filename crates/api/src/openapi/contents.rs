@@ -247,6 +247,12 @@ const GROUPS: &[(&str, &[Section])] = &[
                 leading_operations: &["see_held", "release_held"],
             },
             Section {
+                tag: "store",
+                title: "Store",
+                description: "Rotate the encryption key; requires an operator key",
+                leading_operations: &["reencrypt"],
+            },
+            Section {
                 tag: "operations",
                 title: "Health and metrics",
                 description: "Health checks and Prometheus metrics",

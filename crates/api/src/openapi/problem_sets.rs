@@ -125,6 +125,10 @@ problem_set!(
     RestoreHoldProblems = COMMON_CODES, BODY_CODES, [Code::RestoreHoldConflict]
 );
 problem_set!(
+    /// Problems of re-encrypting the store.
+    ReencryptProblems = COMMON_CODES, BODY_CODES, [Code::InvalidState]
+);
+problem_set!(
     /// Problems of the health and metrics endpoints.
     OpsProblems = [Code::BadParameter]
 );

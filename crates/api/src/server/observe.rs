@@ -128,6 +128,7 @@ pub const ROUTES: &[&str] = &[
     "/v1/restore",
     "/v1/restore/release",
     "/v1/restore/cancel",
+    "/v1/store/reencrypt",
     "/v1/outbox",
     "/v1/outbox/misbehaviour",
     "/livez",

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use belfry_admin::Admin;
+use belfry_admin::reencryption::Reencryptor;
 use belfry_api::api_keys::secret;
 use belfry_api::request::rate_limit::CurrentRateLimit;
 use belfry_api::server::{Server, ServerLimits, ShutdownReport};
@@ -194,6 +195,12 @@ fn api_deps(
         deliveries: shared_deps.deliveries,
         api_keys: store.clone(),
         privacy: privacy_service(intake.clone(), store, workflows),
+        reencryptor: Arc::new(Reencryptor {
+            vault: shared_deps.vault,
+            installation: store.clone(),
+            workflows: store.clone(),
+            clock: clock.clone(),
+        }),
         restore_holds: Arc::new(RestoreHoldService::new(
             store.clone(),
             store.clone(),

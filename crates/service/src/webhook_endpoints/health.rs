@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use belfry_core::crypto::vault::Document;
 use belfry_core::message::webhook_headers;
 use belfry_core::observe::TelemetryEvent;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::endpoints::{EndpointCallResult, EndpointStore};
 use belfry_domain::endpoint::{DisabledReason, Endpoint};
@@ -107,14 +108,14 @@ impl EndpointStore for WebhookEndpointService {
         self.intake
             .deps
             .vault
-            .update(LastFailure::key(owner, &called_endpoint.name).into(), |stored| *stored = Some(failure.clone()))
+            .replace(LastFailure::key(owner, &called_endpoint.name).into(), |stored| *stored = Some(failure.clone()))
             .await
     }
 }
 
 impl WebhookEndpointService {
     pub async fn last_failure(&self, owner: &Owner, name: &str) -> Result<Option<LastFailure>> {
-        self.intake.deps.vault.get(LastFailure::key(owner, name)).await
+        self.intake.deps.vault.get(LastFailure::key(owner, name)).await.or_else(StoreError::absent_if_missing_key)
     }
 
     /// Emails the endpoint's owner once each time it is disabled, however many calls observe the failure.

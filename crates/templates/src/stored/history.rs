@@ -91,13 +91,20 @@ impl StoredTemplates {
         version: &TemplateVersion,
         change: Change<'_>,
     ) -> WriteResult<()> {
-        let record = self.record(owner, name).await?;
+        let record = self.record(owner, name).await.or_else(StoreError::absent_if_missing_key)?;
         if let Err(conflict) = change.check(record.as_ref().and_then(TemplateRecord::latest_version), &version.version)
         {
             return Ok(Err(conflict));
         }
         if record.is_none() && !self.reserve_template_quota(owner).await? {
             return Ok(Err(WriteError::TooManyTemplates));
+        }
+        // A version that is saved again keeps its document, whose encryption key may be missing.
+        if let Some(existing) = record.as_ref().and_then(|record| record.find(&version.version)) {
+            let repair = |stored: &mut Option<TemplateVersion>| {
+                stored.get_or_insert_with(|| version.clone());
+            };
+            self.vault.replace(version_key(owner, existing).into(), repair).await?;
         }
         let entry = VersionEntry {
             version: version.version.clone(),
@@ -124,7 +131,8 @@ impl StoredTemplates {
             (outcome, unused_entries)
         };
         // The live version does not change, so the nodes' caches need no invalidation.
-        let (outcome, unused_entries) = self.vault.update(self.pointers.document_key(owner, name), add_version).await?;
+        let (outcome, unused_entries) =
+            self.vault.replace(self.pointers.document_key(owner, name), add_version).await?;
         self.delete_versions(owner, &unused_entries).await?;
         Ok(outcome)
     }
@@ -152,7 +160,8 @@ impl StoredTemplates {
         self.pointers.update_as(owner, name, set_live).await
     }
 
-    /// Unpublishes a template, so that the folder or built-in template of that name applies again. Keeps the history.
+    /// Unpublishes a template, so that the folder or built-in template of that name applies again. Keeps the history,
+    /// unless its encryption key is missing.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -163,7 +172,10 @@ impl StoredTemplates {
                 record.set_live(None, author, now);
             }
         };
-        self.pointers.update_as(owner, name, clear_live).await
+        match self.pointers.update_as(owner, name, clear_live).await {
+            Err(error) if error.missing_key().is_some() => self.purge(owner, name).await,
+            result => result,
+        }
     }
 
     /// Deletes a template with its history. Accepted notifications keep their own snapshots.
@@ -173,7 +185,9 @@ impl StoredTemplates {
     pub async fn purge(&self, owner: &Owner, name: &str) -> Result<()> {
         let record = match self.pointers.update_as(owner, name, Option::<TemplateRecord>::take).await {
             // The list of versions cannot be read, so they stay in the store, unreferenced.
-            Err(StoreError::Newer(_)) => return self.pointers.remove(owner, name).await.map(drop),
+            Err(StoreError::Newer(_) | StoreError::Corrupt(_)) => {
+                return self.pointers.remove(owner, name).await.map(drop);
+            }
             record => record?,
         };
         self.delete_versions(owner, &record.unwrap_or_default().versions).await
@@ -192,7 +206,7 @@ impl StoredTemplates {
             count.0 += 1;
             count.0
         };
-        if self.vault.update(key.into(), increment).await? <= limit {
+        if self.vault.replace(key.into(), increment).await? <= limit {
             return Ok(true);
         }
         // The stored count is only an upper bound (it includes purged templates and failed creations), so recount.

@@ -1,0 +1,55 @@
+//! Keeps a node from starting on an empty store beside a history database that is in use.
+
+use belfry_core::history_status::EMPTY_STORE_MESSAGE;
+use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
+use belfry_core::ports::StoreError;
+use belfry_core::ports::raw::{Collection, ScanCursor};
+
+use super::Stores;
+use super::stores::RETRY_DELAY;
+
+impl Stores {
+    /// Returns once the store is known not to be lost. If it is, never returns, not even when its data comes back,
+    /// because a backup needs `--after-restore`.
+    pub(super) async fn refuse_lost_store(&self, listener: &dyn StoreHealthListener) {
+        let mut verdict = self.is_lost().await;
+        loop {
+            let reason = match &verdict {
+                Ok(false) => return,
+                Ok(true) => EMPTY_STORE_MESSAGE.to_owned(),
+                Err(error) => format!("cannot tell whether the store is new or has lost its data: {error}"),
+            };
+            listener.report(StoreHealthEvent::WaitingForServers { reason });
+            tokio::time::sleep(RETRY_DELAY).await;
+            if verdict.is_err() {
+                verdict = self.is_lost().await;
+            }
+        }
+    }
+
+    /// Whether the store is empty although its history database is in use.
+    ///
+    /// # Errors
+    /// The store is unavailable, or it is empty and the history database is unavailable.
+    pub async fn is_lost(&self) -> Result<bool, StoreError> {
+        let Some(history) = &self.history else { return Ok(false) };
+        if !self.is_empty().await? || !history.is_database_in_use().await? {
+            return Ok(false);
+        }
+        // Another node of a new installation may have started in the meantime.
+        self.is_empty().await
+    }
+
+    /// Whether no node has completed a start. Each stores its templates before it first uses the history database.
+    async fn is_empty(&self) -> Result<bool, StoreError> {
+        let mut next = Some(ScanCursor::default());
+        while let Some(cursor) = next {
+            let page = self.installation.scan(Collection::Snapshots, cursor, 1).await?;
+            if !page.entries.is_empty() {
+                return Ok(false);
+            }
+            next = page.next;
+        }
+        Ok(true)
+    }
+}

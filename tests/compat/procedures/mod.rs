@@ -1,0 +1,73 @@
+//! Runs the procedures of the operations pages on the last release's recorded stores, which hold every kind of record.
+
+mod lost_key;
+mod restore;
+mod rotation;
+mod upgrade;
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::api::Api;
+use crate::fixture::Fixture;
+use crate::installation::{Installation, Store};
+use crate::json::differences;
+use crate::replay::{READ, REPEAT, Replay, SEND};
+
+pub use rotation::assert_rotation_misses_nothing;
+
+const OLD_KEY: &str = include_str!("../inputs/encryption-keys.txt").trim_ascii();
+const NEW_KEY: &str = "another-fake-encryption-key-for-rotation-tests";
+const TODAY: &str = READ.start_times[0];
+const NEXT_DAY: &str = SEND.start_times[0];
+
+fn last_release() -> Fixture {
+    Fixture::for_version("0.2.0")
+}
+
+/// The recorded history has only a few records, so history starts empty and fills from the recorded Redis.
+fn recorded_store(store: Store) -> Store {
+    if store == Store::History { Store::Redis } else { store }
+}
+
+fn open(store: Store) -> Installation {
+    let mut installation = last_release().open(recorded_store(store));
+    installation.store = store;
+    installation.postgres = (store == Store::History).then(belfry_test_support::postgres::PostgresServer::start);
+    installation
+}
+
+fn recorded(store: Store, name: &str) -> Value {
+    last_release().read_json(recorded_store(store), name)
+}
+
+fn assert_replays(replay: &Replay, store: Store, api: &Api) {
+    let changes = differences("", &recorded(store, replay.name), &replay.collect(api, &recorded(store, "manifest")));
+    assert!(changes.is_empty(), "{}:\n{}", replay.name, changes.join("\n"));
+}
+
+/// Checks that everything reads back, that duplicates are recognised, and that each waiting message is sent once.
+fn assert_intact(installation: &mut Installation, api: &Api) {
+    assert_replays(&READ, installation.store, api);
+    assert_replays(&REPEAT, installation.store, api);
+    assert!(!has_logged(installation, "encryption_key_missing"));
+    installation.stop();
+    assert_replays(&SEND, installation.store, &installation.start(NEXT_DAY));
+    assert!(!has_logged(installation, "encryption_key_missing"));
+}
+
+fn has_logged(installation: &Installation, event: &str) -> bool {
+    installation.log().iter().any(|line| line["fact"] == event)
+}
+
+fn set_keys(installation: &Installation, keys: &[&str]) {
+    fs::write(installation.path("encryption-keys.txt"), keys.join("\n")).unwrap();
+}
+
+#[track_caller]
+fn assert_doctor_says(installation: &Installation, verdict: &str, text: &str) {
+    let report: Value = serde_json::from_str(&installation.run("doctor --output json", &[0, 3])).unwrap();
+    let check = report["checks"].as_array().unwrap().iter().find(|check| check["check"] == "encryption").unwrap();
+    assert!(check["verdict"] == verdict && check["what"].as_str().unwrap().contains(text), "{check}");
+}

@@ -1,0 +1,63 @@
+//! "Upgrade" and "Roll back" in `docs/deploy.md`.
+
+use rusqlite::Connection;
+use serde_json::json;
+
+use super::{NEW_KEY, OLD_KEY, TODAY, assert_intact, assert_replays, open, set_keys};
+use crate::api::Api;
+use crate::installation::{Installation, Store};
+use crate::program::env_var;
+use crate::replay::READ;
+
+/// Stores the snapshot of a new template, for a message that is due tonight.
+fn schedule_with_new_template(api: &Api, name: &str) {
+    api.publish_template(name, "Confidential wording");
+    let request = json!({"class": "receipt", "to": {"email": format!("{name}@example.com")}, "template": name,
+        "send_at": "2026-01-15T20:00:00Z"});
+    api.with_idempotency_key(name).call("POST /v1/notifications", request);
+}
+
+fn count_readable_snapshots(installation: &Installation) -> u32 {
+    let query = "SELECT count(*) FROM templates WHERE typeof(files) = 'text' AND files LIKE '%Confidential%'";
+    Connection::open(installation.store_file()).unwrap().query_row(query, [], |row| row.get(0)).unwrap()
+}
+
+#[test]
+fn snapshots_stay_readable_by_the_last_release_until_they_are_reencrypted() {
+    let mut installation = open(Store::Sqlite);
+    let api = installation.start(TODAY);
+    schedule_with_new_template(&api, "first");
+    assert_eq!(count_readable_snapshots(&installation), 1);
+    installation.run("store reencrypt", &[0]);
+    schedule_with_new_template(&api, "second");
+    assert_eq!(count_readable_snapshots(&installation), 0);
+    installation.run("store reencrypt --unencrypted-snapshots", &[0]);
+    schedule_with_new_template(&api, "third");
+    assert_eq!(count_readable_snapshots(&installation), 3);
+}
+
+#[test]
+#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
+fn upgrade_rotate_and_roll_back() {
+    let older = env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade");
+    for store in [Store::Sqlite, Store::Redis, Store::History] {
+        let mut installation = open(store);
+        set_keys(&installation, &[NEW_KEY, OLD_KEY]);
+        installation.program = Some(older.clone());
+        assert_replays(&READ, store, &installation.start(TODAY));
+
+        installation.program = None;
+        installation.run("check-config", &[0]);
+        if store != Store::Sqlite {
+            assert!(installation.run("store reencrypt", &[1]).contains("a version before 0.3"));
+        }
+        assert_replays(&READ, store, &installation.restart());
+        installation.run("store reencrypt", &[0]);
+
+        installation.run("store reencrypt --unencrypted-snapshots", &[0]);
+        set_keys(&installation, &[NEW_KEY]);
+        installation.program = Some(older.clone());
+        let api = installation.restart();
+        assert_intact(&mut installation, &api);
+    }
+}
