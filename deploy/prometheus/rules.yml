@@ -64,8 +64,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Stored deliveries cannot be read."
-          description: "They are left unchanged and do not block other deliveries. If this follows a rollback, upgrade again."
+          summary: "Stored records cannot be read."
+          description: "They are left unchanged. If this follows a rollback, upgrade again; if a key rotation, add the old key again."
           runbook: docs/runbooks.md#store_unreadable
 
       - alert: BelfryHeldAfterRestore
