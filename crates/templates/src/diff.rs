@@ -193,7 +193,10 @@ impl<'c> TemplateSample<'c> {
 fn inputs_with_template(template: &TemplateRef, inputs: &RenderInputs) -> Option<RenderInputs> {
     let ContentSource::Template { data, cells, .. } = &inputs.source else { return None };
     let (template, data, cells) = (template.clone(), data.clone(), cells.clone());
-    Some(RenderInputs { source: ContentSource::Template { template, data, envelope: None, cells }, ..inputs.clone() })
+    Some(RenderInputs {
+        source: ContentSource::Template { template, data, envelope: None, cells, rules: crate::RenderRules::CURRENT },
+        ..inputs.clone()
+    })
 }
 
 fn message_parts(message: RenderedContent) -> NamedParts {

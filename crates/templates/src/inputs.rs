@@ -13,6 +13,7 @@ use belfry_domain::{ChannelKind, endpoint};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use crate::RenderRules;
 use crate::cells::Cells;
 use crate::push::PushFormat;
 use crate::stored_attachments::InputAttachment;
@@ -199,6 +200,9 @@ pub enum ContentSource {
         /// Present if the data comes from a row of a table, or is a digest with such rows.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cells: Option<Box<Cells>>,
+        /// Releases before 0.3 ignore this field, and render by the first rules.
+        #[serde(default, skip_serializing_if = "RenderRules::is_default")]
+        rules: RenderRules,
     },
     Inline(Box<InlineMessage>),
 }
@@ -207,7 +211,7 @@ impl ContentSource {
     /// Creates a source from a pinned template and the caller's JSON.
     #[must_use]
     pub const fn template(template: TemplateRef, data: Box<RawValue>) -> Self {
-        Self::Template { template, data, envelope: None, cells: None }
+        Self::Template { template, data, envelope: None, cells: None, rules: RenderRules::CURRENT }
     }
 
     /// Returns the content given in the request itself: the whole message, or the envelope of a templated email.

@@ -11,6 +11,7 @@ use minijinja::{AutoEscape, Environment, Error, ErrorKind, Output, State, Undefi
 
 use crate::error::{RenderError, RenderErrorKind};
 use crate::json::JsonEscaped;
+use crate::rewrite::remove_checks;
 use crate::strict_filters::{self, ensure_defined};
 use crate::value::{ExactNumber, to_json};
 
@@ -26,18 +27,38 @@ const JSON_ESCAPE: AutoEscape = AutoEscape::Custom(std::borrow::Cow::Borrowed("j
 /// One of Belfry's own error messages, wrapped in an engine error. It never contains a data value, whereas the engine's
 /// messages may.
 #[derive(Debug)]
-struct DataFreeMessage(&'static str);
+pub(super) struct DataFreeMessage {
+    text: String,
+    /// The variable that the message is about; empty if it is not known.
+    variable: String,
+}
 
 impl fmt::Display for DataFreeMessage {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(self.0)
+        out.write_str(&self.text)
     }
 }
 
 impl std::error::Error for DataFreeMessage {}
 
 pub(super) fn data_free_error(message: &'static str) -> Error {
-    Error::new(ErrorKind::InvalidOperation, "").with_source(DataFreeMessage(message))
+    Error::new(ErrorKind::InvalidOperation, "")
+        .with_source(DataFreeMessage { text: message.to_owned(), variable: String::new() })
+}
+
+/// Returns an error whose `problem` completes a sentence about a variable. The variable's name may be empty.
+pub(super) fn variable_error(variable: &str, problem: &str) -> Error {
+    let text = if variable.is_empty() { format!("a value {problem}") } else { format!("`{variable}` {problem}") };
+    Error::new(ErrorKind::InvalidOperation, "").with_source(DataFreeMessage { text, variable: variable.to_owned() })
+}
+
+/// Returns the message of an error that Belfry's own filters raised.
+pub(super) fn data_free_message(error: &Error) -> Option<&DataFreeMessage> {
+    std::error::Error::source(error)?.downcast_ref()
+}
+
+pub(super) fn is_in_json(state: &State) -> bool {
+    *state.auto_escape() == JSON_ESCAPE
 }
 
 /// Returns the syntax settings, under which a line that contains only a block tag produces no output line.
@@ -90,6 +111,7 @@ pub fn environment() -> Environment<'static> {
     });
     strict_filters::register(&mut env);
     crate::regional::register(&mut env);
+    crate::text_filters::register(&mut env);
     env.add_filter("tojson", tojson_filter);
     env.add_filter("link", link_filter);
     env.add_test("number", |value: &Value| {
@@ -108,9 +130,9 @@ fn auto_escape_for(file: &str) -> AutoEscape {
 }
 
 /// Prints the result of a `{{ … }}` tag, escaped for the file's format.
-fn write_value(out: &mut Output, state: &mut State, value: &Value) -> Result<(), Error> {
+pub(super) fn write_value(out: &mut Output, state: &mut State, value: &Value) -> Result<(), Error> {
     let skip_escaping = value.is_safe() || *state.auto_escape() == AutoEscape::None;
-    let in_json = *state.auto_escape() == JSON_ESCAPE;
+    let in_json = is_in_json(state);
     match value.kind() {
         ValueKind::Bool => out.write_str(if value.is_true() { "true" } else { "false" })?,
         ValueKind::Number => write!(out, "{value}")?,
@@ -248,10 +270,8 @@ fn to_render_error(template: &str, file: &str, (error, max_bytes): (&Error, usiz
     }
     let name = innermost.name().unwrap_or(file);
     let path = if name.starts_with(crate::files::SHARED) { name.to_owned() } else { format!("{template}/{name}") };
-    let expression = failing_expression(innermost).unwrap_or_default();
-    let data_free_message = std::error::Error::source(innermost)
-        .and_then(|source| source.downcast_ref::<DataFreeMessage>())
-        .map(|data_free_message| data_free_message.0);
+    let expression = &*failing_expression(innermost).unwrap_or_default();
+    let data_free_message = data_free_message(innermost);
     let mut render_error = match innermost.kind() {
         ErrorKind::UndefinedError => {
             let variable =
@@ -274,8 +294,12 @@ fn to_render_error(template: &str, file: &str, (error, max_bytes): (&Error, usiz
                  endlessly"
             ),
         ),
+        _ if let Some(message) = data_free_message.filter(|message| !message.variable.is_empty()) => RenderError {
+            pointer: to_json_pointer(&message.variable),
+            ..RenderError::new(RenderErrorKind::Failed, &message.text)
+        },
         kind => {
-            let message = data_free_message.map_or_else(|| describe_error_kind(kind), ToOwned::to_owned);
+            let message = data_free_message.map_or_else(|| describe_error_kind(kind), ToString::to_string);
             let expression_suffix = if expression.is_empty() {
                 String::new()
             } else {
@@ -308,15 +332,15 @@ fn undefined_variable(error: &Error) -> Option<&str> {
 
 /// Returns the template text that failed. For a filter, it includes the rest of the tag, so that the filter's input is
 /// visible.
-fn failing_expression(error: &Error) -> Option<&str> {
+fn failing_expression(error: &Error) -> Option<String> {
     let (source, range) = (error.template_source()?, error.range()?);
-    let before = source.get(..range.start)?;
+    let before = remove_checks(source.get(..range.start)?);
     if !before.trim_end().ends_with('|') {
-        return source.get(range).map(str::trim);
+        return source.get(range).map(|text| remove_checks(text.trim()));
     }
     let start = before.rfind(['{', '%', '('])? + 1;
     let end = range.end + source.get(range.end..)?.find(['}', '%', ')', '|'])?;
-    source.get(start..end).map(str::trim)
+    Some(remove_checks(format!("{}{}", &before[start..], source.get(range.start..end)?).trim()))
 }
 
 fn describe_error_kind(kind: ErrorKind) -> String {

@@ -8,6 +8,7 @@ mod attachments;
 mod brand;
 mod built_in;
 pub mod cells;
+mod comparisons;
 pub mod conditions;
 pub mod diff;
 pub mod error;
@@ -30,6 +31,8 @@ pub mod preview;
 pub mod push;
 mod regional;
 mod render;
+mod rewrite;
+mod rules;
 pub mod scaffold;
 pub mod stored;
 pub mod stored_attachments;
@@ -37,6 +40,7 @@ mod strict_filters;
 mod tag_lines;
 mod template;
 pub mod text;
+mod text_filters;
 mod thread_pool;
 pub mod value;
 mod warnings;
@@ -65,6 +69,7 @@ pub use folder::{
 pub use meta::TemplateMeta;
 pub use overlay::TemplateOrigin;
 pub use render::{MAX_BODY_BYTES, MAX_PUSH_BYTES, MAX_SMS_CHARS, MAX_SUBJECT_BYTES};
+pub use rules::RenderRules;
 
 /// Default value of `templates.path`.
 const DEFAULT_FOLDER: &str = "templates";

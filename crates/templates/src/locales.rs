@@ -1,6 +1,10 @@
-//! Locale fallback: which locales to use when the requested one is missing.
+//! Locale matching: which locales to use when the requested one is missing, by a template's settings and CLDR's data.
 
 use std::collections::{BTreeMap, BTreeSet};
+
+use icu_locale::fallback::{LocaleFallbackConfig, LocaleFallbacker};
+use icu_locale::subtags::language;
+use icu_locale::{LanguageIdentifier, Locale, LocaleCanonicalizer, LocaleDirectionality, LocaleExpander};
 
 /// Maximum number of locales in a chain. The server follows tenants' chains itself, so their cost must be bounded.
 const MAX_CHAIN_LENGTH: usize = 64;
@@ -29,6 +33,61 @@ fn extend_chain(locale: &str, fallback: &LocaleFallbacks, chain: &mut Vec<String
         .take(MAX_CHAIN_LENGTH)
         .for_each(|target| extend_chain(&target.to_ascii_lowercase(), fallback, chain));
     extend_chain(locale.rsplit_once('-').map_or("", |(parent, _)| parent), fallback, chain);
+}
+
+/// Parses a tag, and replaces outdated codes such as `iw`. Norwegian is read as Bokmål.
+fn parse(tag: &str) -> Option<LanguageIdentifier> {
+    let mut locale: Locale = tag.replace('_', "-").parse().ok()?;
+    LocaleCanonicalizer::new_common().canonicalize(&mut locale);
+    if locale.id.language == language!("no") {
+        locale.id.language = language!("nb");
+    }
+    Some(locale.id)
+}
+
+fn with_likely_subtags(mut id: LanguageIdentifier) -> LanguageIdentifier {
+    LocaleExpander::new_common().maximize(&mut id);
+    id
+}
+
+/// Parses a tag and adds its likely script and region: `zh-TW` is `zh-Hant-TW`.
+pub fn maximize(tag: &str) -> Option<LanguageIdentifier> {
+    parse(tag).map(with_likely_subtags)
+}
+
+fn is_same_written_language(left: &LanguageIdentifier, right: &LanguageIdentifier) -> bool {
+    left.language == right.language
+        && with_likely_subtags(left.clone()).script == with_likely_subtags(right.clone()).script
+}
+
+/// Returns the available locale that has the language and script of `requested`, and the closest region: its own, a
+/// parent's (`es-419` for `es-MX`), none, the language's main one, or any.
+pub fn closest_variant<'a>(requested: &str, available: &[&'a str]) -> Option<&'a str> {
+    let requested = parse(requested)?;
+    let mut parents =
+        LocaleFallbacker::new().for_config(LocaleFallbackConfig::default()).fallback_for((&requested).into());
+    let mut regions = Vec::new();
+    while let Some(region) = parents.get().region {
+        regions.push(Some(region));
+        parents.step();
+    }
+    let without_region = LanguageIdentifier { region: None, ..with_likely_subtags(requested.clone()) };
+    regions.extend([None, with_likely_subtags(without_region).region]);
+    let rank = |tag: &&'a str| {
+        let id = parse(tag).filter(|id| is_same_written_language(id, &requested))?;
+        Some((regions.iter().position(|region| *region == id.region).unwrap_or(usize::MAX), *tag))
+    };
+    available.iter().filter_map(rank).min_by_key(|(rank, _)| *rank).map(|(_, tag)| tag)
+}
+
+/// Returns the reader's locale if it is a regional variant of the file's language.
+pub fn regional_variant(file_locale: &str, reader_locale: &str) -> Option<String> {
+    let reader = parse(reader_locale).filter(|reader| reader.region.is_some())?;
+    is_same_written_language(&parse(file_locale)?, &reader).then(|| reader.to_string())
+}
+
+pub fn is_right_to_left(tag: &str) -> bool {
+    parse(tag).is_some_and(|id| LocaleDirectionality::new_common().is_right_to_left(&id))
 }
 
 /// Returns a locale that falls back to itself, directly or through others.

@@ -62,7 +62,11 @@ impl PreviewOptions {
     pub(super) fn build_inputs(&self, catalog: &TemplateCatalog, template: &TemplateRef) -> Option<RenderInputs> {
         let sample = || RawValue::from_string(catalog.sample(&template.name, Some(&template.locale))?.to_owned()).ok();
         let data = self.data.clone().or_else(sample)?;
-        Some(RenderInputs { time_zone: self.time_zone.clone(), ..sample_inputs(catalog, template, data) })
+        Some(RenderInputs {
+            locale: self.locale.clone(),
+            time_zone: self.time_zone.clone(),
+            ..sample_inputs(catalog, template, data)
+        })
     }
 }
 

@@ -17,7 +17,9 @@ use crate::files::{META, PUSH, SHARED, SMS, SUBJECT, TEXT};
 use crate::inputs::{ContentSource, Destinations, InlineMessage, RenderInputs};
 use crate::json::{Json, JsonEscaped, JsonKind, MAX_DEPTH, RawJson, validate};
 use crate::large_data::{LargeData, MIN_LARGE_DATA_BYTES, needs_exact_numbers};
+use crate::locales::{is_right_to_left, regional_variant};
 use crate::regional::{self, RegionalSettings};
+use crate::rules::{RenderRules, write_json_nulls};
 use crate::stored_attachments::InputAttachment;
 use crate::template::{Template, filename_template_name, header_template_name};
 use crate::value::{NumberMode, from_json};
@@ -64,21 +66,15 @@ pub fn render_content(
     }
     match (&inputs.source, template) {
         (ContentSource::Inline(inline), _) => render_inline(inputs, inline, channel),
-        (ContentSource::Template { template: template_ref, data, envelope: _, cells }, Some(template)) => {
+        (ContentSource::Template { template: template_ref, data, envelope: _, cells, rules }, Some(template)) => {
             if channel != ChannelKind::Webhook && !template.meta.channels.contains(&channel) {
                 return Err(missing_part_error(&format!("the template has no content for {channel}"))
                     .in_file(&template_ref.name));
             }
-            let builtins = builtin_values(inputs, &template_ref.locale, slot);
-            let zone_and_builtins = (inputs.time_zone.as_deref(), builtins);
-            let renderer = TemplateRenderer::new(
-                template,
-                &template_ref.locale,
-                zone_and_builtins,
-                (data.get(), current_file),
-                cells.as_deref(),
-                number_check,
-            )?;
+            let settings = RenderSettings { inputs, locale: &template_ref.locale, rules: *rules, current_file };
+            let builtins = builtin_values(inputs, template, &template_ref.locale, slot);
+            let renderer =
+                TemplateRenderer::new(template, settings, builtins, data.get(), cells.as_deref(), number_check)?;
             renderer.render_message(inputs, channel, data)
         }
         (ContentSource::Template { .. }, None) => {
@@ -103,11 +99,15 @@ pub fn complete(
 }
 
 /// Returns the values that a template can read under [`BUILTIN_VARIABLE`].
-fn builtin_values(inputs: &RenderInputs, locale: &str, slot: &str) -> Value {
+fn builtin_values(inputs: &RenderInputs, template: &Template, locale: &str, slot: &str) -> Value {
     let value_or_null = |text: Option<String>| text.map_or_else(|| Value::from(()), Value::from);
     let links = inputs.links.as_ref();
+    // A locale may translate only some files, so the body's own language decides.
+    let (text, html) = template.find_body(locale);
+    let body_language = html.or(text).map_or(locale, |path| template.language_of(&path));
     Value::from_pairs([
         ("locale", Value::from(locale)),
+        ("direction", Value::from(if is_right_to_left(body_language) { "rtl" } else { "ltr" })),
         ("brand", brand::template_value(inputs.brand.as_deref())),
         ("time_zone", value_or_null(inputs.time_zone.clone())),
         ("unsubscribe_url", value_or_null(links.and_then(|links| links.unsubscribe_url(slot)))),
@@ -341,10 +341,18 @@ fn parse_data(data: &str) -> Result<RawJson<'_>, RenderError> {
     Ok(data)
 }
 
+struct RenderSettings<'a> {
+    inputs: &'a RenderInputs,
+    /// The template's locale that was chosen for the recipient.
+    locale: &'a str,
+    rules: RenderRules,
+    current_file: &'a CurrentFile,
+}
+
 /// A template and the data to render it with.
 struct TemplateRenderer<'a> {
     template: &'a Template,
-    locale: &'a str,
+    settings: RenderSettings<'a>,
     /// The template variables: the caller's data and the built-in values.
     values: Value,
     /// Variants of `values` for [`NumberCheck`]: (exact numbers printed as floats, real floats).
@@ -352,16 +360,14 @@ struct TemplateRenderer<'a> {
     float_contexts: Option<(Value, Value)>,
     /// Present if the data comes from a row of a table.
     cells: Option<CellContext>,
-    time_zone: Option<&'a str>,
-    current_file: &'a CurrentFile,
 }
 
 impl<'a> TemplateRenderer<'a> {
     fn new(
         template: &'a Template,
-        locale: &'a str,
-        (time_zone, builtins): (Option<&'a str>, Value),
-        (data, current_file): (&str, &'a CurrentFile),
+        settings: RenderSettings<'a>,
+        builtins: Value,
+        data: &str,
         cells: Option<&Cells>,
         number_check: NumberCheck,
     ) -> Result<Self, RenderError> {
@@ -377,7 +383,7 @@ impl<'a> TemplateRenderer<'a> {
         };
         let members = data.members().filter(|_| large_data.is_none() || cells.is_some());
         let members: Vec<_> = members.map(|(name, value)| (name.into_owned(), to_json(value))).collect();
-        let cells = cells.map(|cells| CellContext::new(template, cells, &members)).transpose()?;
+        let cells = cells.map(|cells| CellContext::new(template, settings.rules, cells, &members)).transpose()?;
         let build_context = |number_mode: NumberMode| {
             let mut has_exact_numbers = false;
             let mut values: BTreeMap<&str, Value> = BTreeMap::new();
@@ -397,7 +403,7 @@ impl<'a> TemplateRenderer<'a> {
         let (values, has_exact_numbers) = build_context(NumberMode::Exact);
         let float_contexts = (has_exact_numbers && number_check == NumberCheck::Run)
             .then(|| (build_context(NumberMode::ExactPrintedAsFloat).0, build_context(NumberMode::Float).0));
-        Ok(Self { template, locale, values, float_contexts, cells, time_zone, current_file })
+        Ok(Self { template, settings, values, float_contexts, cells })
     }
 
     fn render_message(
@@ -434,7 +440,7 @@ impl<'a> TemplateRenderer<'a> {
 
     fn render_email(&self, to: &Destinations) -> Result<EmailMessage, RenderError> {
         let subject = self.render_file(&self.require_file(SUBJECT)?, MAX_SUBJECT_BYTES)?;
-        let (text_path, html_path) = self.template.find_body(self.locale);
+        let (text_path, html_path) = self.template.find_body(self.settings.locale);
         let render_part = |path: Option<String>| {
             path.map(|path| self.render_file(&path, MAX_BODY_BYTES).map(text::with_trailing_newline)).transpose()
         };
@@ -492,7 +498,7 @@ impl<'a> TemplateRenderer<'a> {
 
     fn require_file(&self, file: &str) -> Result<String, RenderError> {
         self.template
-            .find_file(self.locale, file)
+            .find_file(self.settings.locale, file)
             .ok_or_else(|| self.attribute_error_to_file(missing_part_error(&format!("{file} is missing")), file))
     }
 
@@ -516,11 +522,24 @@ impl<'a> TemplateRenderer<'a> {
     }
 
     fn render_file(&self, path: &str, max_bytes: usize) -> Result<String, RenderError> {
-        path.clone_into(&mut self.current_file.lock().unwrap_or_else(PoisonError::into_inner));
-        let language = self.template.language_of(path).to_owned();
-        let region =
-            RegionalSettings { language, time_zone: self.time_zone.map(str::to_owned), is_sms: path.ends_with(SMS) };
-        let environment = self.cells.as_ref().map_or(&self.template.compiled().environment, |cells| &cells.environment);
+        let RenderSettings { inputs, rules, current_file, .. } = self.settings;
+        path.clone_into(&mut current_file.lock().unwrap_or_else(PoisonError::into_inner));
+        let file_locale = self.template.language_of(path);
+        let reader_locale = inputs.locale.as_deref().filter(|_| rules != RenderRules::V1);
+        let language = reader_locale
+            .and_then(|reader| regional_variant(file_locale, reader))
+            .unwrap_or_else(|| file_locale.to_owned());
+        let region = RegionalSettings {
+            language,
+            time_zone: inputs.time_zone.clone(),
+            is_sms: path.ends_with(SMS),
+            is_right_to_left: is_right_to_left(file_locale),
+            is_push: path.ends_with(PUSH),
+        };
+        let environment = match &self.cells {
+            Some(cells) => &cells.environment,
+            None => self.template.environment(rules)?,
+        };
         let environment = regional::with_region(environment, region);
         let render_with =
             |values: &Value| language::render(&environment, &self.template.files.name, path, values, max_bytes);
@@ -540,6 +559,10 @@ impl<'a> TemplateRenderer<'a> {
                 return Err(self.attribute_error_to_file(RenderError::new(RenderErrorKind::Failed, reason), path));
             }
         }
-        Ok(rendered)
+        if !path.ends_with(PUSH) {
+            return Ok(rendered);
+        }
+        write_json_nulls(rendered)
+            .map_err(|problem| self.attribute_error_to_file(RenderError::new(RenderErrorKind::Failed, problem), path))
     }
 }

@@ -8,16 +8,17 @@ use belfry_sandbox::{JobError, Sandbox};
 use minijinja::Environment;
 
 use crate::cells::CellTemplate;
-use crate::error::TemplateError;
+use crate::error::{RenderError, RenderErrorKind, TemplateError};
 use crate::files::{HTML, META, MJML, SAMPLE, TEXT, TemplateFiles};
 use crate::grammar::{self, TemplateProvenance};
 use crate::json::Json;
-use crate::locales::fallback_chain;
+use crate::locales::{closest_variant, fallback_chain};
 use crate::meta::{AttachmentSpec, TemplateMeta};
 use crate::overlay::TemplateOrigin;
+use crate::rewrite::{Rewrites, rewrite_environment};
 use crate::thread_pool::AbandonedJobCount;
 use crate::warnings::find_warnings;
-use crate::{attachments, language, page, tag_lines};
+use crate::{RenderRules, attachments, language, page, tag_lines};
 
 /// Variables through which a template can link to the recipient's unsubscribe and preferences pages.
 pub const LINK_VARIABLES: [&str; 3] = ["belfry.unsubscribe_url", "belfry.preferences_url", "belfry"];
@@ -33,13 +34,24 @@ pub struct Template {
     pub warnings: Vec<TemplateError>,
     /// Filled on first use for a built-in template, and while loading for any other.
     pub(crate) compiled: OnceLock<Compiled>,
-    /// The variant of this template for data that comes from a table row (cells), built on first use.
-    pub(crate) cell_template: OnceLock<Option<CellTemplate>>,
+    pub(crate) rewritten: Rewritten,
     pub execution: Execution,
     /// Inline images of each HTML file, by file path.
     pub inline_images: BTreeMap<String, Vec<String>>,
     /// Folder of each locale, keyed by the lower-case locale tag.
     pub locale_folders: BTreeMap<String, String>,
+}
+
+/// The rewritten copies of a template, each built on first use. `None` if it is nested too deeply.
+#[derive(Default)]
+pub(crate) struct Rewritten {
+    checked: OnceLock<Option<Environment<'static>>>,
+    /// For data that comes from a table row, by [`RenderRules`].
+    pub for_cells: [OnceLock<Option<CellTemplate>>; 2],
+}
+
+pub(crate) fn too_deep_error() -> RenderError {
+    RenderError::new(RenderErrorKind::TooLarge, "an expression is nested too deeply")
 }
 
 /// Where a template is rendered.
@@ -98,6 +110,16 @@ impl Template {
             drop(compile_sources(&mut environment, &sources, TemplateProvenance::New));
             Compiled::new(environment, &self.files)
         })
+    }
+
+    /// Returns the files as they are rendered under `rules`.
+    pub(crate) fn environment(&self, rules: RenderRules) -> Result<&Environment<'static>, RenderError> {
+        let original = &self.compiled().environment;
+        if rules == RenderRules::V1 {
+            return Ok(original);
+        }
+        let rewrite = || rewrite_environment(original, Rewrites { checks: true, ..Rewrites::default() });
+        self.rewritten.checked.get_or_init(rewrite).as_ref().ok_or_else(too_deep_error)
     }
 
     /// Builds a template from source files: compiles MJML and inlines CSS, then compiles everything.
@@ -192,7 +214,7 @@ impl Template {
             layout_problem: None,
             warnings: Vec::new(),
             compiled,
-            cell_template: OnceLock::new(),
+            rewritten: Rewritten::default(),
             execution: Execution::ThreadPool(AbandonedJobCount::default()),
             inline_images: attachments::inline_images_by_page(&files),
             locale_folders: locale_folders(&files),
@@ -200,14 +222,19 @@ impl Template {
         }
     }
 
-    /// Returns the locale to use for a recipient who prefers `preferred`: the first available one in the fallback
-    /// chain, or else the template's default.
+    /// Returns the locale to use for a recipient who prefers `preferred`: that locale or an explicit fallback, else the
+    /// closest variant of its language, else the template's default.
     #[must_use]
     pub fn resolve_locale(&self, preferred: Option<&str>) -> &str {
-        let closest_locale = fallback_chain(preferred.unwrap_or_default(), &self.meta.fallback)
-            .into_iter()
-            .find_map(|tag| self.find_locale(&tag));
-        closest_locale.unwrap_or(&self.meta.locale)
+        let chain = fallback_chain(preferred.unwrap_or_default(), &self.meta.fallback);
+        let Some(requested) = chain.first() else { return &self.meta.locale };
+        let is_parent = |tag: &str| requested.strip_prefix(tag).is_some_and(|rest| rest.starts_with('-'));
+        match chain.iter().find_map(|tag| Some((self.find_locale(tag)?, is_parent(tag)))) {
+            Some((locale, false)) => locale,
+            parent => closest_variant(requested, &self.locales())
+                .or(parent.map(|(locale, _)| locale))
+                .unwrap_or(&self.meta.locale),
+        }
     }
 
     /// Returns the template's spelling of the locale `tag`, if the template has that locale.

@@ -11,6 +11,7 @@ use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::Collapse;
 use belfry_domain::{ChannelKind, Class, Priority, UnixMs};
 use belfry_sandbox::{Purpose, Requester};
+use belfry_templates::RenderRules;
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, InlineMessage, RecipientLinks, RenderInputs};
 use belfry_templates::push::PushFormat;
@@ -328,7 +329,7 @@ impl RequestValidator<'_, '_> {
                 let data = RawValue::from_string(data).ok()?;
                 let cells = self.context.cells.cloned();
                 let cells = if is_digest_class { Cells::for_digest(vec![cells]) } else { cells }.map(Box::new);
-                Some(ContentSource::Template { template, data, envelope, cells })
+                Some(ContentSource::Template { template, data, envelope, cells, rules: RenderRules::CURRENT })
             }
             Err(problem) => {
                 self.problems.add_transient(problem);

@@ -468,12 +468,12 @@ fn count_items_within_size_limit(items: &[DigestItem]) -> usize {
 fn digest_inputs(newest: &DigestItem, items: &[DigestItem]) -> Option<(RenderInputs, AddressSlot)> {
     let delivery = newest.delivery();
     let mut merged_inputs: RenderInputs = serde_json::from_str(&newest.inputs_json).ok()?;
-    let template = merged_inputs.source.template_ref()?.clone();
+    let ContentSource::Template { template, rules, .. } = merged_inputs.source else { return None };
     let frozen_items: Vec<FrozenItem<'_>> = items.iter().filter_map(|item| extract_item(&item.inputs_json)).collect();
     let item_jsons: Vec<&str> = frozen_items.iter().map(|item| item.json).collect();
     let data = RawValue::from_string(build_digest_data(&item_jsons)).ok()?;
     let cells = Cells::for_digest(frozen_items.iter().map(FrozenItem::cells).collect()).map(Box::new);
-    merged_inputs.source = ContentSource::Template { template, data, envelope: None, cells };
+    merged_inputs.source = ContentSource::Template { template, data, envelope: None, cells, rules };
     let to = merged_inputs.to;
     let device = to.device(&delivery.slot).cloned();
     let (name, _) = to.slots(delivery.channel).into_iter().find(|(name, _)| *name == delivery.slot)?;

@@ -8,8 +8,7 @@
 
 mod digest;
 mod lists;
-mod operators;
-mod rewrite;
+pub(crate) mod operators;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,9 +18,11 @@ use minijinja::value::{Object, Value};
 use minijinja::{Environment, Error, ErrorKind, State};
 use serde::{Deserialize, Serialize};
 
-use crate::error::{RenderError, RenderErrorKind};
+use crate::RenderRules;
+use crate::error::RenderError;
 use crate::json::{Json, child_pointer};
-use crate::template::Template;
+use crate::rewrite::{self, Rewrites};
+use crate::template::{Template, too_deep_error};
 
 /// Name of the global that holds the [`BoundCells`]. It is not an identifier, so no template can read it.
 const CELLS_GLOBAL: &str = "belfry cells";
@@ -101,15 +102,11 @@ pub(crate) struct CellTemplate {
 
 impl CellTemplate {
     /// Rewrites the template. Returns `None` if a rewritten file exceeds the parser's nesting limit.
-    pub fn new(template: &Template) -> Option<Self> {
-        let mut environment = template.compiled().environment.clone();
+    pub fn new(template: &Template, rules: RenderRules) -> Option<Self> {
+        let rewrites = Rewrites { cells: true, checks: rules != RenderRules::V1, is_condition: false };
+        let mut environment = rewrite::rewrite_environment(&template.compiled().environment, rewrites)?;
         operators::register(&mut environment);
         lists::register(&mut environment);
-        for (path, file) in template.compiled().environment.templates() {
-            if let Some(source) = rewrite::rewrite(file.source(), template.compiled().environment.syntax()) {
-                environment.add_template_owned(path.to_owned(), source).ok()?;
-            }
-        }
         let root_variables = template.compiled().variables.values().flatten().filter_map(|path| path.split('.').next());
         Some(Self { environment, variables: root_variables.map(str::to_owned).collect() })
     }
@@ -195,10 +192,16 @@ impl CellContext {
     ///
     /// # Errors
     /// The template is nested too deeply to be rewritten.
-    pub fn new(template: &Template, cell_info: &Cells, members: &[(String, Json)]) -> Result<Self, RenderError> {
-        let too_deep_error = || RenderError::new(RenderErrorKind::TooLarge, "an expression is nested too deeply");
-        let cell_template =
-            template.cell_template.get_or_init(|| CellTemplate::new(template)).as_ref().ok_or_else(too_deep_error)?;
+    pub fn new(
+        template: &Template,
+        rules: RenderRules,
+        cell_info: &Cells,
+        members: &[(String, Json)],
+    ) -> Result<Self, RenderError> {
+        let cell_template = template.rewritten.for_cells[rules as usize]
+            .get_or_init(|| CellTemplate::new(template, rules))
+            .as_ref()
+            .ok_or_else(too_deep_error)?;
         let (row, items) = (cell_info.extract_cells(members, None), cell_info.extract_item_cells(members));
         let mut variables: Vec<_> = row.iter().map(|cell| (cell.column.clone(), cell.to_value())).collect();
         let unmatched_variables =

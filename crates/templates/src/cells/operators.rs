@@ -5,22 +5,23 @@ use minijinja::value::{Rest, Value, ValueKind};
 use minijinja::{Environment, Error, State, tests};
 
 use super::{BoundCells, Cell, CellValue};
+use crate::comparisons::COMPARISON_TESTS;
 use crate::json::Json;
 use crate::regional::local_time_value;
 use crate::strict_filters::ensure_defined;
 use crate::value::{ExactNumber, NumberMode, from_json};
 
 /// Name of the comparison filter. Its input is a list of operands with the operators between them.
-pub(super) const COMPARE_FILTER: &str = "cell_compare";
+pub(crate) const COMPARE_FILTER: &str = "cell_compare";
 /// Name of both the filter and the test that evaluate a cell as a condition.
-pub(super) const CONDITION_FILTER: &str = "cell_condition";
-pub(super) const NUMBER_FILTER: &str = "cell_number";
+pub(crate) const CONDITION_FILTER: &str = "cell_condition";
+pub(crate) const NUMBER_FILTER: &str = "cell_number";
 /// Like [`NUMBER_FILTER`], but leaves a cell that is not a number as it is.
-pub(super) const MAYBE_NUMBER_FILTER: &str = "cell_maybe_number";
+pub(crate) const MAYBE_NUMBER_FILTER: &str = "cell_maybe_number";
 /// Name of the filter that converts one term of a sum to a number. Its arguments are the sum's variables; if one of
 /// them is text, `+` concatenates and the term is left unchanged.
-pub(super) const TERM_FILTER: &str = "cell_term";
-pub(super) const TIME_FILTER: &str = "cell_time";
+pub(crate) const TERM_FILTER: &str = "cell_term";
+pub(crate) const TIME_FILTER: &str = "cell_time";
 
 const NOT_A_NUMBER_MESSAGE: &str = "is not a number in this row, but the template uses it as one";
 const EMPTY_NUMBER_MESSAGE: &str =
@@ -32,17 +33,6 @@ const NOT_A_DATE_MESSAGE: &str =
     "is a number in this row, but the template uses it as a date; in a spreadsheet, format the column as a date";
 /// The template engine charges one unit of fuel (its work budget) for this many bytes.
 const BYTES_PER_FUEL_UNIT: usize = 64;
-
-/// Each comparison operator with the names of the test that applies it.
-const COMPARISON_TESTS: [(&str, &[&str]); 7] = [
-    ("==", &["==", "eq", "equalto"]),
-    ("!=", &["!=", "ne"]),
-    ("<", &["<", "lt", "lessthan"]),
-    ("<=", &["<=", "le"]),
-    (">", &[">", "gt", "greaterthan"]),
-    (">=", &[">=", "ge"]),
-    ("in", &["in"]),
-];
 
 pub(super) fn register(env: &mut Environment<'static>) {
     env.add_filter(COMPARE_FILTER, compare_chain);
@@ -77,9 +67,9 @@ pub(super) fn register(env: &mut Environment<'static>) {
 
 /// Returns the name of the conversion filter to apply to `filter`'s input, if any. `has_base` says whether the filter
 /// may have been given a `base` argument.
-pub(super) fn input_conversion(filter: &str, argument_count: usize, has_base: bool) -> Option<&'static str> {
+pub(crate) fn input_conversion(filter: &str, argument_count: usize, has_base: bool) -> Option<&'static str> {
     match filter {
-        "number" | "round" | "abs" | "decimal" | "percent" => Some(NUMBER_FILTER),
+        "number" | "round" | "abs" | "decimal" | "percent" | "currency" | "plural" => Some(NUMBER_FILTER),
         // These two filters parse text themselves, and have a default for text that is not a number.
         "int" | "float" if argument_count < 2 && !has_base => Some(MAYBE_NUMBER_FILTER),
         "date" | "time" | "datetime" => Some(TIME_FILTER),

@@ -62,6 +62,9 @@ fn parse_variable_paths(text: &str, kind: ExpressionKind) -> Result<BTreeSet<Str
         return Err("a condition is written without braces, such as \"data.total > 100\"".to_owned());
     }
     let template = if kind == ExpressionKind::Condition { format!("{{{{ {text} }}}}") } else { text.to_owned() };
+    if kind == ExpressionKind::Condition {
+        check_complete(text)?;
+    }
     check_tokens(&template)?;
     let paths = match kind {
         ExpressionKind::Condition => {
@@ -76,6 +79,23 @@ fn parse_variable_paths(text: &str, kind: ExpressionKind) -> Result<BTreeSet<Str
     }
 }
 
+/// Rejects a condition of which the parser would read only the beginning: it stops without an error at an unknown
+/// character, or at `}}`.
+pub(super) fn check_complete(condition: &str) -> Result<(), String> {
+    let tokens = tokenize(condition, true, syntax()).map_while(Result::ok);
+    let last_token = tokens.take_while(|(token, _)| !matches!(token, Token::VariableEnd)).last();
+    let rest = condition.get(last_token.map_or(0, |(_, span)| span.end_offset as usize)..).unwrap_or_default();
+    let Some(character) = rest.trim_start().chars().next() else { return Ok(()) };
+    let hint = match character {
+        '&' => "; write `and` instead of `&&`",
+        '!' => "; write `not` instead of `!`",
+        '?' => "; write `A if CONDITION else B`, or use `default` for a missing value",
+        '"' | '\'' => "; the quote is not closed",
+        _ => "",
+    };
+    Err(format!("syntax error: unexpected `{}`{hint}", character.escape_debug()))
+}
+
 /// Rejects statements, multiplication, unknown filters, `default` or `defined` on a recipient's field, and expressions
 /// that exceed the token or nesting limit.
 fn check_tokens(template: &str) -> Result<(), String> {
@@ -86,6 +106,7 @@ fn check_tokens(template: &str) -> Result<(), String> {
             Token::BlockStart => return Err("cannot contain `{% … %}` statements".to_owned()),
             // Multiplying a string or a list repeats it, which could produce a huge value.
             Token::Mul | Token::Pow => return Err("cannot use `*` or `**`; put the result in the data".to_owned()),
+            Token::Pipe if follows_pipe => return Err("syntax error: write `or` instead of `||`".to_owned()),
             Token::Ident(name) if follows_pipe && !ALLOWED_FILTERS.contains(&name) => {
                 return Err(format!("unknown filter `{name}`; available filters: {}", ALLOWED_FILTERS.join(", ")));
             }

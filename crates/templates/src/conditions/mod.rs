@@ -6,16 +6,20 @@ pub(crate) mod sandboxed;
 mod tests;
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::{LazyLock, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use belfry_domain::workflow::{EvaluationError, Evaluator, RunError, SendFact, StepFacts};
-use minijinja::{Environment, ErrorKind, UndefinedBehavior, Value};
-use serde_json::Map;
+use minijinja::value::{Enumerator, Object};
+use minijinja::{Environment, ErrorKind, State, UndefinedBehavior, Value};
 
 use crate::expression::ExpressionContext;
 use crate::json::{Json, MAX_DEPTH, validate};
+use crate::language::{data_free_message, syntax};
 use crate::large_data::{LargeData, MIN_LARGE_DATA_BYTES};
+use crate::rewrite::{Rewrites, rewrite};
+use crate::strict_filters::ensure_defined;
 use crate::value::{NumberMode, from_json};
+use crate::{comparisons, rules};
 
 pub use check::check_expressions;
 pub use sandboxed::evaluate_in_sandbox;
@@ -28,6 +32,12 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     // A missing value is false, but comparing it is an error, so that a mistyped name does not silently pick a branch.
     env.set_undefined_behavior(UndefinedBehavior::SemiStrict);
     env.set_fuel(Some(MAX_FUEL));
+    // Recipients differ in what is stored about them, and an attribute that one of them lacks must not fail their run.
+    comparisons::register(&mut env, Some("recipient."));
+    rules::register_default(&mut env);
+    env.add_filter(rules::NOT_NULL_FILTER, |state: &State, value: Value, _name: &str| {
+        ensure_defined(state, &value).map(|()| if value.is_none() { Value::from("") } else { value })
+    });
     env
 });
 
@@ -58,12 +68,12 @@ impl<'a> RunEvaluator<'a> {
         Self { variables: *variables, data: OnceLock::new() }
     }
 
-    fn variable(&self, name: &str, steps: &[StepFacts<'_>], paths: &HashSet<String>) -> Value {
+    fn variable(&self, name: &str, steps: &[StepFacts<'_>]) -> Value {
         let RunVariables { data, recipient, actor, brand, .. } = self.variables;
         let text_or_none = |text: Option<&str>| text.map_or_else(|| Value::from(()), Value::from);
         match name {
             "data" => self.data.get_or_init(|| parse_json_value(data)).clone(),
-            "recipient" => recipient_value(recipient, paths),
+            "recipient" => recipient_value(recipient),
             "actor" => text_or_none(actor),
             "brand" => text_or_none(brand),
             "steps" => Value::from(steps.iter().map(step_facts_entry).collect::<BTreeMap<String, Value>>()),
@@ -98,13 +108,16 @@ impl<'a> RunEvaluator<'a> {
 
 impl Evaluator for RunEvaluator<'_> {
     fn condition(&self, expression: &str, steps: &[StepFacts<'_>]) -> Result<bool, EvaluationError> {
+        // An earlier release may have stored a condition that it read only in part.
+        check::check_complete(expression)
+            .map_err(|problem| EvaluationError { code: RunError::InvalidValue, problem })?;
         let compiled = ENVIRONMENT
-            .compile_expression_owned(expression.to_owned())
+            .compile_expression_owned(with_checks(expression))
             .map_err(|error| invalid_value_error(error.kind()))?;
         let paths = compiled.undeclared_variables(true);
         let names = check::VARIABLES.into_iter().filter(|name| expression.contains(name));
         let context: BTreeMap<String, Value> =
-            names.map(|name| (name.to_owned(), self.variable(name, steps, &paths))).collect();
+            names.map(|name| (name.to_owned(), self.variable(name, steps))).collect();
         let context = Value::from(context);
         let is_missing = |path: &String| {
             let value = path.split('.').try_fold(context.clone(), |value, name| value.get_attr(name).ok());
@@ -115,7 +128,10 @@ impl Evaluator for RunEvaluator<'_> {
             ErrorKind::OutOfFuel => {
                 EvaluationError { code: RunError::TooExpensive, problem: "takes too many operations".to_owned() }
             }
-            kind => invalid_value_error(kind),
+            kind => match data_free_message(&error) {
+                Some(message) => EvaluationError { code: RunError::InvalidValue, problem: message.to_string() },
+                None => invalid_value_error(kind),
+            },
         })
     }
 
@@ -128,6 +144,12 @@ impl Evaluator for RunEvaluator<'_> {
             missing_value_error(path, "missing, empty, or neither text nor a number")
         })
     }
+}
+
+fn with_checks(condition: &str) -> String {
+    let rewrites = Rewrites { cells: false, checks: true, is_condition: true };
+    let tag = rewrite(&format!("{{{{ {condition} }}}}"), &syntax(), rewrites);
+    tag.as_deref().and_then(|tag| tag.strip_prefix("{{")?.strip_suffix("}}")).unwrap_or(condition).to_owned()
 }
 
 /// Returns the variables that a template reads, as dotted paths.
@@ -161,19 +183,25 @@ fn parse_json_value(json: &str) -> Value {
     LargeData::new(json, |_| true).to_value(convert)
 }
 
-/// Parses the recipient, and sets the fields and attributes that `paths` name to `none` if they are missing. Recipients
-/// differ in what is stored about them, and comparing an attribute that one of them lacks must not fail their run.
-fn recipient_value(json: Option<&str>, paths: &HashSet<String>) -> Value {
-    let mut recipient: Map<String, serde_json::Value> =
-        json.and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default();
-    let attributes = recipient.entry("attributes").or_insert_with(|| serde_json::json!({}));
-    if let Some(attributes) = attributes.as_object_mut() {
-        for name in paths.iter().filter_map(|path| path.strip_prefix("recipient.attributes.")) {
-            attributes.entry(name).or_insert(serde_json::Value::Null);
-        }
+/// Parses the recipient. The fields and attributes that it lacks are `none`.
+fn recipient_value(json: Option<&str>) -> Value {
+    let recipient = Arc::new(OptionalMembers(parse_json_value(json.unwrap_or("{}"))));
+    Value::from_pairs(check::RECIPIENT_MEMBERS.map(|name| {
+        let member = recipient.get_value(&name.into()).unwrap_or_default();
+        (name, if name == "attributes" { Value::from_object(OptionalMembers(member)) } else { member })
+    }))
+}
+
+/// An object whose missing members are `none`.
+#[derive(Debug)]
+struct OptionalMembers(Value);
+
+impl Object for OptionalMembers {
+    fn get_value(self: &Arc<Self>, name: &Value) -> Option<Value> {
+        Some(self.0.get_item(name).ok().filter(|member| !member.is_undefined()).unwrap_or_else(|| Value::from(())))
     }
-    for name in check::RECIPIENT_MEMBERS {
-        recipient.entry(name).or_insert(serde_json::Value::Null);
+
+    fn enumerate(self: &Arc<Self>) -> Enumerator {
+        Enumerator::Values(self.0.try_iter().into_iter().flatten().collect())
     }
-    parse_json_value(&serde_json::Value::Object(recipient).to_string())
 }

@@ -4,7 +4,7 @@ use serde_json::json;
 use super::*;
 
 const VARIABLES: RunVariables<'static> = RunVariables {
-    data: r#"{"total": 99.50, "document": 7, "tags": ["a"], "secret": "hunter2", "nothing": null}"#,
+    data: r#"{"total": 99.50, "price": "9.50", "document": 7, "tags": ["a"], "secret": "hunter2", "nothing": null}"#,
     recipient: Some(r#"{"id": "ann", "attributes": {"plan": "pro"}}"#),
     actor: Some("bob"),
     brand: None,
@@ -30,6 +30,14 @@ fn conditions_read_data_recipient_actor_and_steps() {
         ("recipient.attributes.team == 'red' or recipient.locale == 'de'", false),
         ("'plan' in recipient.attributes and 'team' not in recipient.attributes", true),
         ("brand == 'acme'", false),
+        ("data.price > 100", false),
+        ("data.price == 9.5 and data.price < data.total", true),
+        ("recipient.attributes['digest-mode'] == 'daily' or recipient.attributes[actor] == 'x'", false),
+        ("'beta' not in recipient.attributes.tags and recipient.attributes.tags | length == 0", true),
+        ("recipient.attributes.age < 18 or recipient.attributes.age >= 18", false),
+        ("'n' in recipient.attributes.team | lower", false),
+        ("data.nothing | default(3) > 2", true),
+        ("{'a': {'b': '}} &&'}}.a.b == '}} &&'", true),
         ("steps.in_app.delivered and not steps.in_app.seen", true),
         ("count == 1 and items[0].data.document == 7", true),
     ] {
@@ -49,6 +57,8 @@ fn errors_name_the_missing_variable_and_never_a_value() {
     assert_eq!(evaluator.condition("data.totl > 5", &[]).unwrap_err().problem, "`data.totl` is missing");
     let error = evaluator.condition("data.secret - 1 > 5", &[]).unwrap_err();
     assert!(error.code == RunError::InvalidValue && !error.problem.contains("hunter2"), "{error:?}");
+    let error = evaluator.condition("data.secret > 5", &[]).unwrap_err();
+    assert_eq!(error.problem, "`data.secret` is text that is not a number, and cannot be compared with a number");
     assert_eq!(evaluator.text("doc-{{ data.document }}/{{ actor }}").unwrap(), "doc-7/bob");
     for path in ["data.nothing", "data.tags", "data.absent", "brand"] {
         let error = evaluator.text(&format!("{{{{ data.document }}}}{{{{ {path} }}}}")).unwrap_err();
@@ -69,6 +79,10 @@ fn condition_errors_name_the_step_and_the_cause() {
         ("recipient.attributes.plan is not defined", "use `is none`"),
         ("count > 1", "only after a `batch` step"),
         ("data.total >", "syntax error"),
+        ("data.plan == 'pro' && data.consent", "write `and`"),
+        ("data.a || data.b", "write `or`"),
+        ("data.a and !data.b", "write `not`"),
+        ("data.a }} and {{ data.b", "unexpected `}`"),
         ("{{ data.total }}", "without braces"),
         ("data.text | replace('a', 'b')", "unknown filter `replace`"),
         ("data.text * 2", "cannot use `*`"),
@@ -90,4 +104,12 @@ fn a_batch_step_changes_which_variables_later_steps_may_use() {
     assert!(expression_errors(&[batch, stop_if("steps.in_app.seen")])[0].contains("use it in the batch's `drop_if`"));
     let changing_key = json!({"name": "t", "throttle": {"window": "1m", "key": "{{ recipient.locale }}"}});
     assert!(expression_errors(&[changing_key])[0].contains("cannot use `recipient`"));
+}
+
+#[test]
+fn a_stored_condition_is_never_evaluated_in_part() {
+    for rest in ["&& false", "; false", "? false : false", "!false", "# note", "'open", "}} x", "§", "false"] {
+        let result = RunEvaluator::new(&VARIABLES).condition(&format!("data.total > 1 {rest}"), &[]);
+        assert_eq!(result.map_err(|error| error.code), Err(RunError::InvalidValue), "{rest}");
+    }
 }

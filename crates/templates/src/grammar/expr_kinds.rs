@@ -27,7 +27,7 @@ enum ExprKind {
 }
 
 /// Filters that always return a string.
-const TEXT_FILTERS: [&str; 13] = [
+pub const TEXT_FILTERS: [&str; 13] = [
     "capitalize",
     "e",
     "escape",
@@ -43,7 +43,7 @@ const TEXT_FILTERS: [&str; 13] = [
     "upper",
 ];
 /// Filters that return a number (or boolean), or fail.
-const NUMBER_FILTERS: [&str; 8] = ["abs", "bool", "count", "float", "int", "length", "number", "round"];
+pub const NUMBER_FILTERS: [&str; 8] = ["abs", "bool", "count", "float", "int", "length", "number", "round"];
 /// Filters that return one item of their input.
 const ITEM_FILTERS: [&str; 5] = ["attr", "first", "last", "max", "min"];
 
@@ -262,7 +262,7 @@ impl GrammarChecker<'_> {
             return ExprKind::Any;
         }
         match name {
-            "join" | "tojson" => ExprKind::Text,
+            "currency" | "join" | "plural" | "tojson" | "truncate" | "urlencode" => ExprKind::Text,
             "sum" => ExprKind::Scalar,
             "default" | "d" => input_kind.max(max_arg_kind),
             "list" if input_kind == ExprKind::View => ExprKind::Any,

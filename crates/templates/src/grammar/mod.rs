@@ -22,6 +22,7 @@ use crate::language::syntax;
 use expr_kinds::GrammarChecker;
 
 pub use comments::find_css_parsed_as_comment;
+pub use expr_kinds::{NUMBER_FILTERS, TEXT_FILTERS};
 pub use origins::VariableOrigins;
 pub use references::file_references;
 
@@ -44,6 +45,7 @@ pub(super) const FILTERS: &[&str] = &[
     "bool",
     "capitalize",
     "count",
+    "currency",
     "d",
     "date",
     "datetime",
@@ -70,6 +72,7 @@ pub(super) const FILTERS: &[&str] = &[
     "min",
     "number",
     "percent",
+    "plural",
     "reject",
     "rejectattr",
     "replace",
@@ -86,8 +89,10 @@ pub(super) const FILTERS: &[&str] = &[
     "title",
     "tojson",
     "trim",
+    "truncate",
     "unique",
     "upper",
+    "urlencode",
 ];
 pub(super) const TESTS: &[&str] = &[
     "!=",

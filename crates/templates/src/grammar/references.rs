@@ -20,7 +20,7 @@ pub struct FileReference {
     pub is_optional: bool,
     pub line: usize,
     /// The tag that contains the reference: `extends`, `include`, `import` or `from`.
-    keyword: &'static str,
+    pub keyword: &'static str,
 }
 
 impl FileReference {

@@ -2,6 +2,7 @@
 //! state, and missing parts.
 
 mod translations;
+mod unescaped;
 mod unsafe_values;
 mod unsubscribe;
 mod wording;
@@ -168,19 +169,18 @@ impl TemplateLinter<'_> {
             );
             self.add_finding(LintLevel::Warning, "repeat_wording", (&path, line), message);
         }
-        let unescaped_lines: Vec<(String, usize)> = self
+        let unescaped_lines: Vec<_> = self
             .rendered_files()
             .into_iter()
             .filter(|(path, _)| is_html(path))
-            .flat_map(|(path, text)| wording::lines_with_filter(text, "safe").map(|line| (path.clone(), line)))
+            .flat_map(|(path, text)| {
+                unescaped::find_unescaped(text, &self.template.files.files)
+                    .into_iter()
+                    .map(|finding| (path.clone(), finding))
+            })
             .collect();
-        for (path, line) in unescaped_lines {
-            self.add_finding(
-                LintLevel::Warning,
-                "unescaped",
-                (&path, line),
-                "`safe` disables HTML escaping; escape the value, or make sure that it comes from a trusted source",
-            );
+        for (path, (line, message)) in unescaped_lines {
+            self.add_finding(LintLevel::Warning, "unescaped", (&path, line), message);
         }
     }
 

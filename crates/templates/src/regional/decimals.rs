@@ -70,8 +70,7 @@ fn is_json_number(text: &str) -> bool {
 /// If there is no number format for the language.
 pub fn format_number(mut number: Decimal, places: Option<i16>, language: &str) -> Result<String, &'static str> {
     if let Some(places) = places {
-        number.round_with_mode(-places, SignedRoundingMode::Unsigned(UnsignedRoundingMode::HalfExpand));
-        number.absolute.pad_end(-places);
+        round(&mut number, places);
     }
     if number.absolute.is_zero() {
         number.sign = Sign::None;
@@ -79,6 +78,11 @@ pub fn format_number(mut number: Decimal, places: Option<i16>, language: &str) -
     let language = super::parse_locale(language);
     let formatter = DecimalFormatter::try_new(DecimalFormatterPreferences::from(&language), Default::default());
     Ok(formatter.map_err(|_| "the number cannot be formatted for this locale")?.format(&number).to_string())
+}
+
+pub fn round(number: &mut Decimal, places: i16) {
+    number.round_with_mode(-places, SignedRoundingMode::Unsigned(UnsignedRoundingMode::HalfExpand));
+    number.absolute.pad_end(-places);
 }
 
 /// Formats a fraction as a percentage, using the language's percent sign and spacing.

@@ -1,11 +1,13 @@
-//! Locale-aware date and number filters. The locale is that of the file being rendered, not the recipient's: an English
-//! text has English dates, whoever reads it.
+//! Locale-aware date and number filters. The language is that of the file being rendered: an English text has English
+//! dates, whoever reads it. A reader of that language gets the formats of their own region.
 //!
 //! There is no clock here: every formatted time comes from the data.
 
+mod currencies;
 mod dates;
 mod decimals;
 mod moment;
+mod plurals;
 
 use std::sync::Arc;
 
@@ -31,12 +33,14 @@ const FUEL_PER_CALL: u64 = 50;
 /// The regional settings for rendering one part.
 #[derive(Debug)]
 pub struct RegionalSettings {
-    /// The locale of the part's own file.
+    /// The locale of the part's own file, or the reader's variant of it.
     pub language: String,
     /// The recipient's time zone.
     pub time_zone: Option<String>,
     /// Whether the part is an SMS, where characters outside the GSM-7 alphabet cost extra segments.
     pub is_sms: bool,
+    pub is_push: bool,
+    pub is_right_to_left: bool,
 }
 
 impl Object for RegionalSettings {}
@@ -66,13 +70,39 @@ pub fn register(env: &mut Environment<'static>) {
     env.add_filter("percent", |state: &State, value: Value, places: Option<i64>| {
         format_number(state, &value, places, decimals::format_percent)
     });
+    env.add_filter("currency", |state: &State, value: Value, code: Value, places: Option<i64>| {
+        ensure_defined(state, &code)?;
+        let code = code.as_str().unwrap_or_default();
+        format_number(state, &value, places, |amount, places, locale| currencies::format(amount, code, places, locale))
+    });
+    env.add_filter("plural", plurals::plural);
 }
 
 fn charge_and_get_region(state: &State) -> Result<Arc<RegionalSettings>, Error> {
     state.consume_fuel(FUEL_PER_CALL)?;
-    let region =
-        state.env().globals().find(|(name, _)| *name == REGION_GLOBAL).and_then(|(_, value)| value.downcast_object());
-    region.ok_or_else(|| data_free_error("no locale is available for formatting"))
+    region(state).ok_or_else(|| data_free_error("no locale is available for formatting"))
+}
+
+fn region(state: &State) -> Option<Arc<RegionalSettings>> {
+    state.env().globals().find(|(name, _)| *name == REGION_GLOBAL).and_then(|(_, value)| value.downcast_object())
+}
+
+pub fn is_push(state: &State) -> bool {
+    region(state).is_some_and(|region| region.is_push)
+}
+
+/// Whether the template sets `isolate_values`, and the value is text with letters that run against the file's direction.
+/// Markup and links are left alone, because invisible characters would break them.
+pub fn needs_isolation(state: &State, value: &Value) -> bool {
+    let Some(text) = value.as_str().filter(|_| !value.is_safe()) else { return false };
+    let Some(region) = region(state).filter(|region| region.is_right_to_left || !text.is_ascii()) else { return false };
+    // The blocks that Unicode reserves for right-to-left scripts.
+    let is_right_to_left = |letter| matches!(letter, '\u{590}'..='\u{8ff}' | '\u{fb1d}'..='\u{fefc}' | '\u{10800}'..='\u{10fff}' | '\u{1e800}'..='\u{1efff}');
+    text.chars().any(|letter| letter.is_alphabetic() && is_right_to_left(letter) != region.is_right_to_left)
+        && !["http:", "https:", "mailto:", "tel:", "#"]
+            .iter()
+            .any(|prefix| text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix)))
+        && state.lookup("isolate_values").is_some_and(|setting| setting.is_true())
 }
 
 fn format_moment(
@@ -102,7 +132,7 @@ fn format_number(
     state: &State,
     value: &Value,
     places: Option<i64>,
-    format: fn(fixed_decimal::Decimal, Option<i16>, &str) -> Result<String, &'static str>,
+    format: impl Fn(fixed_decimal::Decimal, Option<i16>, &str) -> Result<String, &'static str>,
 ) -> Result<String, Error> {
     let region = charge_and_get_region(state)?;
     let places = match places.map(checked_places) {

@@ -2,7 +2,7 @@
 //! and never compiles it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock, Mutex, OnceLock};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
 use belfry_core::message::RenderedContent;
@@ -17,7 +17,7 @@ use super::lock;
 use crate::files::TemplateFiles;
 use crate::inputs::{ContentSource, RenderInputs};
 use crate::render::{self, CurrentFile, NumberCheck};
-use crate::template::{Compiled, Execution, Template};
+use crate::template::{Compiled, Execution, Rewritten, Template};
 use crate::{RenderError, TemplateImportError, TemplateMeta, TemplateOrigin};
 
 /// Maximum estimated memory of the versions that one child keeps compiled.
@@ -71,7 +71,7 @@ impl Summary {
             warnings: Vec::new(),
             compiled: Compiled { environment, variables, variable_origins: BTreeMap::new(), uses_recipient_links }
                 .into(),
-            cell_template: OnceLock::new(),
+            rewritten: Rewritten::default(),
             execution,
             inline_images: BTreeMap::new(),
             locale_folders,

@@ -139,10 +139,10 @@ fn a_cell_type_error_names_the_column() {
 }
 
 #[test]
-fn strings_that_are_not_cells_stay_plain_strings() {
+fn strings_that_are_not_cells_have_no_parsed_value() {
     assert_prints(&[("shared == 5", "false"), ("shared * 2", "55"), ("rate", "0.50")]);
     let template = "{{ points > 100 }} {{ points == 5 }} {{ 'VIP' if vip }} {{ city is defined }}";
-    assert_eq!(render_sample_data(template, None).unwrap(), "true false VIP false");
+    assert_eq!(render_sample_data(template, None).unwrap(), "false true VIP false");
 }
 
 /// Renders a digest of two rows and a JSON item. `note` is an extra cell of the first row.

@@ -190,7 +190,7 @@ fn the_closest_available_locale_is_used() {
         (Some("de-AT-1996"), "de-AT", "de-AT", "de de-AT\n"),
         // The text is generated from this locale's HTML, so that the body does not mix two languages.
         (Some("pt-br"), "pt-BR", "en", "pt-BR\n"),
-        (Some("pt"), "en", "en", "en en\n"),
+        (Some("pt"), "pt-BR", "en", "pt-BR\n"),
         (Some("-"), "en", "en", "en en\n"),
     ] {
         let inputs = template_inputs(&catalog, "t", requested, "{}");

@@ -19,6 +19,7 @@ mod overlay;
 mod preview;
 mod references;
 mod regional;
+mod rules;
 mod versions;
 
 use std::fs;

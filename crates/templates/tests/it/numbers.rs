@@ -82,20 +82,12 @@ fn decimals_support_arithmetic_after_explicit_conversion() {
 }
 
 #[test]
-fn comparing_an_unconverted_decimal_is_rejected() {
+fn an_unconverted_decimal_can_be_compared_but_not_calculated_with() {
     let json = r#"{"price": 19.90, "n": 30}"#;
-    for template in [
-        "{% if price > 20 %}big{% else %}small{% endif %}",
-        "{% if price == 19.9 %}same{% else %}other{% endif %}",
-        "{% if n < price %}a{% else %}b{% endif %}",
-        "{{ [n, price]|max }}",
-        "{{ price * 2 }}",
-        "{{ price + n }}",
-        "{{ [price, n]|sum }}",
-    ] {
+    for template in ["{{ [n, price]|max }}", "{{ price * 2 }}", "{{ price + n }}", "{{ [price, n]|sum }}"] {
         let error = render_sms(template, json).unwrap_err();
         assert_eq!(error.kind, RenderErrorKind::Failed, "{template}");
         assert!(error.message.contains("number") && !error.message.contains("19.9 "), "{template}: {error}");
     }
-    assert_eq!(render_sms("{% if price|number > 20 %}big{% else %}small{% endif %}", json).unwrap(), "small");
+    assert_eq!(render_sms("{{ price > 20 }} {{ price == 19.9 }} {{ n < price }}", json).unwrap(), "false true false");
 }

@@ -27,7 +27,7 @@ fn formatting_uses_the_parts_locale_and_the_recipients_time_zone() {
     // SMS output avoids the narrow no-break space: a single one would turn one segment into three.
     assert_eq!(
         render_sms(&catalog, Some("de-AT"), Some("Europe/Vienna"), json),
-        "1. Juli 2026 um 23:30 UTC+2, 1.234,50, 12,5 %"
+        "1. Juli 2026 um 23:30 UTC+2, 1 234,50, 12,5 %"
     );
     assert!(render_sms(&catalog, Some("de"), None, json).starts_with("1. Juli 2026 um 21:30 UTC, "));
     // The German locale has no subject of its own, so the date in the subject is in English too.
@@ -50,7 +50,7 @@ fn macros_and_shared_files_use_the_locale_of_the_part() {
     let catalog = TemplateCatalog::load(dir.path()).unwrap();
     let json = r#"{"at": "2026-12-01"}"#;
     assert_eq!(render_sms(&catalog, None, None, json), "Tuesday, December 1, 2026");
-    assert_eq!(render_sms(&catalog, Some("sv-FI"), None, json), "tisdag 1 december 2026 2026-12-01");
+    assert_eq!(render_sms(&catalog, Some("sv-SE"), None, json), "tisdag 1 december 2026 2026-12-01");
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn locale_fallbacks_follow_the_meta_file() {
         ("gsw-CH", "de", "de 1. Dezember 2026", "de\n"),
         ("gsw-FR", "gsw-FR", "de 1. Dezember 2026", "gsw-FR\n"),
         ("pt-BR", "pt-BR", "pt-BR", "pt-PT\n"),
-        ("pt", "en", "en", "en\n"),
+        ("pt", "pt-BR", "pt-BR", "pt-PT\n"),
     ] {
         let inputs = template_inputs(&catalog, "t", Some(requested), "{}");
         assert_eq!(catalog.freeze("t", Some(requested)).unwrap().locale, expected_locale, "{requested}");

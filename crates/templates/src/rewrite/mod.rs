@@ -1,15 +1,21 @@
-//! Rewrites a template so that comparisons, conditions, arithmetic and number and date filters use a table cell's
-//! parsed value: `points > 100` becomes `(points, ">", 100)|cell_compare`, and `if vip` becomes
-//! `if vip|cell_condition`. Everything else, including line numbers, stays as it is.
+//! Inserts filters where the template engine has no hook. For table cells, `points > 100` becomes
+//! `(points, ">", 100)|cell_compare`, and `if vip` becomes `if vip|cell_condition`. For checked values, comparisons are
+//! rewritten likewise, and `name|upper` becomes `name|checked_text("name")|upper`. Everything else, including line
+//! numbers, stays as it is.
 
-use minijinja::machinery::ast::{BinOpKind, CallArg, Expr, Stmt, UnaryOpKind};
+mod checks;
+
+use minijinja::Environment;
+use minijinja::machinery::ast::{BinOpKind, CallArg, Expr, Filter, Stmt, UnaryOpKind};
 use minijinja::machinery::{Span, parse, tokenize};
 use minijinja::syntax::SyntaxConfig;
 
-use super::operators::{
+use crate::cells::operators::{
     COMPARE_FILTER, CONDITION_FILTER, MAYBE_NUMBER_FILTER, NUMBER_FILTER, TERM_FILTER, TIME_FILTER, input_conversion,
 };
+use crate::comparisons;
 use crate::grammar::{argument_value, child_statements};
+use crate::rules::{self, NOT_NULL_FILTER, WITHOUT_NULLS_FILTER};
 
 /// Maximum number of a sum's variables that are checked for text.
 const MAX_CHECKED_TERMS: usize = 8;
@@ -18,20 +24,52 @@ const NON_TEXT_FILTERS: &[&str] = &[
     "abs", "count", "d", "default", "first", "float", "int", "last", "length", "max", "min", "number", "round", "sum",
 ];
 
+/// Which filters to insert.
+#[derive(Clone, Copy, Default)]
+pub struct Rewrites {
+    /// Use the parsed values of table cells.
+    pub cells: bool,
+    /// Check comparisons and nulls, as [`RenderRules::V2`](crate::RenderRules::V2) requires.
+    pub checks: bool,
+    /// In a workflow's condition, also check where null stands for an empty list or text.
+    pub is_condition: bool,
+}
+
+/// Returns a copy of the environment with every file rewritten, or `None` if one then exceeds the nesting limit.
+pub fn rewrite_environment(original: &Environment<'static>, rewrites: Rewrites) -> Option<Environment<'static>> {
+    let mut environment = original.clone();
+    if rewrites.checks {
+        rules::register(&mut environment);
+    }
+    for (path, file) in original.templates() {
+        if let Some(source) = rewrite(file.source(), original.syntax(), rewrites) {
+            environment.add_template_owned(path.to_owned(), source).ok()?;
+        }
+    }
+    Some(environment)
+}
+
 /// Returns the rewritten source, or `None` if nothing in it needs to change.
-pub(super) fn rewrite(source: &str, syntax: &SyntaxConfig) -> Option<String> {
+pub fn rewrite(source: &str, syntax: &SyntaxConfig, rewrites: Rewrites) -> Option<String> {
     let tree = parse(source, "", syntax.clone()).ok()?;
     let spans = tokenize(source, false, syntax.clone()).map_while(Result::ok).map(|(_, span)| span);
     let tokens = spans.map(|span| (span.start_offset as usize, span.end_offset as usize)).collect();
-    let mut rewriter = Rewriter { source, tokens, edits: Vec::new() };
+    let mut rewriter = Rewriter { source, rewrites, tokens, edits: Vec::new() };
     rewriter.visit_statement(&tree);
     rewriter.apply_edits()
 }
 
 /// Removes the inserted conversions from a piece of rewritten source.
-pub(super) fn remove_conversions(text: &str) -> String {
+pub fn remove_conversions(text: &str) -> String {
     let filters = [COMPARE_FILTER, CONDITION_FILTER, MAYBE_NUMBER_FILTER, NUMBER_FILTER, TERM_FILTER, TIME_FILTER];
     filters.iter().fold(text.to_owned(), |text, filter| text.replace(&format!("|{filter}"), ""))
+}
+
+/// Removes the inserted checks from a piece of rewritten source.
+pub fn remove_checks(text: &str) -> String {
+    let mut pieces = text.split("|checked_");
+    let first_piece = pieces.next();
+    first_piece.into_iter().chain(pieces.map(|piece| piece.split_once(')').map_or("", |(_, rest)| rest))).collect()
 }
 
 /// Replaces the bytes from `start` to `end`, which are equal for an insertion.
@@ -43,6 +81,7 @@ struct Edit {
 
 struct Rewriter<'s> {
     source: &'s str,
+    rewrites: Rewrites,
     /// The start and end of every token.
     tokens: Vec<(usize, usize)>,
     /// Edits at one offset apply in this order, so an inner expression must be visited before the one around it.
@@ -124,6 +163,7 @@ impl Rewriter<'_> {
                 self.visit_and_convert(&node.expr, CONDITION_FILTER);
             }
             Expr::UnaryOp(node) if matches!(node.expr, Expr::Const(_)) => {}
+            Expr::UnaryOp(node) if !self.rewrites.cells => self.visit(&node.expr),
             // Parenthesise the operand, because a minus sign binds tighter than a filter.
             Expr::UnaryOp(node) => {
                 self.insert(node.span().start_offset + 1, "(".into());
@@ -134,15 +174,7 @@ impl Rewriter<'_> {
                 self.visit_and_convert(&node.test_expr, CONDITION_FILTER);
                 [&node.true_expr].into_iter().chain(&node.false_expr).for_each(|branch| self.visit(branch));
             }
-            Expr::Filter(node) => {
-                node.expr.iter().for_each(|input| self.visit(input));
-                let has_base = node.args.iter().any(|argument| matches!(argument, CallArg::Kwarg("base", _)));
-                let conversion = input_conversion(node.name, node.args.len(), has_base);
-                if let (Some(input), Some(conversion)) = (&node.expr, conversion) {
-                    self.insert_conversion(input, conversion);
-                }
-                self.visit_arguments(&node.args);
-            }
+            Expr::Filter(node) => self.visit_filter(node),
             Expr::Test(node) => {
                 self.visit(&node.expr);
                 if matches!(node.name, "odd" | "even" | "divisibleby") {
@@ -172,10 +204,73 @@ impl Rewriter<'_> {
         }
     }
 
+    fn visit_filter(&mut self, node: &Filter<'_>) {
+        node.expr.iter().for_each(|input| self.visit(input));
+        let has_base = node.args.iter().any(|argument| matches!(argument, CallArg::Kwarg("base", _)));
+        let conversion = input_conversion(node.name, node.args.len(), has_base);
+        if let (Some(input), Some(conversion)) = (&node.expr, conversion) {
+            self.insert_conversion(input, conversion);
+        }
+        self.visit_arguments(&node.args);
+        let Some(input) = node.expr.as_ref().filter(|_| self.rewrites.checks) else { return };
+        match (node.name, node.args.first()) {
+            ("join", _) => self.insert_null_removal(input),
+            ("map", Some(CallArg::Pos(Expr::Const(filter))))
+                if filter.value.as_str().is_some_and(checks::prints_null) =>
+            {
+                self.insert_null_removal(input)
+            }
+            ("count" | "first" | "last" | "length", _) if self.rewrites.is_condition => self.insert_null_check(input),
+            ("format" | "replace", _) => {
+                self.insert_null_check(input);
+                node.args.iter().for_each(|argument| self.insert_null_check(argument_value(argument)));
+            }
+            (filter, _) if checks::prints_null(filter) => self.insert_null_check(input),
+            _ => {}
+        }
+    }
+
+    fn insert_null_removal(&mut self, list: &Expr<'_>) {
+        let filter = format!("{WITHOUT_NULLS_FILTER}()");
+        match list {
+            Expr::List(_) => self.insert(list.span().end_offset, format!("|{filter}")),
+            _ => self.insert_check(list, &|_| filter.clone()),
+        }
+    }
+
+    fn insert_null_check(&mut self, expression: &Expr<'_>) {
+        self.insert_check(expression, &|part| format!(r#"{NOT_NULL_FILTER}("{}")"#, checks::variable_name(part)));
+    }
+
+    /// Applies a filter to each part of the expression that may be null and may become the result.
+    fn insert_check(&mut self, expression: &Expr<'_>, filter_for: &dyn Fn(&Expr<'_>) -> String) {
+        match expression {
+            _ if !self.rewrites.checks || !checks::may_be_null(expression) => {}
+            Expr::Var(_) | Expr::GetAttr(_) | Expr::GetItem(_) | Expr::Filter(_) => {
+                self.insert(expression.span().end_offset, format!("|{}", filter_for(expression)));
+            }
+            Expr::IfExpr(node) => [&node.true_expr]
+                .into_iter()
+                .chain(&node.false_expr)
+                .for_each(|branch| self.insert_check(branch, filter_for)),
+            Expr::BinOp(node) if matches!(node.op, BinOpKind::ScAnd | BinOpKind::ScOr) => {
+                self.insert_check(&node.right, filter_for)
+            }
+            _ => {}
+        }
+    }
+
     fn visit_binary(&mut self, binary_expression: &Expr<'_>, operator: BinOpKind, [left, right]: [&Expr<'_>; 2]) {
         use BinOpKind::{Add, Concat, Div, Eq, FloorDiv, Gt, Gte, In, Lt, Lte, Mul, Ne, Pow, Rem, ScAnd, ScOr, Sub};
         match operator {
-            Eq | Ne | Lt | Lte | Gt | Gte | In => self.visit_comparison(binary_expression.span(), &[left, right]),
+            Eq | Ne | Lt | Lte | Gt | Gte | In => {
+                if self.rewrites.cells || self.rewrites.is_condition || checks::may_mix_types(operator, [left, right]) {
+                    self.visit_comparison(binary_expression.span(), &[left, right]);
+                } else {
+                    self.visit(left);
+                    self.visit(right);
+                }
+            }
             ScAnd | ScOr => {
                 self.visit_and_convert(left, CONDITION_FILTER);
                 self.visit(right);
@@ -186,8 +281,10 @@ impl Rewriter<'_> {
             }
             Add => self.visit_sum(binary_expression),
             Concat => {
-                self.visit(left);
-                self.visit(right);
+                for operand in [left, right] {
+                    self.visit(operand);
+                    self.insert_null_check(operand);
+                }
             }
         }
     }
@@ -215,7 +312,13 @@ impl Rewriter<'_> {
         let (Some(&(start, _)), Some(operators)) = (self.tokens.get(first_token_index), operators) else { return };
         self.edits.push(Edit { start, end: start, text: "(".into() });
         self.edits.extend(operators);
-        self.insert(span.end_offset, format!(")|{COMPARE_FILTER} "));
+        let filter = if self.rewrites.cells {
+            COMPARE_FILTER.to_owned()
+        } else {
+            let names: Vec<String> = operands.iter().map(|operand| checks::variable_name(operand)).collect();
+            format!(r#"{}("{}")"#, comparisons::COMPARE_FILTER, names.join(","))
+        };
+        self.insert(span.end_offset, format!(")|{filter} "));
     }
 
     /// Returns the edit that turns the operator after `operand` into a string item of the compare filter's input.
@@ -235,6 +338,7 @@ impl Rewriter<'_> {
     /// Applies `filter` to each part of the expression whose value may be a cell and may become the result.
     fn insert_conversion(&mut self, expression: &Expr<'_>, filter: &str) {
         match expression {
+            _ if !self.rewrites.cells => {}
             Expr::Var(_) | Expr::GetAttr(_) | Expr::GetItem(_) | Expr::Filter(_) | Expr::Call(_) => {
                 self.insert(expression.span().end_offset, format!("|{filter}"));
             }
@@ -285,7 +389,8 @@ mod tests {
 
     #[test]
     fn only_uses_that_depend_on_a_type_are_rewritten() {
-        assert_eq!(rewrite("a > b {{ name|upper ~ zip + '!' }} {# a > b #}", &syntax()), None);
+        let cells = Rewrites { cells: true, ..Rewrites::default() };
+        assert_eq!(rewrite("a > b {{ name|upper ~ zip + '!' }} {# a > b #}", &syntax(), cells), None);
         for (source, expected) in [
             ("{% if vip %}{% endif %}", "{% if vip|cell_condition %}{% endif %}"),
             ("{{ a.b>1 }}", r#"{{ (a.b, ">", 1)|cell_compare  }}"#),
@@ -296,7 +401,7 @@ mod tests {
             ("{{ a+1 }}", "{{ a|cell_term(a)+1 }}"),
             ("{{ due|default(x)|date }}", "{{ due|default(x)|cell_time|date }}"),
         ] {
-            assert_eq!(rewrite(source, &syntax()).as_deref(), Some(expected), "{source}");
+            assert_eq!(rewrite(source, &syntax(), cells).as_deref(), Some(expected), "{source}");
         }
     }
 }

@@ -1,0 +1,141 @@
+//! Compares values in templates and conditions. The template engine orders values of different types by type, so that
+//! `"9.50" > 100` is true. The [rewriter](crate::rewrite) sends comparisons through [`COMPARE_FILTER`] instead.
+
+use std::cmp::Ordering;
+
+use minijinja::value::{Value, ValueKind};
+use minijinja::{Environment, Error, State, tests};
+
+use crate::language::variable_error;
+use crate::strict_filters::ensure_defined;
+use crate::value::ExactNumber;
+
+/// Its input is a list of operands with the operators between them. Its argument has the operands' names, separated by
+/// commas; a name is empty unless the operand is a variable.
+pub const COMPARE_FILTER: &str = "checked_compare";
+/// Longer text is not treated as a number.
+const MAX_NUMBER_BYTES: usize = 64;
+
+/// Each comparison operator with the names of the test that applies it.
+pub const COMPARISON_TESTS: [(&str, &[&str]); 7] = [
+    ("==", &["==", "eq", "equalto"]),
+    ("!=", &["!=", "ne"]),
+    ("<", &["<", "lt", "lessthan"]),
+    ("<=", &["<=", "le"]),
+    (">", &[">", "gt", "greaterthan"]),
+    (">=", &[">=", "ge"]),
+    ("in", &["in"]),
+];
+
+#[derive(Clone, Copy)]
+struct Operand<'a> {
+    value: &'a Value,
+    name: &'a str,
+}
+
+/// Registers the filter and the tests. A null whose name starts with `optional_prefix` is neither less nor greater
+/// than anything; ordering any other null is an error.
+pub fn register(env: &mut Environment<'static>, optional_prefix: Option<&'static str>) {
+    env.add_filter(COMPARE_FILTER, move |state: &State, chain: Value, names: &str| {
+        let chain: Vec<Value> = chain.try_iter()?.collect();
+        let operands: Vec<_> =
+            chain.iter().step_by(2).zip(names.split(',')).map(|(value, name)| Operand { value, name }).collect();
+        for (pair, operator) in operands.windows(2).zip(chain.iter().skip(1).step_by(2)) {
+            pair.iter().try_for_each(|operand| ensure_defined(state, operand.value))?;
+            if !compare(state, [pair[0], pair[1]], operator.as_str().unwrap_or_default(), optional_prefix)? {
+                return Ok(false);
+            }
+        }
+        Ok::<_, Error>(true)
+    });
+    for (operator, names) in COMPARISON_TESTS {
+        for name in names {
+            // `selectattr` passes over the items that lack the attribute.
+            env.add_test(*name, move |state: &State, left: Value, right: Value| {
+                compare(state, [&left, &right].map(|value| Operand { value, name: "" }), operator, Some(""))
+            });
+        }
+    }
+}
+
+fn compare(
+    state: &State,
+    operands: [Operand<'_>; 2],
+    operator: &str,
+    optional_prefix: Option<&str>,
+) -> Result<bool, Error> {
+    let [left, right] = operands.map(|operand| operand.value);
+    let is_unset = |Operand { value, name }: &Operand<'_>| {
+        (value.is_none() || value.is_undefined()) && optional_prefix.is_some_and(|prefix| name.starts_with(prefix))
+    };
+    if right.kind() == ValueKind::Seq {
+        state.consume_fuel(right.len().unwrap_or_default() as u64 / 8)?;
+    }
+    Ok(match operator {
+        "==" => equals(left, right),
+        "!=" => !equals(left, right),
+        "in" => contains(state, right, left)?,
+        "not in" => !contains(state, right, left)?,
+        _ if operands.iter().any(is_unset) => false,
+        "<" => order(operands)?.is_lt(),
+        "<=" => order(operands)?.is_le(),
+        ">" => order(operands)?.is_gt(),
+        _ => order(operands)?.is_ge(),
+    })
+}
+
+/// Two texts are equal only as text, because ids such as `007` and `7` differ.
+fn equals(left: &Value, right: &Value) -> bool {
+    let are_texts = left.as_str().is_some() && right.as_str().is_some();
+    left == right || (!are_texts && to_number(left).is_some_and(|number| Some(number) == to_number(right)))
+}
+
+fn contains(state: &State, container: &Value, item: &Value) -> Result<bool, Error> {
+    match container.kind() {
+        ValueKind::None => Ok(false),
+        ValueKind::String if item.is_none() => Ok(false),
+        ValueKind::Seq | ValueKind::Iterable => Ok(container.try_iter()?.any(|candidate| equals(item, &candidate))),
+        // A recipient's attributes return null for every name that they lack.
+        ValueKind::Map if container.get_item(item).is_ok_and(|member| member.is_none()) => {
+            Ok(container.try_iter()?.any(|name| name == *item))
+        }
+        _ => tests::is_in(state, item, container),
+    }
+}
+
+fn order([left, right]: [Operand<'_>; 2]) -> Result<Ordering, Error> {
+    let left_number = to_number(left.value);
+    if let (Some(left), Some(right)) = (&left_number, to_number(right.value)) {
+        return Ok(left.cmp(&right));
+    }
+    if left.value.kind() == right.value.kind() && !left.value.is_none() {
+        return Ok(left.value.cmp(right.value));
+    }
+    let is_right_at_fault =
+        !right.name.is_empty() && (left.name.is_empty() || left_number.is_some() || right.value.is_none());
+    let (culprit, other) = if is_right_at_fault { (right, left) } else { (left, right) };
+    let problem = format!("is {}, and cannot be compared with {}", describe(culprit.value), describe(other.value));
+    Err(variable_error(culprit.name, &problem))
+}
+
+fn describe(value: &Value) -> &'static str {
+    match value.kind() {
+        _ if to_number(value).is_some() => "a number",
+        ValueKind::None => "null",
+        ValueKind::Bool => "true or false",
+        ValueKind::String => "text that is not a number",
+        ValueKind::Map => "an object",
+        _ => "a list",
+    }
+}
+
+/// Returns a number, or text that is a decimal number, as one of the engine's own numbers.
+pub fn to_number(value: &Value) -> Option<Value> {
+    if let Some(exact) = value.downcast_object_ref::<ExactNumber>() {
+        return Some(exact.to_f64().into());
+    }
+    let Some(text) = value.as_str() else { return value.is_number().then(|| value.clone()) };
+    let text = Some(text).filter(|text| text.len() <= MAX_NUMBER_BYTES)?.trim();
+    let float = || text.parse::<f64>().ok().filter(|float| float.is_finite()).map(Value::from);
+    text.parse::<i128>().ok().map(Value::from).or_else(float)
+}

@@ -1,0 +1,105 @@
+//! The versions of the rendering rules. A notification keeps the version that it was accepted with, so that a
+//! correction never changes a message that may already have been sent.
+
+use minijinja::value::{Rest, Value, ValueKind};
+use minijinja::{Environment, Error, State, filters};
+use serde::{Deserialize, Serialize};
+
+use crate::language::{self, variable_error};
+use crate::strict_filters::ensure_defined;
+use crate::{comparisons, regional};
+
+/// Rejects null where it would become the word `None`. Its argument is the variable's name.
+pub(crate) const NOT_NULL_FILTER: &str = "checked_text";
+/// Removes the nulls from a list.
+pub(crate) const WITHOUT_NULLS_FILTER: &str = "checked_items";
+/// Stands for null in a JSON file until it is known whether it is inside a string. Values print it escaped.
+const NULL_MARKER: char = '\u{1}';
+const NULL_PROBLEM: &str =
+    "is null and cannot be printed; supply a fallback with `default`, or test it with `is defined`";
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RenderRules {
+    /// The template engine's own comparisons and nulls, and the formats of the file's locale.
+    #[default]
+    V1,
+    /// Numeric text compares as a number, null counts as absent, and formats follow the reader's region.
+    V2,
+}
+
+impl RenderRules {
+    pub const CURRENT: Self = Self::V2;
+
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// Adds what a template that was rewritten for [`RenderRules::V2`] needs.
+pub(crate) fn register(env: &mut Environment<'static>) {
+    comparisons::register(env, None);
+    // The inserted filters use fuel too.
+    env.set_fuel(env.fuel().map(|fuel| fuel + fuel / 4));
+    let is_absent = |value: &Value| value.is_undefined() || value.is_none();
+    env.add_test("defined", move |value: &Value| !is_absent(value));
+    env.add_test("undefined", is_absent);
+    register_default(env);
+    env.add_filter(NOT_NULL_FILTER, |state: &State, value: Value, name: &str| {
+        ensure_defined(state, &value)?;
+        if value.is_none() { Err(variable_error(name, NULL_PROBLEM)) } else { Ok(value) }
+    });
+    env.add_filter(WITHOUT_NULLS_FILTER, without_nulls);
+    env.set_formatter(|out, state, value| {
+        if value.is_none() && language::is_in_json(state) && regional::is_push(state) {
+            return Ok(write!(out, "{NULL_MARKER}")?);
+        }
+        if !regional::needs_isolation(state, value) {
+            return language::write_value(out, state, value);
+        }
+        // FIRST STRONG ISOLATE and POP DIRECTIONAL ISOLATE.
+        out.write_str("\u{2068}")?;
+        language::write_value(out, state, value)?;
+        Ok(out.write_str("\u{2069}")?)
+    });
+}
+
+/// Makes `default` replace null as it does a missing value.
+pub(crate) fn register_default(env: &mut Environment<'static>) {
+    for name in ["d", "default"] {
+        env.add_filter(name, |state: &State, value: Value, args: Rest<Value>| {
+            filters::default(state, &if value.is_none() { Value::UNDEFINED } else { value }, args)
+        });
+    }
+}
+
+fn without_nulls(state: &State, items: Value) -> Result<Value, Error> {
+    ensure_defined(state, &items)?;
+    if items.kind() != ValueKind::Seq {
+        return Ok(items);
+    }
+    state.consume_fuel(items.len().unwrap_or_default() as u64 / 8)?;
+    Ok(Value::from(items.try_iter()?.filter(|item| !item.is_none()).collect::<Vec<_>>()))
+}
+
+/// Writes the nulls of a rendered JSON file as `null`.
+///
+/// # Errors
+/// If one is inside a string, where it would be read as a word.
+pub(crate) fn write_json_nulls(json: String) -> Result<String, String> {
+    if !json.contains(NULL_MARKER) {
+        return Ok(json);
+    }
+    let mut is_in_string = false;
+    let mut characters = json.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '\\' => drop(characters.next()),
+            '"' => is_in_string = !is_in_string,
+            NULL_MARKER if is_in_string => return Err(format!("a value inside a string {NULL_PROBLEM}")),
+            _ => {}
+        }
+    }
+    Ok(json.replace(NULL_MARKER, "null"))
+}
