@@ -1,6 +1,7 @@
 //! Two nodes whose configurations differ.
 
 use std::fs;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use belfry_test_support::ports::closed_address;
@@ -10,6 +11,7 @@ use serde_json::json;
 use crate::server::{LiveServer, on_two_nodes};
 
 const SENDERS_CONFIG: &str = "[senders.acme]\ntenants = ['default']\ndomain = 'acme.example'\n";
+static PROVIDER_ADDRESS: LazyLock<String> = LazyLock::new(closed_address);
 
 fn reported_difference(node: &LiveServer) -> Option<String> {
     let readiness = node.get("/readyz?verbose");
@@ -28,7 +30,7 @@ fn roll_out(node: &LiveServer, password: &str) {
     ] {
         fs::write(node.dir.path().join(path), text).unwrap();
     }
-    let address = closed_address();
+    let address = &*PROVIDER_ADDRESS;
     node.reload(&format!(
         "{SENDERS_CONFIG}[templates]\npath = '{{dir}}/templates'\n[classes.news]\norder = 'send_then_record'\n\
          [providers.unused]\nkind = 'smtp'\nurl = 'smtp://user@{address}'\nfrom = 'a@example.com'\n\

@@ -6,6 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::observe::ScheduleEvent;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner};
 use belfry_core::ports::holds::HoldStore as _;
@@ -297,7 +298,9 @@ impl RolloutMonitor for OngoingRollout {
 
 #[tokio::test]
 async fn a_slot_that_is_refused_during_a_rollout_is_tried_again() {
-    let app = app_at_full_minute().await;
+    let mut app = app_at_full_minute().await;
+    let permissions = [KeyPermission::Send, KeyPermission::Read, KeyPermission::Templates];
+    app.api_key = app.create_api_key("acme", "live", "main", &permissions).await;
     let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
     app.intake.attach_rollout_monitor(Arc::downgrade(&monitor));
     let put_brand = async || app.request(Method::PUT, "/v1/brands/acme").json(&json!({"name": "Acme"})).send().await;
