@@ -19,7 +19,7 @@ mod roles;
 mod schedules;
 mod serve;
 pub mod server_process;
-mod startup;
+pub mod startup;
 mod stored_templates;
 mod support_commands;
 mod suppressions;
@@ -53,7 +53,7 @@ impl From<Output> for CommandOutput {
 }
 
 /// Builds a `belfry` command that runs in `dir` and inherits no environment variables.
-fn belfry_command(dir: &Path, args: &[&str], env: &[(&str, &str)]) -> Command {
+pub fn belfry_command(dir: &Path, args: &[&str], env: &[(&str, &str)]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_belfry"));
     command.current_dir(dir).env_clear().env("AWS_EC2_METADATA_DISABLED", "true").args(args).envs(env.iter().copied());
     command

@@ -82,7 +82,7 @@ fn held_deliveries_are_listed_cancelled_and_released() {
     assert!(doctor_output.code == 3 && doctor_output.stdout.contains("`belfry restored`"), "{doctor_output:?}");
     assert_unconfirmed_and_invalid_requests_change_nothing(dir);
     let log = stop_and_read_log(server);
-    assert!(log.contains("held_after_restore"), "{log}");
+    assert!(log.contains("held_after_restore") && log.contains("changes_undone"), "{log}");
 
     // With no server running, the command opens the store directly.
     let doctor_output = run(dir, &["doctor"], &[]);

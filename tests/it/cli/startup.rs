@@ -58,7 +58,7 @@ fn the_lifecycle_is_logged_from_start_to_stop() {
     );
 }
 
-struct ChildGuard(Child);
+pub struct ChildGuard(pub Child);
 
 impl Drop for ChildGuard {
     fn drop(&mut self) {

@@ -4,6 +4,7 @@
 pub(crate) mod api_keys;
 pub(crate) mod broadcasts;
 mod caps;
+mod change_log;
 mod deliveries;
 mod digests;
 mod documents;

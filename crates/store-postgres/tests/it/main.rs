@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
+mod changes;
 mod concurrency;
 mod contract;
 mod contract_search;

@@ -108,7 +108,7 @@ fn a_wrong_database_is_refused_until_it_is_adopted() {
 }
 
 /// Backs up all Redis keys, and returns a function that restores them.
-fn back_up(redis: &RedisServer) -> impl Fn(&RedisServer) + use<> {
+pub(super) fn back_up(redis: &RedisServer) -> impl Fn(&RedisServer) + use<> {
     let keys: Vec<Vec<u8>> = redis.query(&["KEYS", "*"]);
     let values: Vec<Option<Vec<u8>>> = keys.iter().map(|key| redis.query_bytes(&[b"DUMP", key])).collect();
     move |redis| {

@@ -1,7 +1,9 @@
 //! A record behaves the same after it has moved to Postgres, and sending does not depend on Postgres.
 
+mod empty_store;
 mod failures;
 mod features;
+mod replay;
 
 use std::fs;
 
