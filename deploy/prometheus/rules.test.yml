@@ -63,6 +63,18 @@ tests:
         exp_samples:
           - { value: 1, labels: 'ALERTS{alertname="BelfryStoreUnreadable", alertstate="firing", job="belfry", severity="warning"}' }
 
+  - name: an encryption key is missing
+    interval: 1m
+    input_series:
+      - { series: 'belfry_encryption_key_missing_total{job="belfry", instance="a"}', values: '0x5 1x10' }
+      - { series: 'belfry_encryption_key_missing_total{job="belfry", instance="b"}', values: '0x5 1x10' }
+    promql_expr_test:
+      - { eval_time: 4m, expr: 'ALERTS{alertname="BelfryEncryptionKeyMissing", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryEncryptionKeyMissing", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryEncryptionKeyMissing", alertstate="firing", job="belfry", severity="critical"}' }
+
   - name: deliveries stay on hold after a restore
     interval: 1m
     input_series:

@@ -64,9 +64,18 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Stored records cannot be read."
-          description: "They are left unchanged. If this follows a rollback, upgrade again; if a key rotation, add the old key again."
+          summary: "Stored deliveries cannot be read."
+          description: "They are left unchanged and do not block other deliveries. If this follows a rollback, upgrade again."
           runbook: docs/runbooks.md#store_unreadable
+
+      - alert: BelfryEncryptionKeyMissing
+        expr: sum without (instance, pod) (increase(belfry_encryption_key_missing_total[15m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Stored records need an encryption key that is not configured."
+          description: "Requests that use them fail, and their messages wait. belfry doctor names the key."
+          runbook: docs/runbooks.md#encryption_key_missing
 
       - alert: BelfryHeldAfterRestore
         expr: max without (instance, pod) (belfry_held_after_restore) > 0

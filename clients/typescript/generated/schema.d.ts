@@ -1881,6 +1881,28 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/store/reencrypt": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Re-encrypt the store
+         * @description Encrypts about a hundred records with the first key in `encryption.keys_file`; continue with `next_cursor` while
+         *     there are more. The response is 409 while a running node could not read the result. Idempotent. Requires an operator
+         *     key.
+         */
+        post: operations["reencrypt"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/suppressions": {
         parameters: {
             query?: never;
@@ -3110,6 +3132,18 @@ export interface components {
             subject: string;
             text: string;
             to: components["schemas"]["Mailbox"][];
+        };
+        EncryptionKey: {
+            /** @description Identifies the key without revealing it. */
+            id: string;
+            missing: boolean;
+            /** @description The key's position in `encryption.keys_file`, from 1. Absent for the store's own key and for a missing one. */
+            position?: number;
+            /**
+             * Format: int64
+             * @description The number of records found that need this key.
+             */
+            records: number;
         };
         Endpoint: {
             /** @description The host of the URL. The rest is hidden because it may be a secret. */
@@ -4595,6 +4629,30 @@ export interface components {
         };
         RedriveList: {
             data: components["schemas"]["Redrive"][];
+        };
+        Reencrypt: {
+            /** @description The `next_cursor` of the previous response. */
+            cursor?: string;
+            /** @description The id of a lost key. Its records that cannot be decrypted are deleted permanently. */
+            delete_unreadable?: string;
+            /** @description Only count the records that need each key. */
+            dry_run?: boolean;
+            /** @description Store template snapshots unencrypted, as versions before 0.3 need. */
+            unencrypted_snapshots?: boolean;
+        };
+        /** @description What one call found, and how much of it the call then changed. */
+        Reencrypted: {
+            /** Format: int64 */
+            deleted: number;
+            has_more: boolean;
+            /** @description The key that encrypts, then the other available keys, then any missing ones. */
+            keys: components["schemas"]["EncryptionKey"][];
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
+            next_cursor?: string;
+            /** Format: int64 */
+            rewritten: number;
+            /** Format: int64 */
+            unencrypted_snapshots: number;
         };
         /** @description The result of a request to an integration endpoint. */
         Relayed: {
@@ -22511,6 +22569,175 @@ export interface operations {
                 };
             };
             /** @description `store_unavailable`: The store is unavailable. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    reencrypt: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": components["schemas"]["Reencrypt"] | null;
+            };
+        };
+        responses: {
+            /** @description The counts of this call. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Reencrypted"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. `invalid_json`: The body is not valid JSON. `bad_body`: The body could not be read. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_timeout`: Timed out reading the body. */
+            408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`: The body is too large. */
+            413: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type`: The body must be JSON. `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
             503: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];

@@ -226,7 +226,11 @@ impl Metrics {
     }
 
     fn count_store_failure(&self, operation: &'static str, error: &StoreError) {
-        if error.is_newer_or_missing_key() {
+        if error.missing_key().is_some() {
+            self.families.missing_keys.inc();
+            return;
+        }
+        if let StoreError::Newer(_) = error {
             self.families.unreadable_deliveries.inc();
             return;
         }

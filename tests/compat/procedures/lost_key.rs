@@ -27,7 +27,7 @@ fn recover(store: Store) {
     let email = email_request("receipt", "after", json!({}));
     assert_names_the_key(&sender, "POST /v1/notifications", &email);
     assert!(has_logged(&installation, "encryption_key_missing"));
-    assert!(!api.metrics().contains("belfry_store_unreadable_total 0\n"));
+    assert!(!api.metrics().split_once("\nbelfry_encryption_key_missing_total ").unwrap().1.starts_with('0'));
     for resource in ["brands/acme", "templates/summary", "workflows/comments", "endpoints/gone"] {
         assert_names_the_key(&api, &format!("GET /v1/{resource}"), &Value::Null);
         api.call(&format!("DELETE /v1/{resource}"), Value::Null);

@@ -14,6 +14,7 @@ use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
 use crate::json::differences;
 use crate::replay::{READ, REPEAT, Replay, SEND};
+use crate::wait::wait_for;
 
 pub use rotation::assert_rotation_misses_nothing;
 
@@ -36,6 +37,13 @@ fn open(store: Store) -> Installation {
     installation.store = store;
     installation.postgres = (store == Store::History).then(belfry_test_support::postgres::PostgresServer::start);
     installation
+}
+
+fn wait_for_history(installation: &Installation) {
+    let Some(postgres) = &installation.postgres else { return };
+    for query in ["SELECT to_regclass('belfry_records')", "SELECT 1 FROM belfry_records LIMIT 1"] {
+        wait_for("records to move", || (!postgres.sql(query).is_empty()).then_some(()).ok_or_else(String::new));
+    }
 }
 
 fn recorded(store: Store, name: &str) -> Value {

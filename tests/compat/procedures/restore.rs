@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{NEXT_DAY, TODAY, assert_replays, has_logged, open, recorded};
+use super::{NEXT_DAY, TODAY, assert_replays, has_logged, open, recorded, wait_for_history};
 use crate::api::Api;
 use crate::installation::{Installation, Store};
 use crate::json::differences;
@@ -23,6 +23,7 @@ fn restore(installation: &mut Installation, time: &str) -> Api {
 fn back_up_and_restore(store: Store) {
     let mut installation = open(store);
     installation.start(TODAY);
+    wait_for_history(&installation);
     installation.run("store reencrypt", &[0]);
     installation.stop();
     copy_directory(&installation.path("store"), &installation.path("backup"));
@@ -31,13 +32,16 @@ fn back_up_and_restore(store: Store) {
     assert_replays(&READ, store, &api);
     assert_replays(&REPEAT, store, &api);
 
-    // By the next day, what waits in the backup may have been sent.
-    let api = restore(&mut installation, NEXT_DAY);
+    // By the evening, what waits in the backup may have been sent.
+    let api = restore(&mut installation, "2026-01-15T20:00:00Z");
     assert!(installation.run("restored", &[0]).contains("receipt"));
     api.wait_for_value("/v1/recipients/gus/runs", "/data/0/state", "failed");
     api.wait_for_message_contents("scheduled@example.com", 0);
     installation.run("restored cancel --class marketing --reason sent", &[0]);
     installation.run("restored release --yes", &[0]);
+    api.wait_for_messages("scheduled@example.com", 1);
+    installation.stop();
+    let api = installation.start(NEXT_DAY);
     let mut expected = recorded(store, SEND.name);
     expected.as_object_mut().unwrap().remove("workflows");
     assert_eq!(differences("", &expected, &(SEND.run)(&api, &recorded(store, "manifest"))), [""; 0]);

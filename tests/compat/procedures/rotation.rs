@@ -3,7 +3,7 @@
 use belfry_core::crypto::links::KeyId;
 use rusqlite::Connection;
 
-use super::{NEW_KEY, OLD_KEY, TODAY, assert_doctor_says, assert_intact, open, set_keys};
+use super::{NEW_KEY, OLD_KEY, TODAY, assert_doctor_says, assert_intact, open, set_keys, wait_for_history};
 use crate::installation::{Installation, Store};
 use crate::raw_store::sealing_key;
 
@@ -11,6 +11,7 @@ fn rotate(store: Store) {
     let mut installation = open(store);
     set_keys(&installation, &[OLD_KEY, NEW_KEY]);
     installation.start(TODAY);
+    wait_for_history(&installation);
 
     set_keys(&installation, &[NEW_KEY, OLD_KEY]);
     let refusal = installation.run("store reencrypt", &[1]);

@@ -175,6 +175,15 @@ fn stored_templates(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<StoredTe
     StoredTemplates::new(folder, deps.vault.clone(), store.clone(), deps.clock.clone(), Sandbox::in_process())
 }
 
+fn reencryptor(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<Reencryptor> {
+    Arc::new(Reencryptor {
+        vault: deps.vault.clone(),
+        installation: store.clone(),
+        workflows: store.clone(),
+        clock: deps.clock.clone(),
+    })
+}
+
 fn api_deps(
     options: TestAppOptions,
     store: &Arc<SqliteStore>,
@@ -195,12 +204,7 @@ fn api_deps(
         deliveries: shared_deps.deliveries,
         api_keys: store.clone(),
         privacy: privacy_service(intake.clone(), store, workflows),
-        reencryptor: Arc::new(Reencryptor {
-            vault: shared_deps.vault,
-            installation: store.clone(),
-            workflows: store.clone(),
-            clock: clock.clone(),
-        }),
+        reencryptor: reencryptor(intake.deps(), store),
         restore_holds: Arc::new(RestoreHoldService::new(
             store.clone(),
             store.clone(),

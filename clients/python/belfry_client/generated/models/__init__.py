@@ -62,6 +62,7 @@ from .device_subscription import DeviceSubscription
 from .effective_preference import EffectivePreference
 from .effective_preference_channels import EffectivePreferenceChannels
 from .email import Email
+from .encryption_key import EncryptionKey
 from .endpoint import Endpoint
 from .endpoint_failure import EndpointFailure
 from .endpoint_page import EndpointPage
@@ -192,6 +193,8 @@ from .recipients_audience import RecipientsAudience
 from .redrive import Redrive
 from .redrive_list import RedriveList
 from .redrive_preview import RedrivePreview
+from .reencrypt import Reencrypt
+from .reencrypted import Reencrypted
 from .relayed import Relayed
 from .release_held import ReleaseHeld
 from .remembered import Remembered
@@ -334,6 +337,7 @@ __all__ = (
     "EffectivePreference",
     "EffectivePreferenceChannels",
     "Email",
+    "EncryptionKey",
     "Endpoint",
     "EndpointFailure",
     "EndpointPage",
@@ -464,6 +468,8 @@ __all__ = (
     "Redrive",
     "RedriveList",
     "RedrivePreview",
+    "Reencrypt",
+    "Reencrypted",
     "Relayed",
     "ReleaseHeld",
     "Remembered",
