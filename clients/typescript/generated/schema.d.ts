@@ -2512,7 +2512,7 @@ export interface components {
              */
             content?: components["schemas"]["Content"];
             /** @description The data that the template is rendered with. Numbers keep their full precision. */
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /** @description In a class that batches into digests: notifications with the same value go into the same digest. */
             digest?: string;
             /**
@@ -2531,7 +2531,7 @@ export interface components {
             /** @description The item's idempotency key, equivalent to a single request's `Idempotency-Key`. */
             key: string;
             /** @description Your own metadata; at most 4 KiB of JSON. */
-            metadata?: Record<string, unknown>;
+            metadata?: Record<string, any>;
             /** @description Your own identifier for the notification, for searching. */
             reference?: string;
             /** @description What the notification is about, such as `order:42`. Used by caps. */
@@ -2573,7 +2573,7 @@ export interface components {
         Brand: {
             /** @description Always in the form `#rrggbb`. */
             color?: string;
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             footer?: string;
             from?: string;
             id: string;
@@ -2656,12 +2656,12 @@ export interface components {
             channels?: string[];
             class: string;
             collapse?: string;
-            content?: Record<string, unknown>;
-            data?: Record<string, unknown>;
+            content?: Record<string, any>;
+            data?: Record<string, any>;
             /** Format: date-time */
             expires_at?: string;
             group?: string;
-            metadata?: Record<string, unknown>;
+            metadata?: Record<string, any>;
             reference?: string;
             scope?: string;
             template?: string;
@@ -3083,7 +3083,7 @@ export interface components {
             app?: string;
             environment?: string;
             kind: components["schemas"]["DeviceKind"];
-            subscription?: Record<string, unknown>;
+            subscription?: Record<string, any>;
             token?: string;
         };
         /** @enum {string} */
@@ -3291,7 +3291,7 @@ export interface components {
              */
             next_cursor?: string;
             notifications: components["schemas"]["ExportedNotification"][];
-            preferences?: Record<string, unknown>;
+            preferences?: Record<string, any>;
             /**
              * @description The stored recipient, with unmasked addresses. `recipient`, `preferences` and `inbox` appear only on the first
              *     page, if they exist.
@@ -3308,14 +3308,14 @@ export interface components {
         };
         ExportedNotification: {
             /** @description The source of the message: `template` with its data, or `inline`. */
-            content?: Record<string, unknown>;
+            content?: Record<string, any>;
             /** @description The notification, with the deliveries that went to this person. */
             notification: components["schemas"]["Notification"];
             /**
              * @description The unmasked addresses. `to` and `content` are present while the content is stored, but never for a login code
              *     or for a copy of someone else's email.
              */
-            to?: Record<string, unknown>;
+            to?: Record<string, any>;
         };
         /** @description A workflow run for the person. One that waits in an open batch has the state `batched`. */
         ExportedWorkflowRun: {
@@ -3672,7 +3672,7 @@ export interface components {
              */
             color?: string;
             /** @description Your own values, which templates read as `belfry.brand.data`. At most 4 KiB. */
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /** @description Text below every email and page, such as a postal address. It may have several lines. */
             footer?: string;
             /**
@@ -3743,7 +3743,7 @@ export interface components {
              *     `code`.
              */
             channels?: components["schemas"]["CodeChannel"][];
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /**
              * @description What the code is for. A code is valid only for the purpose it was issued for.
              * @example login
@@ -3852,7 +3852,7 @@ export interface components {
              */
             content?: components["schemas"]["Content"];
             /** @description The data that the template is rendered with. Numbers keep their full precision. */
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /** @description In a class that batches into digests: notifications with the same value go into the same digest. */
             digest?: string;
             /**
@@ -3869,7 +3869,7 @@ export interface components {
              */
             intent_at?: string;
             /** @description Your own metadata; at most 4 KiB of JSON. */
-            metadata?: Record<string, unknown>;
+            metadata?: Record<string, any>;
             /** @description Your own identifier for the notification, for searching. */
             reference?: string;
             /** @description What the notification is about, such as `order:42`. Used by caps. */
@@ -4002,7 +4002,7 @@ export interface components {
             /** @description Sends `notification`, which then has no `to`, to those who subscribe to this topic at each run. */
             topic?: string;
             /** @description With `workflow`: the trigger, as `POST /v1/workflows/{name}/trigger` accepts it. */
-            trigger?: Record<string, unknown>;
+            trigger?: Record<string, any>;
             /**
              * Format: date-time
              * @description The last moment at which the schedule may run.
@@ -4059,7 +4059,7 @@ export interface components {
             /** @description Defaults to all of the template's channels. */
             channel?: components["schemas"]["Channel"];
             /** @description Defaults to the template's `sample.json`. */
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /** @description Unsaved files, instead of `version`. */
             files?: {
                 [key: string]: string;
@@ -4074,7 +4074,7 @@ export interface components {
             /** @description A brand's id. */
             brand?: string;
             /** @description Defaults to the template's `sample.json`. */
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /** @description Unsaved files, instead of `version`. */
             files?: {
                 [key: string]: string;
@@ -4109,7 +4109,7 @@ export interface components {
              */
             content?: components["schemas"]["Content"];
             /** @description The data that the template is rendered with. Numbers keep their full precision. */
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /** @description In a class that batches into digests: notifications with the same value go into the same digest. */
             digest?: string;
             /** @description Other recipients who get no run. */
@@ -4122,7 +4122,7 @@ export interface components {
             /** @description The group that the notification belongs to, for searching and cancelling. */
             group?: string;
             /** @description Your own metadata; at most 4 KiB of JSON. */
-            metadata?: Record<string, unknown>;
+            metadata?: Record<string, any>;
             /** @description Your own identifier for the notification, for searching. */
             reference?: string;
             /** @description What the notification is about, such as `order:42`. Used by caps. */
@@ -4149,7 +4149,7 @@ export interface components {
             /** @description Your name for cancelling the trigger's runs later. Several triggers can share one. */
             cancel_key?: string;
             /** @description The data for the workflow's templates, conditions and keys. At most 128 KiB. */
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /** @description Other recipients who get no run. */
             exclude?: string[];
             to: components["schemas"]["TriggerAudience"];
@@ -4207,7 +4207,7 @@ export interface components {
              *     was accepted.
              */
             left_out?: components["schemas"]["LeftOut"][];
-            metadata?: Record<string, unknown>;
+            metadata?: Record<string, any>;
             /** @description The caller's own id for the recipient, if the request gave one. */
             recipient?: string;
             reference?: string;
@@ -4444,7 +4444,7 @@ export interface components {
              * @description Merged into the APNs payload (RFC 7396), also through FCM: `aps` and the app's own fields. `push_type` sets the
              *     header.
              */
-            apns?: Record<string, unknown>;
+            apns?: Record<string, any>;
             /**
              * Format: int64
              * @description The number to show on the badge. This is an absolute value, not an increment.
@@ -4465,9 +4465,9 @@ export interface components {
                 [key: string]: string;
             };
             /** @description Merged into the Expo message: `channelId`, `interruptionLevel` and any other of its fields except `to`. */
-            expo?: Record<string, unknown>;
+            expo?: Record<string, any>;
             /** @description Merged into the FCM message: `notification`, `data`, `android`, `apns`, `webpush`, `fcm_options`. */
-            fcm?: Record<string, unknown>;
+            fcm?: Record<string, any>;
             image?: string;
             /** @description The link that opens when the notification is tapped. */
             link?: string;
@@ -4485,7 +4485,7 @@ export interface components {
             title_key?: string;
             urgency?: components["schemas"]["PushUrgency"];
             /** @description Merged into the JSON that the service worker receives. */
-            web_push?: Record<string, unknown>;
+            web_push?: Record<string, any>;
         };
         PushAction: {
             icon?: string;
@@ -4828,13 +4828,13 @@ export interface components {
              */
             content?: components["schemas"]["Content"];
             /** @description The data that the template is rendered with. Numbers keep their full precision. */
-            data?: Record<string, unknown>;
+            data?: Record<string, any>;
             /** @description In a class that batches into digests: notifications with the same value go into the same digest. */
             digest?: string;
             /** @description The group that the notification belongs to, for searching and cancelling. */
             group?: string;
             /** @description Your own metadata; at most 4 KiB of JSON. */
-            metadata?: Record<string, unknown>;
+            metadata?: Record<string, any>;
             /** @description Your own identifier for the notification, for searching. */
             reference?: string;
             /** @description What the notification is about, such as `order:42`. Used by caps. */
@@ -5657,7 +5657,7 @@ export interface operations {
         /** @description The message to send. At most 15 MiB. */
         requestBody: {
             content: {
-                "application/json": Record<string, unknown>;
+                "application/json": Record<string, any>;
             };
         };
         responses: {
@@ -5865,7 +5865,7 @@ export interface operations {
         /** @description The message to send. At most 15 MiB. */
         requestBody: {
             content: {
-                "application/json": Record<string, unknown>;
+                "application/json": Record<string, any>;
             };
         };
         responses: {
@@ -6441,7 +6441,7 @@ export interface operations {
         /** @description The Alertmanager webhook payload. At most 8 MiB. */
         requestBody: {
             content: {
-                "application/json": Record<string, unknown>;
+                "application/json": Record<string, any>;
             };
         };
         responses: {
@@ -6638,7 +6638,7 @@ export interface operations {
         /** @description The Grafana webhook payload. At most 8 MiB. */
         requestBody: {
             content: {
-                "application/json": Record<string, unknown>;
+                "application/json": Record<string, any>;
             };
         };
         responses: {
