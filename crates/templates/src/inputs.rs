@@ -200,7 +200,7 @@ pub enum ContentSource {
         /// Present if the data comes from a row of a table, or is a digest with such rows.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cells: Option<Box<Cells>>,
-        /// Releases before 0.3 ignore this field, and render by the first rules.
+        /// Releases before 0.3 ignore this field, so it is set only once none of them is running.
         #[serde(default, skip_serializing_if = "RenderRules::is_default")]
         rules: RenderRules,
     },

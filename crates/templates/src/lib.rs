@@ -24,6 +24,7 @@ mod large_data;
 pub mod lint;
 mod locales;
 mod meta;
+mod nulls;
 mod overlay;
 mod page;
 pub mod plain;

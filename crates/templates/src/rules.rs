@@ -1,22 +1,14 @@
 //! The versions of the rendering rules. A notification keeps the version that it was accepted with, so that a
 //! correction never changes a message that may already have been sent.
 
-use minijinja::value::{Rest, Value, ValueKind};
-use minijinja::{Environment, Error, State, filters};
+use minijinja::Environment;
 use serde::{Deserialize, Serialize};
 
-use crate::language::{self, variable_error};
-use crate::strict_filters::ensure_defined;
-use crate::{comparisons, regional};
+use crate::nulls::{self, NULL_PROBLEM};
+use crate::{comparisons, language, regional};
 
-/// Rejects null where it would become the word `None`. Its argument is the variable's name.
-pub(crate) const NOT_NULL_FILTER: &str = "checked_text";
-/// Removes the nulls from a list.
-pub(crate) const WITHOUT_NULLS_FILTER: &str = "checked_items";
 /// Stands for null in a JSON file until it is known whether it is inside a string. Values print it escaped.
 const NULL_MARKER: char = '\u{1}';
-const NULL_PROBLEM: &str =
-    "is null and cannot be printed; supply a fallback with `default`, or test it with `is defined`";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -42,15 +34,7 @@ pub(crate) fn register(env: &mut Environment<'static>) {
     comparisons::register(env, None);
     // The inserted filters use fuel too.
     env.set_fuel(env.fuel().map(|fuel| fuel + fuel / 4));
-    let is_absent = |value: &Value| value.is_undefined() || value.is_none();
-    env.add_test("defined", move |value: &Value| !is_absent(value));
-    env.add_test("undefined", is_absent);
-    register_default(env);
-    env.add_filter(NOT_NULL_FILTER, |state: &State, value: Value, name: &str| {
-        ensure_defined(state, &value)?;
-        if value.is_none() { Err(variable_error(name, NULL_PROBLEM)) } else { Ok(value) }
-    });
-    env.add_filter(WITHOUT_NULLS_FILTER, without_nulls);
+    nulls::register(env);
     env.set_formatter(|out, state, value| {
         if value.is_none() && language::is_in_json(state) && regional::is_push(state) {
             return Ok(write!(out, "{NULL_MARKER}")?);
@@ -63,24 +47,6 @@ pub(crate) fn register(env: &mut Environment<'static>) {
         language::write_value(out, state, value)?;
         Ok(out.write_str("\u{2069}")?)
     });
-}
-
-/// Makes `default` replace null as it does a missing value.
-pub(crate) fn register_default(env: &mut Environment<'static>) {
-    for name in ["d", "default"] {
-        env.add_filter(name, |state: &State, value: Value, args: Rest<Value>| {
-            filters::default(state, &if value.is_none() { Value::UNDEFINED } else { value }, args)
-        });
-    }
-}
-
-fn without_nulls(state: &State, items: Value) -> Result<Value, Error> {
-    ensure_defined(state, &items)?;
-    if items.kind() != ValueKind::Seq {
-        return Ok(items);
-    }
-    state.consume_fuel(items.len().unwrap_or_default() as u64 / 8)?;
-    Ok(Value::from(items.try_iter()?.filter(|item| !item.is_none()).collect::<Vec<_>>()))
 }
 
 /// Writes the nulls of a rendered JSON file as `null`.

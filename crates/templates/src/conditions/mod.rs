@@ -10,16 +10,15 @@ use std::sync::{Arc, LazyLock, OnceLock};
 
 use belfry_domain::workflow::{EvaluationError, Evaluator, RunError, SendFact, StepFacts};
 use minijinja::value::{Enumerator, Object};
-use minijinja::{Environment, ErrorKind, State, UndefinedBehavior, Value};
+use minijinja::{Environment, ErrorKind, UndefinedBehavior, Value};
 
 use crate::expression::ExpressionContext;
 use crate::json::{Json, MAX_DEPTH, validate};
 use crate::language::{data_free_message, syntax};
 use crate::large_data::{LargeData, MIN_LARGE_DATA_BYTES};
 use crate::rewrite::{Rewrites, rewrite};
-use crate::strict_filters::ensure_defined;
 use crate::value::{NumberMode, from_json};
-use crate::{comparisons, rules};
+use crate::{comparisons, nulls};
 
 pub use check::check_expressions;
 pub use sandboxed::evaluate_in_sandbox;
@@ -34,10 +33,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     env.set_fuel(Some(MAX_FUEL));
     // Recipients differ in what is stored about them, and an attribute that one of them lacks must not fail their run.
     comparisons::register(&mut env, Some("recipient."));
-    rules::register_default(&mut env);
-    env.add_filter(rules::NOT_NULL_FILTER, |state: &State, value: Value, _name: &str| {
-        ensure_defined(state, &value).map(|()| if value.is_none() { Value::from("") } else { value })
-    });
+    nulls::register(&mut env);
     env
 });
 

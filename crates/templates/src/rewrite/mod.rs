@@ -15,7 +15,8 @@ use crate::cells::operators::{
 };
 use crate::comparisons;
 use crate::grammar::{argument_value, child_statements};
-use crate::rules::{self, NOT_NULL_FILTER, WITHOUT_NULLS_FILTER};
+use crate::nulls::{NOT_NULL_FILTER, NULLABLE_PREFIX, OR_EMPTY_FILTER, WITHOUT_NULLS_FILTER, nullable_filters};
+use crate::rules;
 
 /// Maximum number of a sum's variables that are checked for text.
 const MAX_CHECKED_TERMS: usize = 8;
@@ -31,7 +32,7 @@ pub struct Rewrites {
     pub cells: bool,
     /// Check comparisons and nulls, as [`RenderRules::V2`](crate::RenderRules::V2) requires.
     pub checks: bool,
-    /// In a workflow's condition, also check where null stands for an empty list or text.
+    /// The source is a workflow's condition, in which every comparison is checked and nothing is printed.
     pub is_condition: bool,
 }
 
@@ -54,7 +55,7 @@ pub fn rewrite(source: &str, syntax: &SyntaxConfig, rewrites: Rewrites) -> Optio
     let tree = parse(source, "", syntax.clone()).ok()?;
     let spans = tokenize(source, false, syntax.clone()).map_while(Result::ok).map(|(_, span)| span);
     let tokens = spans.map(|span| (span.start_offset as usize, span.end_offset as usize)).collect();
-    let mut rewriter = Rewriter { source, rewrites, tokens, edits: Vec::new() };
+    let mut rewriter = Rewriter { source, rewrites, is_in_test: rewrites.is_condition, tokens, edits: Vec::new() };
     rewriter.visit_statement(&tree);
     rewriter.apply_edits()
 }
@@ -67,6 +68,10 @@ pub fn remove_conversions(text: &str) -> String {
 
 /// Removes the inserted checks from a piece of rewritten source.
 pub fn remove_checks(text: &str) -> String {
+    let text = text.replace(NULLABLE_PREFIX, "");
+    let restore = |text: String, operator: &str| text.replace(&format!(r#", "{operator}", "#), operator);
+    let text =
+        comparisons::COMPARISON_TESTS.iter().map(|(operator, _)| *operator).chain(["not in"]).fold(text, restore);
     let mut pieces = text.split("|checked_");
     let first_piece = pieces.next();
     first_piece.into_iter().chain(pieces.map(|piece| piece.split_once(')').map_or("", |(_, rest)| rest))).collect()
@@ -82,6 +87,8 @@ struct Edit {
 struct Rewriter<'s> {
     source: &'s str,
     rewrites: Rewrites,
+    /// Whether the current expression only decides a branch. Its nulls are never printed, so they are no error.
+    is_in_test: bool,
     /// The start and end of every token.
     tokens: Vec<(usize, usize)>,
     /// Edits at one offset apply in this order, so an inner expression must be visited before the one around it.
@@ -117,10 +124,10 @@ impl Rewriter<'_> {
     fn visit_statement(&mut self, statement: &Stmt<'_>) {
         match statement {
             Stmt::EmitExpr(node) => self.visit(&node.expr),
-            Stmt::IfCond(node) => self.visit_and_convert(&node.expr, CONDITION_FILTER),
+            Stmt::IfCond(node) => self.visit_test(&node.expr),
             Stmt::ForLoop(node) => {
                 self.visit(&node.iter);
-                node.filter_expr.iter().for_each(|condition| self.visit_and_convert(condition, CONDITION_FILTER));
+                node.filter_expr.iter().for_each(|condition| self.visit_test(condition));
             }
             Stmt::WithBlock(node) => node.assignments.iter().for_each(|(_, value)| self.visit(value)),
             Stmt::Set(node) => self.visit(&node.expr),
@@ -151,7 +158,20 @@ impl Rewriter<'_> {
         self.insert_conversion(expression, filter);
     }
 
+    fn visit_test(&mut self, expression: &Expr<'_>) {
+        let was_in_test = std::mem::replace(&mut self.is_in_test, true);
+        self.visit_and_convert(expression, CONDITION_FILTER);
+        self.is_in_test = was_in_test;
+    }
+
     fn visit(&mut self, expression: &Expr<'_>) {
+        let was_in_test = self.is_in_test;
+        self.is_in_test |= checks::is_boolean(expression);
+        self.visit_parts(expression);
+        self.is_in_test = was_in_test;
+    }
+
+    fn visit_parts(&mut self, expression: &Expr<'_>) {
         match expression {
             Expr::Var(_) | Expr::Const(_) => {}
             Expr::BinOp(node) => self.visit_binary(expression, node.op, [&node.left, &node.right]),
@@ -171,10 +191,10 @@ impl Rewriter<'_> {
                 self.insert(node.span().end_offset, ")".into());
             }
             Expr::IfExpr(node) => {
-                self.visit_and_convert(&node.test_expr, CONDITION_FILTER);
+                self.visit_test(&node.test_expr);
                 [&node.true_expr].into_iter().chain(&node.false_expr).for_each(|branch| self.visit(branch));
             }
-            Expr::Filter(node) => self.visit_filter(node),
+            Expr::Filter(node) => self.visit_filter(node, node.span()),
             Expr::Test(node) => {
                 self.visit(&node.expr);
                 if matches!(node.name, "odd" | "even" | "divisibleby") {
@@ -204,7 +224,7 @@ impl Rewriter<'_> {
         }
     }
 
-    fn visit_filter(&mut self, node: &Filter<'_>) {
+    fn visit_filter(&mut self, node: &Filter<'_>, span: Span) {
         node.expr.iter().for_each(|input| self.visit(input));
         let has_base = node.args.iter().any(|argument| matches!(argument, CallArg::Kwarg("base", _)));
         let conversion = input_conversion(node.name, node.args.len(), has_base);
@@ -214,13 +234,15 @@ impl Rewriter<'_> {
         self.visit_arguments(&node.args);
         let Some(input) = node.expr.as_ref().filter(|_| self.rewrites.checks) else { return };
         match (node.name, node.args.first()) {
-            ("join", _) => self.insert_null_removal(input),
+            (filter, _) if self.is_in_test && nullable_filters().any(|name| name == filter) => {
+                self.insert(span.start_offset, NULLABLE_PREFIX.into());
+            }
             ("map", Some(CallArg::Pos(Expr::Const(filter))))
                 if filter.value.as_str().is_some_and(checks::prints_null) =>
             {
                 self.insert_null_removal(input)
             }
-            ("count" | "first" | "last" | "length", _) if self.rewrites.is_condition => self.insert_null_check(input),
+            ("count" | "length", _) if self.is_in_test => self.insert_null_check(input),
             ("format" | "replace", _) => {
                 self.insert_null_check(input);
                 node.args.iter().for_each(|argument| self.insert_null_check(argument_value(argument)));
@@ -233,19 +255,22 @@ impl Rewriter<'_> {
     fn insert_null_removal(&mut self, list: &Expr<'_>) {
         let filter = format!("{WITHOUT_NULLS_FILTER}()");
         match list {
-            Expr::List(_) => self.insert(list.span().end_offset, format!("|{filter}")),
+            Expr::List(_) | Expr::Slice(_) => self.insert(list.span().end_offset, format!("|{filter}")),
             _ => self.insert_check(list, &|_| filter.clone()),
         }
     }
 
     fn insert_null_check(&mut self, expression: &Expr<'_>) {
+        if self.is_in_test {
+            return self.insert_check(expression, &|_| format!("{OR_EMPTY_FILTER}()"));
+        }
         self.insert_check(expression, &|part| format!(r#"{NOT_NULL_FILTER}("{}")"#, checks::variable_name(part)));
     }
 
     /// Applies a filter to each part of the expression that may be null and may become the result.
     fn insert_check(&mut self, expression: &Expr<'_>, filter_for: &dyn Fn(&Expr<'_>) -> String) {
         match expression {
-            _ if !self.rewrites.checks || !checks::may_be_null(expression) => {}
+            _ if !self.rewrites.checks || !(self.is_in_test || checks::may_be_null(expression)) => {}
             Expr::Var(_) | Expr::GetAttr(_) | Expr::GetItem(_) | Expr::Filter(_) => {
                 self.insert(expression.span().end_offset, format!("|{}", filter_for(expression)));
             }
@@ -254,7 +279,10 @@ impl Rewriter<'_> {
                 .chain(&node.false_expr)
                 .for_each(|branch| self.insert_check(branch, filter_for)),
             Expr::BinOp(node) if matches!(node.op, BinOpKind::ScAnd | BinOpKind::ScOr) => {
-                self.insert_check(&node.right, filter_for)
+                if matches!(node.op, BinOpKind::ScAnd) {
+                    self.insert_check(&node.left, filter_for);
+                }
+                self.insert_check(&node.right, filter_for);
             }
             _ => {}
         }

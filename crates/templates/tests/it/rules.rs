@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::{body_text, render, render_email, single_template, template_inputs};
 
 const DATA: &str = r#"{"text": "9.50", "exact": 19.90, "id": "007", "word": "secret", "nothing": null, "count": 7,
-    "rows": [{"n": "9"}, {"n": 200}, {}], "day": "2027-04-03"}"#;
+    "rows": [{"n": "9"}, {"n": 200}, {}], "gaps": [{"n": null}, {"n": 1}], "day": "2027-04-03"}"#;
 
 /// Renders an expression in a file of the reader's language.
 fn evaluate(expression: &str, locale: &str) -> Result<String, RenderError> {
@@ -35,6 +35,9 @@ fn numeric_text_compares_as_a_number_and_null_counts_as_absent() {
         ("nothing is none", "true"),
         ("nothing|default('you')", "you"),
         ("[id, nothing, word]|join(' ')", "007 secret"),
+        ("gaps|join(' ', attribute='n') ~ (gaps|map(attribute='n')|list)[:2]|reverse|join(' ')", "11"),
+        ("nothing|lower == 'vip' or 'n' in nothing|lower", "false"),
+        ("'a' if nothing|trim|length else 'b' if word|replace('s', '')|upper == 'ECRET'", "b"),
         ("[nothing, word]|map('upper')|join", "SECRET"),
         ("'a' ~ (nothing or 'b') ~ (word if false) ~ count", "ab7"),
     ] {
@@ -49,6 +52,8 @@ fn a_mixed_ordering_or_a_printed_null_is_an_error_that_names_the_variable() {
         ("count < nothing", "nothing", "is null, and cannot be compared with a number"),
         ("1 < rows", "rows", "is a list, and cannot be compared with a number"),
         ("'Hello ' ~ nothing", "nothing", "is null and cannot be printed"),
+        ("(nothing and word) ~ ''", "nothing", "is null and cannot be printed"),
+        ("absent|lower == 'a'", "absent", "is not in the data"),
         ("nothing|string", "nothing", "is null and cannot be printed"),
         ("nothing|upper|trim", "nothing", "is null and cannot be printed"),
         ("'%s'|format(nothing)", "nothing", "is null and cannot be printed"),
