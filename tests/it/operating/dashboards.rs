@@ -43,6 +43,12 @@ fn sample_events() -> Vec<TelemetryEvent> {
         TelemetryEvent::DuplicateDetected { notification, hop: entry_point, age: elapsed, window: elapsed },
         TelemetryEvent::FingerprintMismatch { notification, hop: entry_point },
         TelemetryEvent::TaskPanicked { task: "attempt" },
+        TelemetryEvent::SandboxJobFailed {
+            tenant: "acme".into(),
+            job: "render",
+            reason: "busy",
+            detail: String::new(),
+        },
         TelemetryEvent::CircuitOpened {
             provider: sample_name(),
             service: None,

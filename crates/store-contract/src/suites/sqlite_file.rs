@@ -219,13 +219,13 @@ async fn a_newer_layout_and_a_foreign_file_are_refused() {
 async fn unused_templates_are_purged_after_a_restart() {
     let (dir, clock) = (tempfile::tempdir().unwrap(), ManualClock::new());
     let record_retention = Duration::from_millis(DEDUP_WINDOW_MS as u64);
+    let snapshot = |seed: u8| TemplateSnapshot {
+        attachments: [0, seed].map(|seed| AttachmentBlob::for_template(vec![seed; 5_000])).to_vec(),
+        ..template_with_files("files")
+    };
     with_open_store(dir.path(), &clock, async |h| {
         for (version, seed) in [("used", 1), ("unused", 2), ("current", 3)] {
-            let attachments = [0, seed].map(|seed| AttachmentBlob::for_template(vec![seed; 5_000])).to_vec();
-            h.store
-                .save_template(version, &TemplateSnapshot { attachments, ..template_with_files("files") })
-                .await
-                .unwrap();
+            h.store.save_template(version, &snapshot(seed)).await.unwrap();
         }
         h.create(with_template(intent(h, "k"), "used")).await;
         // No template is purged while the process that stored it runs, because it may need any of them at any time.
@@ -235,7 +235,7 @@ async fn unused_templates_are_purged_after_a_restart() {
     })
     .await;
     with_open_store(dir.path(), &clock, async |h| {
-        h.store.save_template("current", &template_with_files("files")).await.unwrap();
+        h.store.save_template("current", &snapshot(3)).await.unwrap();
         h.store.purge(PurgeRequest { now: h.now(), record_retention, limit: 10 }).await.unwrap();
         for (version, is_retained) in [("used", true), ("unused", false), ("current", true)] {
             assert_eq!(h.store.get_template(version).await.unwrap().is_some(), is_retained, "{version}");

@@ -3,13 +3,15 @@
 use belfry_core::ports::changes::{CHANGE_PAGE_SIZE, ChangeEntry, ChangePosition};
 use belfry_core::ports::history::{ExpireRequest, HistoryStore as _};
 use belfry_domain::UnixMs;
-use belfry_store_postgres::{PostgresHistory, PostgresOptions};
+use belfry_store_postgres::PostgresHistory;
 use belfry_test_support::postgres::PostgresServer;
+
+use crate::fixture::options;
 
 #[tokio::test]
 async fn changes_are_stored_once_paged_in_order_and_expire() {
     let server = PostgresServer::start();
-    let store = PostgresHistory::new(&PostgresOptions::new(server.url())).unwrap();
+    let store = PostgresHistory::new(&options(&server.url())).unwrap();
     let entry = |index: u16| ChangeEntry {
         position: ChangePosition { version: (1 + index / 3).into(), partition: index % 3 },
         previous_version: (index / 3).into(),
