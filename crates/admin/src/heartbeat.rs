@@ -1,6 +1,7 @@
 //! Node heartbeats. Every few seconds a node stores its status and counters, and checks whether a reload was requested.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::{Document, Vault};
@@ -14,7 +15,7 @@ use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::logs::{LogKind, LogLine};
-use crate::rollout::{ConfigFingerprint, NodeConfiguration};
+use crate::rollout::{ConfigFingerprint, NodeConfiguration, running_configurations};
 use crate::{Admin, Result, document_key, lock, with_timeout};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
@@ -124,6 +125,8 @@ impl Admin {
             self.add_outcomes(outcomes).await.ok();
             if heartbeat_number.is_multiple_of(20) {
                 self.sweep_logs().await.and(self.load_heartbeats().await).ok();
+            } else if self.has_older_nodes.load(Ordering::Relaxed) {
+                with_timeout(self.load_heartbeats()).await.ok();
             }
             context.sleep(HEARTBEAT_INTERVAL).await;
         }
@@ -224,6 +227,7 @@ impl Admin {
             heartbeat.get_or_insert_with(|| self.empty_heartbeat()).configuration.clone_from(configuration);
         }
         with_timeout(self.store_heartbeat()).await.ok();
+        with_timeout(self.load_heartbeats()).await.ok();
     }
 
     fn empty_heartbeat(&self) -> Heartbeat {
@@ -243,7 +247,7 @@ impl Admin {
         }
     }
 
-    /// Returns the nodes' heartbeats, deleting those that have expired.
+    /// Returns the nodes' heartbeats, deleting those that have expired, and notes whether an older release is running.
     pub(super) async fn load_heartbeats(&self) -> Result<Vec<Heartbeat>> {
         let vault = &self.deps.vault;
         let keys = heartbeat_keys(vault).await?;
@@ -262,6 +266,8 @@ impl Admin {
         {
             self.deps.vault.remove(heartbeat_key(&expired_heartbeat.node)).await?;
         }
+        let has_older_nodes = running_configurations(&heartbeats, self.deps.clock.now()).iter().any(Option::is_none);
+        self.has_older_nodes.store(has_older_nodes, Ordering::Relaxed);
         Ok(heartbeats)
     }
 

@@ -21,6 +21,7 @@ pub mod same_content;
 pub mod sso;
 pub mod users;
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
@@ -102,6 +103,7 @@ pub struct Admin {
     user_cache: Mutex<users::UserCache>,
     denials: Mutex<logs::DenialCounts>,
     heartbeat_state: Mutex<heartbeat::HeartbeatState>,
+    has_older_nodes: AtomicBool,
     overview: tokio::sync::Mutex<overview::Overview>,
 }
 
@@ -117,6 +119,7 @@ impl Admin {
             user_cache: Mutex::default(),
             denials: Mutex::default(),
             heartbeat_state: Mutex::default(),
+            has_older_nodes: AtomicBool::new(false),
             overview: Default::default(),
         })
     }

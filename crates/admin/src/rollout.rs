@@ -1,6 +1,7 @@
 //! Compares the nodes' configurations, by the fingerprints in their heartbeats.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -27,20 +28,26 @@ pub(crate) struct NodeConfiguration {
     pub loaded_at: UnixMs,
 }
 
-/// Compares the running nodes. Releases before 0.3 report no configuration, and are left out.
-pub(crate) fn compare_nodes(heartbeats: &[Heartbeat], now: UnixMs) -> RolloutStatus {
+/// Returns the running nodes' configurations. Releases before 0.3 report none.
+pub(crate) fn running_configurations(heartbeats: &[Heartbeat], now: UnixMs) -> Vec<Option<&NodeConfiguration>> {
     let running = heartbeats.iter().filter(|heartbeat| now.since(heartbeat.at) <= SILENT_AFTER);
-    compare(&Vec::from_iter(running.filter_map(|heartbeat| heartbeat.configuration.as_ref())), now)
+    running.map(|heartbeat| heartbeat.configuration.as_ref()).collect()
 }
 
-fn compare(nodes: &[&NodeConfiguration], now: UnixMs) -> RolloutStatus {
-    let [first, _, ..] = nodes else { return RolloutStatus::default() };
+pub(crate) fn compare_nodes(heartbeats: &[Heartbeat], now: UnixMs) -> RolloutStatus {
+    compare(&running_configurations(heartbeats, now), now)
+}
+
+fn compare(running: &[Option<&NodeConfiguration>], now: UnixMs) -> RolloutStatus {
+    let nodes: Vec<_> = running.iter().flatten().collect();
+    let Some(first) = nodes.first().filter(|_| running.len() > 1) else { return RolloutStatus::default() };
     let differing = first
         .sections
         .iter()
         .filter(|(name, hash)| nodes.iter().any(|node| node.sections.get(*name).is_some_and(|other| other != *hash)));
     let differing_sections: Vec<String> = differing.map(|(name, _)| name.clone()).collect();
-    let period = if differing_sections.is_empty() { SETTLE_TIME } else { MAX_ROLLOUT_DURATION };
+    let all_agree = differing_sections.is_empty() && nodes.len() == running.len();
+    let period = if all_agree { SETTLE_TIME } else { MAX_ROLLOUT_DURATION };
     RolloutStatus { differing_sections, is_in_progress: nodes.iter().any(|node| now.since(node.loaded_at) < period) }
 }
 
@@ -51,6 +58,10 @@ impl RolloutMonitor for Admin {
             return Ok(RolloutStatus::default());
         }
         Ok(compare_nodes(&with_timeout(self.load_heartbeats()).await?, self.deps.clock.now()))
+    }
+
+    fn has_older_nodes(&self) -> bool {
+        self.has_older_nodes.load(Ordering::Relaxed)
     }
 }
 
@@ -66,8 +77,13 @@ mod tests {
         });
         for (other, seconds, expected) in [(&old, 3_599, true), (&old, 3_600, false), (&new, 4, true), (&new, 5, false)]
         {
-            assert_eq!(compare(&[&new, other], UnixMs(seconds * 1_000)).is_in_progress, expected, "after {seconds} s");
+            assert_eq!(
+                compare(&[Some(&new), Some(other)], UnixMs(seconds * 1_000)).is_in_progress,
+                expected,
+                "after {seconds} s"
+            );
         }
-        assert_eq!(compare(&[&new], UnixMs(0)), RolloutStatus::default());
+        assert!(compare(&[Some(&new), None], UnixMs(60_000)).is_in_progress);
+        assert_eq!(compare(&[Some(&new)], UnixMs(0)), RolloutStatus::default());
     }
 }

@@ -13,7 +13,7 @@ fn email_request() -> Value {
     json!({"class": "receipt", "to": {"email": "zoe@example.com"}, "content": {"subject": "Zoë", "text": "T"}})
 }
 
-async fn stored_inputs(app: &TestApp, response: &TestResponse) -> Value {
+pub async fn stored_inputs(app: &TestApp, response: &TestResponse) -> Value {
     assert_eq!(response.status, 202, "{}", response.text);
     let id = response.json()["id"].as_str().unwrap().parse().unwrap();
     app.store.get_inputs(id).await.unwrap().unwrap().parse().unwrap()

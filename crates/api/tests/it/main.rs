@@ -41,6 +41,7 @@ mod recipient_tokens;
 mod recipients;
 mod request_bodies;
 mod restore_hold;
+mod rolling_upgrade;
 mod schedule_runs;
 mod schedules;
 mod seen_reports;

@@ -10,7 +10,7 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner};
 use belfry_core::ports::holds::HoldStore as _;
-use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
+use belfry_core::ports::rollout::RolloutMonitor;
 use belfry_core::ports::schedules::{DueSchedules, Schedule, SchedulePage, ScheduleStore, WriteScheduleResult};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
@@ -19,6 +19,7 @@ use belfry_service::schedules::worker::{SchedulerDeps, run_due_schedules};
 use reqwest::Method;
 use serde_json::{Value, json};
 
+use crate::rolling_upgrade::OngoingRollout;
 use crate::schedules::{
     app_at_full_minute, email_request, every_minute_schedule, get_schedule, save_schedule, schedule_events,
 };
@@ -285,15 +286,6 @@ async fn a_schedule_ends_after_its_last_slot() {
     assert_eq!(schedule_events(&app).last(), Some(&ScheduleEvent::Finished));
     let id = schedule["last_run"]["notification"]["id"].as_str().unwrap().parse().unwrap();
     assert!(app.store.read(&acme(), id).await.unwrap().is_some());
-}
-
-struct OngoingRollout;
-
-#[async_trait]
-impl RolloutMonitor for OngoingRollout {
-    async fn rollout_status(&self) -> Result<RolloutStatus, StoreError> {
-        Ok(RolloutStatus { is_in_progress: true, ..RolloutStatus::default() })
-    }
 }
 
 #[tokio::test]

@@ -195,6 +195,8 @@ fn api_deps(
     let templates = stored_templates(&shared_deps, store);
     let intake = Arc::new(Intake::new(shared_deps.clone(), &[7; 32]).with_stored_templates(templates.clone()));
     let workflows = workflow_service(&intake, store);
+    let restore_holds = RestoreHoldService::new(store.clone(), store.clone(), clock.clone(), telemetry.clone());
+    let suppressions = SuppressionService::new(store.clone(), clock.clone(), shared_deps.policy.clone(), &[7; 32]);
     Deps {
         intake: intake.clone(),
         schedules: Arc::new(ScheduleService::new(store.clone(), intake.clone(), clock.clone(), telemetry.clone())),
@@ -205,19 +207,9 @@ fn api_deps(
         api_keys: store.clone(),
         privacy: privacy_service(intake.clone(), store, workflows),
         reencryptor: reencryptor(intake.deps(), store),
-        restore_holds: Arc::new(RestoreHoldService::new(
-            store.clone(),
-            store.clone(),
-            clock.clone(),
-            telemetry.clone(),
-        )),
+        restore_holds: Arc::new(restore_holds),
         recipients: Arc::new(RecipientService::new(store.clone(), clock.clone(), &[7; 32])),
-        suppressions: Arc::new(SuppressionService::new(
-            store.clone(),
-            clock.clone(),
-            shared_deps.policy.clone(),
-            &[7; 32],
-        )),
+        suppressions: Arc::new(suppressions),
         preferences: preferences.clone(),
         preference_pages: Arc::new(PreferencePageService::new(
             (store.clone(), preferences),

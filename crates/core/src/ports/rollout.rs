@@ -15,4 +15,7 @@ pub struct RolloutStatus {
 #[async_trait]
 pub trait RolloutMonitor: Send + Sync + 'static {
     async fn rollout_status(&self) -> Result<RolloutStatus, StoreError>;
+
+    /// Whether a node of a release before 0.3 was running at the last check.
+    fn has_older_nodes(&self) -> bool;
 }

@@ -144,6 +144,7 @@ impl Intake {
             link_sealer: &self.link_sealer,
             escalation: None,
             cells: None,
+            rules: self.render_rules(),
         }
     }
 

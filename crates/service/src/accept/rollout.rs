@@ -5,6 +5,7 @@ use std::sync::Weak;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
+use belfry_templates::RenderRules;
 
 use super::Intake;
 use super::channels::is_missing_address;
@@ -23,6 +24,12 @@ impl Intake {
             Some(monitor) => monitor.rollout_status().await,
             None => Ok(RolloutStatus::default()),
         }
+    }
+
+    /// Returns the newest rules that every running node knows, because any of them may render the message.
+    pub(super) fn render_rules(&self) -> RenderRules {
+        let monitor = self.rollout_monitor.get().and_then(Weak::upgrade);
+        if monitor.is_some_and(|monitor| monitor.has_older_nodes()) { RenderRules::V1 } else { RenderRules::CURRENT }
     }
 
     /// Whether accepted work that this node refuses for `problems` should be tried again later.

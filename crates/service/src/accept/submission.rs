@@ -53,6 +53,7 @@ pub struct ValidationContext<'a> {
     pub escalation: Option<&'a Escalation>,
     /// Present if the request's data comes from a row of a table.
     pub cells: Option<&'a Cells>,
+    pub rules: RenderRules,
 }
 
 impl ValidationContext<'_> {
@@ -329,7 +330,7 @@ impl RequestValidator<'_, '_> {
                 let data = RawValue::from_string(data).ok()?;
                 let cells = self.context.cells.cloned();
                 let cells = if is_digest_class { Cells::for_digest(vec![cells]) } else { cells }.map(Box::new);
-                Some(ContentSource::Template { template, data, envelope, cells, rules: RenderRules::CURRENT })
+                Some(ContentSource::Template { template, data, envelope, cells, rules: self.context.rules })
             }
             Err(problem) => {
                 self.problems.add_transient(problem);
