@@ -171,6 +171,21 @@ impl Header {
         self.columns.iter().position(|column| column.field == Some(field))
     }
 
+    /// Returns the indexes of the unused columns whose names also match `field`, unless a mapping chose its column.
+    #[must_use]
+    pub fn alternative_columns(&self, field: &Field, options: &Options) -> Vec<usize> {
+        if options.mappings.iter().any(|mapping| mapping.target.eq_ignore_ascii_case(field.name)) {
+            return Vec::new();
+        }
+        let is_alternative = |column: &Column| {
+            let key = column_name::comparison_key(&column.name);
+            column.field.is_none()
+                && !column.is_dropped(options)
+                && field.match_rank(&column.name, &key, None).is_some()
+        };
+        (0..self.columns.len()).filter(|index| is_alternative(&self.columns[*index])).collect()
+    }
+
     /// Checks the column count and name lengths, that no column is a duplicate, and that every mapped column exists.
     pub(crate) fn validate(&self, options: &Options) -> Result<(), TableError> {
         let header_error = |reason: String| Err(TableError::Header(format!("on line {} {reason}", self.line)));
@@ -217,6 +232,14 @@ impl Field {
 impl Schema {
     pub(crate) fn field(&self, name: &str) -> Option<&Field> {
         self.fields.iter().find(|field| field.name.eq_ignore_ascii_case(name))
+    }
+
+    /// Returns the field that a JSON string fills when it stands in place of a record.
+    pub(crate) fn string_record_field(&self) -> Option<&'static str> {
+        match self.fields {
+            [only_field] => Some(only_field.name),
+            _ => self.bare_list_field,
+        }
     }
 
     /// Checks that every mapping has a target that this import can use.

@@ -1,6 +1,7 @@
 //! Finds the header below any title rows, or recognises a bare list of addresses.
 
 use crate::columns::{Header, Schema};
+use crate::header_lookahead::may_be_title;
 use crate::item::{Item, LineProblem, Row, TableError};
 use crate::options::Options;
 use crate::values::{email, phone};
@@ -21,6 +22,8 @@ pub(crate) struct HeaderSearch {
     first_address_position: Option<(u64, usize)>,
     /// The first skipped line that may be a mistyped address, or a phone number without a country code.
     first_address_like_line: Option<u64>,
+    /// Why the latest row that may be either a title or the header is not a valid header.
+    tentative_header_error: Option<TableError>,
 }
 
 impl HeaderSearch {
@@ -32,6 +35,7 @@ impl HeaderSearch {
             has_seen_multi_cell_row: false,
             first_address_position: None,
             first_address_like_line: None,
+            tentative_header_error: None,
         }
     }
 
@@ -65,7 +69,10 @@ impl HeaderSearch {
             let header = self.to_header(row);
             let marks_header = |name: &str| self.schema.field(name).is_some_and(|field| field.marks_header);
             if header.columns.iter().filter_map(|column| column.field).any(marks_header) {
-                return header.validate(&self.options).map(|()| Some(header));
+                match header.validate(&self.options) {
+                    Err(error) if may_be_title(&header) => self.tentative_header_error = Some(error),
+                    result => return result.map(|()| Some(header)),
+                }
             }
         }
         let is_comment = row.cell(0).starts_with('#');
@@ -88,6 +95,9 @@ impl HeaderSearch {
 
     /// Explains why no header was found.
     pub fn missing_header_error(&self) -> TableError {
+        if let Some(error) = &self.tentative_header_error {
+            return error.clone();
+        }
         if self.title_row_count == 0 {
             return TableError::Header("is missing: the file is empty".into());
         }
@@ -104,6 +114,11 @@ impl HeaderSearch {
                  country option"
                     .to_owned()
             }
+            None if self.schema.bare_list_field.is_none() && !self.has_seen_multi_cell_row => format!(
+                "if the file has one value on each line, add a first line `{}`; otherwise name the column with the map \
+                 option (COLUMN=FIELD)",
+                header_field_names.first().unwrap_or(&"")
+            ),
             None => "separate the cells by commas, semicolons, tabs or pipes, and assign other names to fields with \
                      the map option (COLUMN=FIELD)"
                 .to_owned(),

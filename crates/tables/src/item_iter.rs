@@ -67,8 +67,8 @@ impl<R: Read> Items<R> {
                     let (member_names, cells) = members.into_iter().map(|(name, value)| (name, to_cell(value))).unzip();
                     (member_names, cells, None)
                 }
-                Ok(Value::String(address)) if self.schema.bare_list_field.is_some() => {
-                    (Vec::new(), vec![address], self.schema.bare_list_field)
+                Ok(Value::String(cell)) if self.schema.string_record_field().is_some() => {
+                    (Vec::new(), vec![cell], self.schema.string_record_field())
                 }
                 _ => {
                     self.pending_items

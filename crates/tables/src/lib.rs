@@ -7,6 +7,7 @@
 //! No error or warning contains a cell's content.
 
 mod columns;
+mod header_lookahead;
 mod header_search;
 mod item;
 mod item_iter;

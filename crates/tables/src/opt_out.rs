@@ -24,6 +24,7 @@ const STATUS_COLUMN_NAMES: &[&str] = &[
     "emailmarketingconsent",
 ];
 const OPTED_OUT_STATUSES: &[&str] = &["unsubscribed", "optedout", "optout", "cleaned", "complained", "abgemeldet"];
+const ACTIVE_STATUSES: &[&str] = &["active", "aktiv", "enabled", "confirmed"];
 const SUBSCRIBED_STATUSES: &[&str] = &["subscribed", "optedin", "angemeldet"];
 
 /// How a column says that a contact has opted out.
@@ -84,6 +85,20 @@ impl OptOutColumn {
             .filter(|(_, column)| column.field.is_none() && !column.is_dropped(options))
             .filter_map(|(index, column)| Some(Self { index, format: OptOutFormat::from_column_name(&column.name)? }))
             .collect()
+    }
+
+    /// Whether this is a status column that says `active`, which may describe either a member or a suppression.
+    #[must_use]
+    pub fn is_active(self, row: &Row) -> bool {
+        self.format == OptOutFormat::Status
+            && ACTIVE_STATUSES.iter().any(|word| word.eq_ignore_ascii_case(row.cell(self.index)))
+    }
+
+    /// Whether this is a column of opt-out times, and the row has none.
+    #[must_use]
+    pub fn lacks_time(self, row: &Row) -> bool {
+        let cell = row.cell(self.index);
+        self.format == OptOutFormat::Time && (cell.is_empty() || words::is_missing(cell))
     }
 
     /// Whether the row's contact has opted out, or `None` if its cell is inconclusive.

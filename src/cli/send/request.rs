@@ -5,6 +5,7 @@ use std::io::Read;
 
 use belfry_core::text::decode;
 use belfry_domain::zone::LocalTime;
+use belfry_service::request::json::{ParseJsonError, parse as parse_json};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -201,6 +202,9 @@ pub fn read_json_arg(flag: &str, argument: &str) -> Result<Box<RawValue>, Comman
         // The argument starts with a byte order mark if it comes from `--data "$(cat data.json)"`.
         None => argument.trim_start_matches('\u{feff}').to_owned(),
     };
+    if let Err(error @ ParseJsonError::Duplicates { .. }) = parse_json(text.as_bytes()) {
+        return Err(CommandError::new(Exit::Usage, format!("{flag} has a {error}")));
+    }
     let value = RawValue::from_string(text.trim().to_owned());
     value.map_err(|error| {
         let hint =

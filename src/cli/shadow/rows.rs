@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::path::Path;
 
 use belfry_domain::ChannelKind;
+use belfry_tables::values::id;
 use belfry_tables::{Field, Header, Item, JOINED_ROWS_MESSAGE, Options, Row, Schema};
 
 use crate::cli::exit::CommandError;
@@ -76,8 +77,7 @@ pub fn read_sent_messages(path: &Path) -> Result<Vec<CountedMessage>, CommandErr
 }
 
 fn parse_message(header: Option<&Header>, row: &Row) -> Result<LoggedMessage, &'static str> {
-    let read_cell =
-        |name: &str| Some(row.cell(header?.column_index(name)?)).filter(|text| !text.is_empty()).map(str::to_owned);
+    let read_cell = |name: &str| id::read(row.cell(header?.column_index(name)?)).map(str::to_owned);
     let lookup =
         read_cell("key").map(MessageLookup::Key).or_else(|| read_cell("reference").map(MessageLookup::Reference));
     let channels = match read_cell("channel").map(|name| name.to_ascii_lowercase()).as_deref() {

@@ -18,6 +18,7 @@ const FAILURE_COLUMNS: &[&str] = &["status", "statuscode", "code", "smtpcode", "
 const PERMANENT_KIND_NAMES: &[&str] = &["manual", "hardbounce", "hard", "permanent"];
 
 const NOT_OPTED_OUT_WARNING: &str = "says that the contact has not opted out, so the row was skipped";
+const UNCONFIRMED_WARNING: &str = "suggests that the contact has not opted out, but the address is suppressed";
 const TEMPORARY_SKIPPED_WARNING: &str = "reports a temporary failure and the row has no end, so it was skipped";
 const TEMPORARY_IMPORTED_WARNING: &str = "reports a temporary failure, but the row's kind suppresses it without an end";
 const IGNORED_EXPIRY_WARNING: &str =
@@ -68,20 +69,26 @@ impl RowScreener {
     pub fn check(&self, header: &Header, row: &Row, request: &SuppressionRequest) -> Verdict {
         let format_warning = |index: usize, detail: &str| format!("{} {detail}", header.columns[index].name);
         let cell = |field: &str| header.column_index(field).map_or("", |index| row.cell(index));
-        let opt_out_values = || {
-            let columns = self.opt_out_columns.iter();
-            columns
-                .filter(move |column| opt_out_applies_to_channel(&header.columns[column.index].name, request.channel))
-                .filter_map(move |column| Some((column.index, column.has_opted_out(row)?)))
+        let columns = || {
+            self.opt_out_columns
+                .iter()
+                .filter(|column| opt_out_applies_to_channel(&header.columns[column.index].name, request.channel))
         };
+        let opt_out_values = || columns().filter_map(|column| Some((column.index, column.has_opted_out(row)?)));
         let has_opted_out = opt_out_values().any(|(_, has_opted_out)| has_opted_out);
         // An address that bounced or complained is suppressed even if its owner never opted out.
         let has_other_cause = matches!(request.kind, SuppressionKind::HardBounce | SuppressionKind::Complaint)
             || kinds::parse(cell("kind")).or_else(|| kinds::parse(cell("reason"))).is_some();
-        if let Some((index, _)) = opt_out_values().next().filter(|_| !has_opted_out && !has_other_cause) {
-            return Verdict::Skip { warning: format_warning(index, NOT_OPTED_OUT_WARNING) };
-        }
         let mut warnings = Vec::new();
+        if !has_opted_out && !has_other_cause {
+            // Either sign alone is inconclusive: a suppression can be active, and an opt-out's date can be unknown.
+            let active_column = columns().find(|column| column.is_active(row)).map(|column| column.index);
+            let undated_column = columns().find(|column| column.lacks_time(row)).map(|column| column.index);
+            if let Some(index) = opt_out_values().next().map(|(index, _)| index).or(undated_column.and(active_column)) {
+                return Verdict::Skip { warning: format_warning(index, NOT_OPTED_OUT_WARNING) };
+            }
+            warnings.extend(active_column.or(undated_column).map(|index| format_warning(index, UNCONFIRMED_WARNING)));
+        }
         if request.until.is_some() {
             return Verdict::Import { warnings };
         }
@@ -143,6 +150,18 @@ mod tests {
 
     fn import_verdict(warnings: &[String]) -> Verdict {
         Verdict::Import { warnings: warnings.to_vec() }
+    }
+
+    #[test]
+    fn an_active_member_without_an_opt_out_date_is_skipped() {
+        let columns = "status,unsubscribed_at";
+        assert_eq!(screen(columns, "active,"), Verdict::Skip { warning: format!("status {NOT_OPTED_OUT_WARNING}") });
+        for cells in ["inactive,2026-03-13 11:33:53 UTC", "active,2026-03-13", "unsubscribed,"] {
+            assert_eq!(screen(columns, cells), import_verdict(&[]), "{cells}");
+        }
+        for (column, cell) in [("status", "Active"), ("unsubscribed_at", "NULL")] {
+            assert_eq!(screen(column, cell), import_verdict(&[format!("{column} {UNCONFIRMED_WARNING}")]));
+        }
     }
 
     #[test]

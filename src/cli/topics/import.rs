@@ -2,40 +2,27 @@
 //! An invalid row does not affect the other rows.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use belfry_core::ports::topics::MAX_SUBSCRIBER_CHANGES;
-use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_domain::plural;
-use belfry_tables::{Field, Item, JOINED_ROWS_MESSAGE, Options, Row, Schema};
+use belfry_tables::{Item, JOINED_ROWS_MESSAGE, Options, Row};
 use clap::Args;
 use reqwest::StatusCode;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::TopicArgs;
+use super::rows::{RowParser, SCHEMA};
 use crate::cli::CommandContext;
 use crate::cli::client::Client;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::progress::Progress;
-use crate::cli::table_file::{TableArgs, read_table};
+use crate::cli::table_file::{TableArgs, file_error, read_table};
 use crate::cli::terminal::{Format, print, print_json};
 
-const RECIPIENT_FIELD: &str = "recipient";
 /// Maximum number of invalid rows and of warnings that the report lists. All invalid rows are counted.
 const MAX_LISTED_PROBLEMS: usize = 100;
-
-static SCHEMA: Schema = Schema {
-    fields: &[Field {
-        name: RECIPIENT_FIELD,
-        synonyms: &["recipientid", "subscriberid", "subscriber", "userid", "customerid", "externalid", "id"],
-        marks_header: true,
-    }],
-    bare_list_field: None,
-    keeps_other_columns: false,
-    json_envelopes: &["subscribers", "recipients", "items", "data"],
-    max_row_bytes: 1024 * 1024,
-};
 
 #[derive(Args)]
 pub struct ImportArgs {
@@ -62,6 +49,7 @@ struct Report {
     invalid: usize,
     errors: Vec<LineMessage>,
     warnings: Vec<LineMessage>,
+    unlisted_warnings: usize,
     /// Whether the file's encoding or quoting is damaged, so that rows may have been missed.
     damaged: bool,
 }
@@ -77,10 +65,7 @@ struct Import<'a> {
 
 pub async fn run(context: &CommandContext, client: &Client, args: &ImportArgs) -> anyhow::Result<Exit> {
     let options = args.table.to_options()?;
-    let mut row_count = 0;
-    for item in read_table(&args.file, &SCHEMA, &options)? {
-        row_count += usize::from(matches!(item?, Item::Row(_) | Item::BadRow(_)));
-    }
+    let row_count = check_file(&args.file, &options)?;
     let mut import = Import {
         client,
         path: args.target.subscribers_path(),
@@ -103,13 +88,37 @@ pub async fn run(context: &CommandContext, client: &Client, args: &ImportArgs) -
     Ok(if report.invalid > 0 || report.damaged { Exit::Findings } else { Exit::Ok })
 }
 
+/// Checks that the file is readable and its id column is unambiguous, and returns the number of rows.
+fn check_file(path: &Path, options: &Options) -> Result<usize, CommandError> {
+    let mut row_count = 0;
+    let mut parser = None;
+    for item in read_table(path, &SCHEMA, options)? {
+        let item = item?;
+        row_count += usize::from(matches!(item, Item::Row(_) | Item::BadRow(_)));
+        if let Item::Header(header) = item {
+            parser = RowParser::new(header, options);
+        } else if let Item::Row(row) = item
+            && let Some(parser) = &parser
+        {
+            parser.check_unambiguous(&row).map_err(|reason| file_error(path, reason))?;
+        }
+    }
+    Ok(row_count)
+}
+
 impl Import<'_> {
     async fn send_file(&mut self, args: &ImportArgs, options: &Options) -> Result<(), CommandError> {
-        let mut recipient_column = None;
+        let mut parser = None;
         for item in read_table(&args.file, &SCHEMA, options)? {
             match item? {
-                Item::Header(header) => recipient_column = header.column_index(RECIPIENT_FIELD),
-                Item::Row(row) => self.add_row(&row, recipient_column),
+                Item::Header(header) => {
+                    let line = header.line;
+                    parser = RowParser::new(header, options);
+                    if let Some(warning) = parser.as_ref().and_then(RowParser::column_warning) {
+                        self.report.warn(line, warning, false);
+                    }
+                }
+                Item::Row(row) => self.add_row(&row, parser.as_ref()),
                 Item::BadRow(problem) => {
                     self.report.rows += 1;
                     self.report.add_invalid_row(problem.line, problem.message);
@@ -124,16 +133,17 @@ impl Import<'_> {
         self.send_chunk().await
     }
 
-    fn add_row(&mut self, row: &Row, recipient_column: Option<usize>) {
-        self.report.rows += 1;
+    fn add_row(&mut self, row: &Row, parser: Option<&RowParser>) {
         if row.has_joined_rows {
             self.report.warn(row.line, JOINED_ROWS_MESSAGE.into(), true);
         }
-        match recipient_column.map_or("", |index| row.cell(index)) {
-            "" => self.report.add_invalid_row(row.line, "has no recipient".into()),
-            id if is_valid_id(id) => self.chunk.push((row.line, id.to_owned())),
-            _ => self.report.add_invalid_row(row.line, format!("recipient {INVALID_ID_MESSAGE}")),
+        let warn = |warning| self.report.warn(row.line, warning, false);
+        match parser.map_or_else(|| Err("has no recipient".into()), |parser| parser.parse(row, warn)) {
+            Ok(Some(id)) => self.chunk.push((row.line, id.to_owned())),
+            Ok(None) => return,
+            Err(detail) => self.report.add_invalid_row(row.line, detail),
         }
+        self.report.rows += 1;
     }
 
     /// Subscribes the current chunk. If the server rejects some ids (for example, recipients of another region), the
@@ -189,8 +199,13 @@ impl Report {
 
     fn warn(&mut self, line: u64, detail: String, is_file_damaged: bool) {
         self.damaged |= is_file_damaged;
-        if self.warnings.len() < MAX_LISTED_PROBLEMS {
+        // The first warning of each kind has extra room, so that a frequent kind does not hide the others.
+        let is_repeat = self.warnings.iter().any(|warning| warning.detail == detail);
+        let limit = if is_repeat { MAX_LISTED_PROBLEMS } else { 2 * MAX_LISTED_PROBLEMS };
+        if self.warnings.len() < limit {
             self.warnings.push(LineMessage { line, detail });
+        } else {
+            self.unlisted_warnings += 1;
         }
     }
 
@@ -200,6 +215,12 @@ impl Report {
             for LineMessage { line, detail } in messages {
                 text.push_str(&format!("{prefix}line {line}: {detail}\n"));
             }
+        }
+        if self.unlisted_warnings > 0 {
+            text.push_str(&format!(
+                "{} not listed.\n",
+                plural(self.unlisted_warnings, "more warning is", "more warnings are")
+            ));
         }
         if self.invalid > self.errors.len() {
             text.push_str(&format!("Only {MAX_LISTED_PROBLEMS} of the invalid rows are listed.\n"));

@@ -1,6 +1,7 @@
 //! The `topics` command: manages subscriptions and mutes, and notifies a topic's subscribers.
 
 mod import;
+mod rows;
 
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use clap::{Args, Subcommand};

@@ -26,6 +26,7 @@ fn init_writes_a_valid_configuration_with_a_cap_and_overwrites_nothing() {
     let setting_value =
         |key: &str| settings.iter().find(|setting| setting["key"] == key).map(|setting| &setting["value"]);
     assert_eq!(setting_value("caps.per_recipient.per"), Some(&json!("recipient")));
+    assert_eq!(setting_value("caps.per_recipient.channels"), Some(&json!(["email", "sms"])));
     assert_eq!(setting_value("classes.transactional.caps"), Some(&json!(["per_recipient"])));
     assert_eq!((setting_value("providers.main.kind"), &config_report["notes"]), (None, &json!([])));
 

@@ -8,6 +8,7 @@ mod cancel;
 mod check_config;
 mod doctor;
 mod first_run;
+mod imports;
 mod keys;
 mod pauses;
 mod preferences;

@@ -22,7 +22,7 @@ request! {
     /// Selects the notifications to cancel. At least one filter is required, and all must match.
     pub struct Filter {
         /// A complete email address, phone number, token or other address.
-        pub address: Option<String> = text(4096),
+        pub address: Option<String> = text(4096).ensure(|value| !address::is_masked(value), address::MASKED_MESSAGE),
         /// Your own name for the recipient, as given in the request. The recipient does not have to be stored.
         pub recipient: Option<String> = text(255),
         pub reference: Option<String> = text(255),

@@ -81,13 +81,17 @@ async fn a_suppression_matches_every_format_of_a_phone_number() {
 async fn a_suppression_of_an_unnormalized_number_matches_and_can_be_removed() {
     check_suppression_stored_as(NUMBER_WITH_MOBILE_PREFIX, NORMALIZED_NUMBER).await;
     check_suppression_stored_as("+54111523456789", "+5491123456789").await;
+    for (written, normalized) in [("+551161234567", "+5511961234567"), ("+54901123456789", "+5491123456789")] {
+        check_suppression_stored_as(written, normalized).await;
+        check_suppression_stored_as(normalized, written).await;
+    }
 }
 
-async fn check_suppression_stored_as(unnormalized: &str, normalized: &str) {
+async fn check_suppression_stored_as(stored: &str, other_spelling: &str) {
     let app = TestApp::new().await;
     let entry = SuppressionEntry {
         channel: ChannelKind::Sms,
-        address_hash: hash_without_normalizing(&app, unnormalized),
+        address_hash: hash_without_normalizing(&app, stored),
         address_mask: "+52…78".into(),
         kind: SuppressionKind::Manual,
         category: None,
@@ -99,14 +103,14 @@ async fn check_suppression_stored_as(unnormalized: &str, normalized: &str) {
     };
     app.store.put_suppression(&owner(), &entry).await.unwrap();
     let id = entry.id(&owner()).to_string();
-    for number in [normalized, unnormalized] {
+    for number in [other_spelling, stored] {
         assert_eq!(send_sms(&app, number, number).await.1, "suppressed");
         let check_result = post(&app, "/v1/suppressions/check", json!({"channel": "sms", "address": number})).await;
         assert_eq!(check_result["data"][0]["id"], id);
     }
     assert_eq!(app.get("/v1/suppressions").await.json()["data"][0]["id"], id);
     assert_eq!(app.request(Method::DELETE, &format!("/v1/suppressions/{id}")).send().await.status, 204);
-    assert_eq!(send_sms(&app, "after", normalized).await.1, "queued");
+    assert_eq!(send_sms(&app, "after", other_spelling).await.1, "queued");
 }
 
 #[tokio::test]

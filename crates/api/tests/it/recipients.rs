@@ -9,7 +9,7 @@ use belfry_core::ports::recipients::{DeadToken, DeviceRef, MAX_DEVICES, Recipien
 use belfry_domain::device::TokenRejection;
 use belfry_domain::{ChannelKind, DeliveryId, NotificationId, UnixMs};
 use belfry_service::accept::canonical::Secret;
-use belfry_service::request::address;
+use belfry_service::request::address::{self, MASKED_MESSAGE};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -328,4 +328,34 @@ async fn each_call_needs_its_permission_and_sees_only_its_owners_data() {
     assert_eq!(app.get("/v1/devices/dead").await.json()["data"], json!([]));
     app.api_key = original_key;
     assert_eq!(app.get(DEVICE_PATH).await.status, 200);
+}
+
+#[tokio::test]
+async fn a_masked_address_is_refused_wherever_an_address_is_taken() {
+    let app = TestApp::new().await;
+    let email = "a…@example.com";
+    let device = json!({"kind": "fcm", "token": "…abcd"});
+    for (method, path, body) in [
+        (Method::PUT, "/v1/recipients/ann", json!({"email": email})),
+        (Method::PUT, "/v1/recipients/ann", json!({"phone": "+46…67"})),
+        (Method::PUT, "/v1/recipients/ann/devices/phone", device.clone()),
+        (Method::POST, "/v1/erasures", json!({"addresses": [email]})),
+        (Method::POST, "/v1/notifications/search", json!({"address": email})),
+        (Method::POST, "/v1/suppressions", json!({"channel": "email", "address": email})),
+    ] {
+        let response = app.request(method, path).json(&body).send().await;
+        assert!(response.status == 422 && response.text.contains(MASKED_MESSAGE), "{path}: {}", response.text);
+    }
+    for (field, value) in [
+        ("email", json!("Ann <a…@example.com>")),
+        ("chat", json!("telegram:…")),
+        ("webhook", json!("example.com/…")),
+        ("recipient", json!("a…")),
+        ("devices", json!([device])),
+    ] {
+        let to = json!({"phone": "+46701234567", field: value});
+        let body = json!({"class": "receipt", "to": to, "channels": ["sms"], "content": {"sms": "Hello"}});
+        let response = app.send(field, &body).await;
+        assert!(response.status == 422 && response.text.contains(MASKED_MESSAGE), "{field}: {}", response.text);
+    }
 }

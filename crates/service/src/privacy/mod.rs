@@ -68,7 +68,8 @@ pub fn subject_addresses<'a>() -> Rule<impl Reader<'a, Vec<Option<String>>>> {
             || address::parse_webhook_target(text).is_ok()
             || text.starts_with("telegram:")
     };
-    rules::sparse_list(MAX_ADDRESSES, rules::line().ensure(is_address, INVALID_ADDRESS_MESSAGE))
+    let unmasked = rules::line().ensure(|text| !address::is_masked(text), address::MASKED_MESSAGE);
+    rules::sparse_list(MAX_ADDRESSES, unmasked.ensure(is_address, INVALID_ADDRESS_MESSAGE))
 }
 
 /// Keyed hashes of the person's addresses.

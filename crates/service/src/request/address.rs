@@ -13,21 +13,37 @@ use crate::accept::canonical::Secret;
 /// Maximum length of a display name, in characters.
 const MAX_DISPLAY_NAME_CHARS: usize = 255;
 
+pub const MASKED_MESSAGE: &str = "must be the full address, not a masked one";
+
+/// Whether `text` looks like a result of [`mask`]. Some masks are valid addresses, but they reach nobody.
+#[must_use]
+pub fn is_masked(text: &str) -> bool {
+    text.split_once('@').map_or_else(|| text.contains('…'), |(local_part, _)| local_part.ends_with('…'))
+}
+
+/// # Errors
+/// The address is masked.
+pub fn check_unmasked(text: &str) -> Result<(), &'static str> {
+    if is_masked(text) { Err(MASKED_MESSAGE) } else { Ok(()) }
+}
+
 /// Parses `ann@example.com` or `Ann Lee <ann@example.com>`.
 ///
 /// # Errors
 /// A description of the problem that does not quote the input.
 pub fn parse_mailbox(text: &str) -> Result<Mailbox, &'static str> {
+    check_unmasked(text)?;
     if mail::is_address_list(text) { Err(mail::ADDRESS_LIST_MESSAGE) } else { parse_stored_mailbox(text) }
 }
 
-/// Like [`parse_mailbox`], but allows a display name that looks like a list of addresses, as stored requests may have.
+/// Like [`parse_mailbox`], but allows what stored requests may have: a masked address, or a display name that looks
+/// like a list of addresses.
 ///
 /// # Errors
 /// As [`parse_mailbox`].
 pub fn parse_stored_mailbox(text: &str) -> Result<Mailbox, &'static str> {
     let Some((name, rest)) = text.split_once('<') else {
-        return parse_email(text).map(|email| Mailbox { name: None, email });
+        return parse_email_syntax(text).map(|email| Mailbox { name: None, email });
     };
     let address = rest.strip_suffix('>').ok_or("must end with > when the address is enclosed in <>")?;
     if name.contains(|c: char| c.is_control() || mail::is_deceptive(c)) {
@@ -42,7 +58,7 @@ pub fn parse_stored_mailbox(text: &str) -> Result<Mailbox, &'static str> {
         return Err("must not contain quotes, backslashes or angle brackets in the name");
     }
     let name = (!name.is_empty()).then(|| name.to_owned());
-    parse_email(address).map(|email| Mailbox { name, email })
+    parse_email_syntax(address).map(|email| Mailbox { name, email })
 }
 
 /// Parses a bare address: a dot-atom (UTF-8 allowed) at a host name (IDN allowed).
@@ -50,6 +66,11 @@ pub fn parse_stored_mailbox(text: &str) -> Result<Mailbox, &'static str> {
 /// # Errors
 /// A description of the problem that does not quote the input.
 pub fn parse_email(text: &str) -> Result<Address, &'static str> {
+    check_unmasked(text)?;
+    parse_email_syntax(text)
+}
+
+fn parse_email_syntax(text: &str) -> Result<Address, &'static str> {
     let (local_part, domain) = text.rsplit_once('@').ok_or("must be an email address such as ann@example.com")?;
     if text.len() > 254 {
         return Err("must have at most 254 bytes");
@@ -71,6 +92,7 @@ pub fn parse_email(text: &str) -> Result<Address, &'static str> {
 /// # Errors
 /// A description of the problem.
 pub fn parse_phone(text: &str) -> Result<Address, &'static str> {
+    check_unmasked(text)?;
     if !phone::is_e164(text) {
         return Err("must be a number in E.164 format: + and 7 to 15 digits");
     }
@@ -82,6 +104,7 @@ pub fn parse_phone(text: &str) -> Result<Address, &'static str> {
 /// # Errors
 /// As [`parse_webhook_url`].
 pub fn parse_webhook_target(text: &str) -> Result<Address, &'static str> {
+    check_unmasked(text)?;
     match text.strip_prefix(endpoint::ENDPOINT_PREFIX) {
         Some(name) if is_valid_id(name) => Ok(Address(text.to_owned())),
         None if text.starts_with("http") => parse_webhook_url(text),
@@ -94,6 +117,7 @@ pub fn parse_webhook_target(text: &str) -> Result<Address, &'static str> {
 /// # Errors
 /// A description of the problem that does not quote the URL, which may contain a secret.
 pub fn parse_webhook_url(text: &str) -> Result<Address, &'static str> {
+    check_unmasked(text)?;
     let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     let authority = rest.map(|rest| rest.split(['/', '?', '#']).next().unwrap_or_default());
     match authority {
@@ -153,7 +177,7 @@ pub fn all_hashes_inferring_channel(secret: &Secret, address: &str) -> Vec<Strin
 /// Hashes an address whose channel is unknown, treating it as email if it parses as an email address.
 #[must_use]
 pub fn hash_inferring_channel(secret: &Secret, address: &str) -> String {
-    let channel = if parse_email(address).is_ok() { ChannelKind::Email } else { ChannelKind::Chat };
+    let channel = if parse_email_syntax(address).is_ok() { ChannelKind::Email } else { ChannelKind::Chat };
     hash(secret, channel, address)
 }
 

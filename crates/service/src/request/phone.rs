@@ -96,9 +96,40 @@ fn split_country_code(number: &str) -> Option<(&str, &str, TrunkRule)> {
     Some((&number[..code_end], &number[code_end..], TrunkRule::for_country(code)?))
 }
 
-/// Returns a number without the digits that are only dialled within its country. Any other text is returned unchanged.
+/// Returns the normal form of a number. Any other text is returned unchanged.
 #[must_use]
 pub fn normalize(number: &str) -> Cow<'_, str> {
+    let number = strip_trunk_prefix(number);
+    standard_mobile_form(&number).map_or(number, Cow::Owned)
+}
+
+/// Adds the `9` that Brazil put before its eight-digit mobile numbers, and removes a `0` after Argentina's mobile `9`.
+fn standard_mobile_form(number: &str) -> Option<String> {
+    match number.as_bytes() {
+        _ if !is_e164(number) => None,
+        [b'+', b'5', b'5', b'1'..=b'9', b'1'..=b'9', b'6'..=b'9', rest @ ..] if rest.len() == 7 => {
+            Some([&number[..5], "9", &number[5..]].concat())
+        }
+        [b'+', b'5', b'4', b'9', b'0', b'1'..=b'3', rest @ ..] if rest.len() == 9 => {
+            Some(["+549", &number[5..]].concat())
+        }
+        _ => None,
+    }
+}
+
+/// The inverse of [`standard_mobile_form`].
+fn alternative_mobile_form(number: &str) -> Option<String> {
+    let candidate = match number.strip_prefix("+549") {
+        Some(national) => ["+5490", national].concat(),
+        None => [number.get(..5)?, number.get(6..)?].concat(),
+    };
+    (standard_mobile_form(&candidate)? == number).then_some(candidate)
+}
+
+/// Returns a number without the digits that are only dialled within its country. Any other text is returned unchanged.
+/// The ids of audience rows are derived from the result, so it must never change.
+#[must_use]
+pub fn strip_trunk_prefix(number: &str) -> Cow<'_, str> {
     let Some((country_code, rest, rule)) = split_country_code(number) else { return number.into() };
     if let Some(international) = argentine_international_form(number) {
         return international.into();
@@ -115,10 +146,12 @@ pub fn normalize(number: &str) -> Cow<'_, str> {
 #[must_use]
 pub fn spellings(number: &str) -> Vec<String> {
     let normalized = normalize(number);
-    let mut all_spellings = vec![normalized.to_string()];
-    if let Some((country_code, national, rule)) = split_country_code(&normalized) {
+    let mut all_spellings = Vec::new();
+    for form in std::iter::once(normalized.to_string()).chain(alternative_mobile_form(&normalized)) {
+        all_spellings.push(form.clone());
+        let Some((country_code, national, rule)) = split_country_code(&form) else { continue };
         let prefixed_forms = rule.prefixes.iter().map(|prefix| [country_code, *prefix, national].concat());
-        let candidates = prefixed_forms.chain(argentine_national_forms(&normalized));
+        let candidates = prefixed_forms.chain(argentine_national_forms(&form));
         all_spellings.extend(candidates.filter(|spelling| normalize(spelling) == normalized));
     }
     all_spellings
@@ -185,6 +218,9 @@ mod tests {
             ("+540111523456789", "+5491123456789"),
             ("+549351152345678", "+5493512345678"),
             ("+54290115234567", "+5492901234567"),
+            ("+54901123456789", "+5491123456789"),
+            ("+551161234567", "+5511961234567"),
+            ("+5501161234567", "+5511961234567"),
             ("+57033211234567", "+573211234567"),
             ("+820821020000000", "+821020000000"),
             ("+59101071234567", "+59171234567"),

@@ -42,7 +42,7 @@ request! {
     /// The recipient and their addresses. At least one address must be usable by a channel.
     pub struct RecipientRequest as Recipient {
         /// Your own id for the recipient; also the address for the inbox channel.
-        pub recipient: Option<String> = text(255),
+        pub recipient: Option<String> = text(255).then(report_masked),
         /// `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
         pub email: Option<Mailbox> = mailbox().example("ann@example.com"),
         /// A phone number in E.164 format.
@@ -51,7 +51,7 @@ request! {
         /// A URL, or `endpoint:` followed by the name of a registered endpoint.
         pub webhook: Option<Address> =
             string(address::parse_webhook_target).doc_pattern("^(https?://|endpoint:)").doc_bounds(..=2048),
-        pub chat: Option<String> = text(2048),
+        pub chat: Option<String> = text(2048).then(report_masked),
         /// A language tag.
         pub locale: Option<String> = language_tag().doc_pattern(LOCALE_PATTERN),
         /// An IANA time zone.
@@ -78,7 +78,7 @@ request! {
             .parse(one_of(&ChannelKind::PUSH, ChannelKind::name, "must be apns, fcm, web_push or expo"))
             .required()
             .doc_as::<closed_sets::DeviceKind>(),
-        pub token: Field<String> = text(MAX_TOKEN_CHARS),
+        pub token: Field<String> = text(MAX_TOKEN_CHARS).then(report_masked),
         pub subscription: Field<RawJson<'a>> = raw_object(),
         pub app: Option<String> = text(255),
         pub environment: Option<String> = text(64),
@@ -98,6 +98,15 @@ impl From<RecipientRequest> for ParsedRecipient {
 pub fn read_to(node: Option<&Node<'_>>, problems: &mut Problems) -> ParsedRecipient {
     let rule = rules::nested::<RecipientRequest>().required();
     problems.within("to", |problems| rule.read_optional(node, problems)).map(Into::into).unwrap_or_default()
+}
+
+/// Reports a masked address. The problem is transient, so that the retry of a request that an earlier release accepted
+/// is still recognized as a duplicate.
+fn report_masked<T: AsRef<str>>(text: T, problems: &mut Problems) -> Option<T> {
+    if address::is_masked(text.as_ref()) {
+        problems.add_transient(FieldProblem::new("", address::MASKED_MESSAGE));
+    }
+    Some(text)
 }
 
 fn phone_number<'a>() -> Rule<impl Reader<'a, Address>> {
@@ -140,6 +149,7 @@ fn read_mailbox(node: &Node<'_>, problems: &mut Problems) -> Option<Mailbox> {
             if mail::is_address_list(text) {
                 problems.add_transient(FieldProblem::new("", mail::ADDRESS_LIST_MESSAGE));
             }
+            report_masked(&mailbox.email.0, problems);
             Some(mailbox)
         }
         Err(detail) => {

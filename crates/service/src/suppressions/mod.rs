@@ -225,12 +225,7 @@ fn suppressed_channel<'a>() -> Rule<impl Reader<'a, ChannelKind>> {
 }
 
 fn validate_address(channel: Option<ChannelKind>, text: String, problems: &mut Problems) -> Option<ChannelAddress> {
-    // Some masked addresses look valid, but suppressing them would have no effect: `a…@example.com`, `+46…67`.
-    let local_part = text.split('@').next().unwrap_or_default();
-    if text.contains('…') && (channel != Some(ChannelKind::Email) || local_part.chars().nth(1) == Some('…')) {
-        problems.add("/address", "must be the full address, not a masked one");
-        return None;
-    }
+    problems.check("/address", address::check_unmasked(&text))?;
     if channel == Some(ChannelKind::Email) && text.starts_with("*@") {
         problems.add("/address", "must be a single full address; patterns such as *@example.com are not supported");
         return None;

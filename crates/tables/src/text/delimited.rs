@@ -5,6 +5,7 @@ use super::joined_rows::has_joined_rows;
 use super::scanner::{RecordScanner, unclosed_quote_error};
 use super::splitter::CellSplitter;
 use crate::columns::{Header, Schema};
+use crate::header_lookahead::HeaderLookahead;
 use crate::header_search::HeaderSearch;
 use crate::item::{Item, LineProblem, Row, TableError};
 use crate::options::Options;
@@ -16,10 +17,12 @@ const STRAY_QUOTE_MESSAGE: &str = "has unexpected characters after a closing quo
 pub(super) struct DelimitedParser {
     scanner: RecordScanner,
     state: ParserState,
+    title_section: TitleSection,
+    lookahead: HeaderLookahead,
 }
 
 enum ParserState {
-    BeforeHeader(Box<TitleSection>),
+    BeforeHeader,
     AfterHeader(Box<DataSection>),
     BareList,
 }
@@ -46,7 +49,9 @@ impl DelimitedParser {
             TitleSection { header_search, candidate_separators: SEPARATORS.to_vec(), first_damaged_line: None };
         Self {
             scanner: RecordScanner::new(&SEPARATORS, schema.max_row_bytes),
-            state: ParserState::BeforeHeader(Box::new(title_section)),
+            state: ParserState::BeforeHeader,
+            title_section,
+            lookahead: HeaderLookahead::default(),
         }
     }
 
@@ -68,6 +73,7 @@ impl DelimitedParser {
             if self.scanner.quoted_line_break_count > 0 || !matches!(self.state, ParserState::AfterHeader(_)) {
                 return Err(unclosed_quote_error(line));
             }
+            self.lookahead.flush(items);
             items.push(Item::BadRow(LineProblem::corruption(
                 line,
                 "has a quote that is not closed; the file may be cut off",
@@ -75,10 +81,11 @@ impl DelimitedParser {
             return Ok(());
         }
         self.end_record(charset, items)?;
+        self.lookahead.flush(items);
         match &self.state {
-            ParserState::BeforeHeader(title_section) => Err(match title_section.first_damaged_line {
+            ParserState::BeforeHeader => Err(match self.title_section.first_damaged_line {
                 Some(line) => TableError::Header(format!("cannot be read: line {line} {STRAY_QUOTE_MESSAGE}")),
-                None => title_section.header_search.missing_header_error(),
+                None => self.title_section.header_search.missing_header_error(),
             }),
             ParserState::AfterHeader(_) | ParserState::BareList => Ok(()),
         }
@@ -88,29 +95,40 @@ impl DelimitedParser {
     fn end_record(&mut self, charset: &mut CharsetDecoder, items: &mut Vec<Item>) -> Result<(), TableError> {
         let (scanner, line) = (&self.scanner, self.scanner.line);
         let text = scanner.record().and_then(|bytes| charset.decode(bytes, line, items));
+        if self.lookahead.is_undecided()
+            && let Ok(text) = &text
+            && let Ok(Some(header)) = self.title_section.try_read_header(scanner, text)
+            && let Some(separator) = header.separator
+            && self.lookahead.try_replace(&header, items)
+        {
+            self.state = ParserState::AfterHeader(DataSection::new(&header, separator));
+            self.scanner.set_separators(&[separator]);
+            self.scanner.start_next_record();
+            return Ok(());
+        }
         let mut new_separators = None;
         match (&mut self.state, text) {
             (_, Ok(text)) if text.trim().is_empty() => {}
-            (ParserState::BeforeHeader(_), Err(problem)) => {
+            (ParserState::BeforeHeader, Err(problem)) => {
                 return Err(TableError::Header(format!("cannot be read: line {line} {}", problem.message)));
             }
-            (ParserState::BeforeHeader(title_section), Ok(text)) => {
-                match title_section.try_read_header(scanner, &text)? {
-                    None => new_separators = Some(title_section.candidate_separators.clone()),
-                    Some(header) => {
-                        new_separators = Some(Vec::from_iter(header.separator));
-                        let note = title_section.header_search.skipped_address_note().filter(|_| header.is_bare_list);
-                        self.state = header.separator.map_or(ParserState::BareList, |separator| {
-                            ParserState::AfterHeader(DataSection::new(&header, separator))
-                        });
-                        let first_address = header.is_bare_list.then(|| parse_bare_list_line(line, &text)).flatten();
-                        items.push(Item::Header(header));
-                        items.extend(note.into_iter().chain(first_address));
-                    }
+            (ParserState::BeforeHeader, Ok(text)) => match self.title_section.try_read_header(scanner, &text)? {
+                None => new_separators = Some(self.title_section.candidate_separators.clone()),
+                Some(header) => {
+                    new_separators = Some(Vec::from_iter(header.separator));
+                    let note = self.title_section.header_search.skipped_address_note().filter(|_| header.is_bare_list);
+                    self.state = header.separator.map_or(ParserState::BareList, |separator| {
+                        ParserState::AfterHeader(DataSection::new(&header, separator))
+                    });
+                    let first_address = header.is_bare_list.then(|| parse_bare_list_line(line, &text)).flatten();
+                    self.lookahead.push(Item::Header(header), items);
+                    items.extend(note.into_iter().chain(first_address));
                 }
-            }
+            },
             (ParserState::AfterHeader(data_section), Ok(text)) => {
-                items.extend(data_section.read_record(scanner, &text)?)
+                if let Some(item) = data_section.read_record(scanner, &text)? {
+                    self.lookahead.push(item, items);
+                }
             }
             (ParserState::BareList, Ok(text)) => items.extend(parse_bare_list_line(line, &text)),
             // An overlong multi-line record may contain other rows, because of an unclosed quote, so fail rather than
@@ -118,7 +136,7 @@ impl DelimitedParser {
             (_, Err(problem)) if scanner.quoted_line_break_count > 0 && !problem.is_corruption => {
                 return Err(unclosed_quote_error(line));
             }
-            (_, Err(problem)) => items.push(Item::BadRow(problem)),
+            (_, Err(problem)) => self.lookahead.push(Item::BadRow(problem), items),
         }
         if let Some(separators) = new_separators {
             self.scanner.set_separators(&separators);

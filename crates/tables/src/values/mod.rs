@@ -2,6 +2,7 @@
 //! the API expects.
 
 pub mod email;
+pub mod id;
 mod interpretation;
 pub mod locale;
 pub mod number;

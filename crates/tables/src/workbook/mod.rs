@@ -9,6 +9,7 @@ use std::io::Cursor;
 use calamine::{Reader as _, SheetType, SheetVisible, Xlsx};
 
 use crate::columns::{Header, Schema};
+use crate::header_lookahead::HeaderLookahead;
 use crate::header_search::HeaderSearch;
 use crate::item::{Item, LineProblem, Row, TableError};
 use crate::options::Options;
@@ -123,7 +124,7 @@ impl Workbook {
             }
             match header_search.try_as_header(&row) {
                 Ok(None) => {}
-                Ok(Some(header)) => return Ok(Ok((header, Vec::new()))),
+                Ok(Some(header)) => return confirm_header(header, &mut header_search, rows).map(Ok),
                 Err(_) if header_search.has_too_many_titles() => break,
                 Err(invalid_header) => return Err(invalid_header),
             }
@@ -132,8 +133,34 @@ impl Workbook {
     }
 }
 
-/// A header, and the items already read while finding it: a bare list's first row and any note about skipped lines.
+/// A header, and the items already read while finding it: the first rows and any note about skipped lines.
 type FoundHeader = (Header, Vec<Item>);
+
+/// Reads on while `header` may be a title, and returns it or the header that replaces it.
+fn confirm_header(
+    mut header: Header,
+    search: &mut HeaderSearch,
+    rows: &mut SheetRows<'_, '_>,
+) -> Result<FoundHeader, TableError> {
+    let mut lookahead = HeaderLookahead::default();
+    let mut items = Vec::new();
+    lookahead.push(Item::Header(header.clone()), &mut items);
+    while lookahead.is_undecided()
+        && let Some(item) = rows.next_item()?
+    {
+        if let Item::Row(row) = &item
+            && let Ok(Some(later_header)) = search.try_as_header(row)
+            && lookahead.try_replace(&later_header, &mut items)
+        {
+            header = later_header;
+        } else {
+            lookahead.push(item, &mut items);
+        }
+    }
+    lookahead.flush(&mut items);
+    items.retain(|item| !matches!(item, Item::Header(_)));
+    Ok((header, items))
+}
 
 fn only_non_empty_cell(row: &Row) -> Option<&str> {
     let mut non_empty_cells = row.cells().filter(|cell| !cell.is_empty());

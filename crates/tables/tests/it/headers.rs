@@ -1,6 +1,7 @@
 //! Header detection, and matching of columns to fields.
 
 use belfry_tables::{Column, Item, Options};
+use belfry_test_support::workbook::{sheet_rows, workbook};
 
 use super::{options, read_and_describe, read_error_message, read_with_options};
 
@@ -99,5 +100,21 @@ fn an_unusable_header_is_explained_without_quoting_an_address() {
     ] {
         let message = read_error_message(file);
         assert!(message.contains(expected_message) && !message.contains('@'), "{file:?}: {message}");
+    }
+}
+
+#[test]
+fn a_label_with_a_value_is_a_title_only_if_a_header_follows() {
+    let note = "line 3: was taken as the header, and the lines above it were skipped as titles";
+    for title in [["Phone", "020 7946 0000"], ["ID", "C-4711"], ["ID:", "spring"]] {
+        let rows: [&[&str]; 4] = [&title, &["Exported", "2027-03-04"], &["id", "a", "b"], &["1", "2", "3"]];
+        let text = rows.map(|cells| cells.join(",")).join("\n");
+        assert_eq!(read_and_describe(&text), ["id|a|b", note, "1|2|3"]);
+        assert_eq!(read_and_describe(workbook(&[("People", &sheet_rows(&rows))])), ["id|a|b", note, "1|2|3"]);
+        assert_eq!(describe_columns(&text, &options(&[("map", "a=email")])), ["id/", "email/a", "/b"]);
+    }
+    let long_file = format!("id|2027\n{}id|a", "1|5\n".repeat(30));
+    for file in ["id|2027\nann|5", "id|2026\nann|5\nid|2027", "email|2027\nmia@example.org|5\nemail|a", &long_file] {
+        assert_eq!(read_and_describe(file).join("\n"), file);
     }
 }

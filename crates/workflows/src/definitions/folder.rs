@@ -7,6 +7,7 @@ use std::{fs, io};
 
 use belfry_core::text::file;
 use belfry_domain::workflow::Workflow;
+use belfry_service::request::json;
 use serde_json::Value;
 
 use super::MAX_WORKFLOWS;
@@ -99,14 +100,17 @@ fn list_toml_files(dir: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-/// Reads a file as JSON if its name ends in `.json`, and otherwise as TOML.
+/// Reads a file as JSON if its name ends in `.json` or its text starts with `{`, and otherwise as TOML.
 ///
 /// # Errors
 /// Why it cannot be read or parsed, with its path.
 pub fn read_document(path: &Path, max_bytes: usize) -> Result<Value, String> {
     let text =
         file::read(path, max_bytes as u64).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    let document = if path.extension().is_some_and(|extension| extension == "json") {
+    let has_json_name = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"));
+    let document = if has_json_name || text.trim_start().starts_with('{') {
+        // The API's parser rejects repeated keys, of which `serde_json` would keep the last.
+        json::parse(text.as_bytes()).map_err(|error| format!("{}: {error}", path.display()))?;
         serde_json::from_str(&text).map_err(|error| error.to_string())
     } else {
         toml_to_json(&text)

@@ -6,16 +6,19 @@ use std::fmt::Write as _;
 use belfry_domain::ChannelKind;
 use belfry_domain::broadcast::RowProblem;
 use belfry_tables::values::phone::Country;
-use belfry_tables::values::{email, locale, number, phone, words, zone};
+use belfry_tables::values::{email, id, locale, number, phone, words, zone};
 use belfry_templates::json::JsonEscaped;
 
 use super::row_ids::{ROUNDED_ID_WARNING, RowIdDeriver, SharedIdDetector};
 use super::warnings::Warnings;
 use crate::accept::plan::idempotency_key_error;
 use crate::request::address;
+use crate::request::phone::strip_trunk_prefix;
 
 const UNKNOWN_LOCALE: &str = "is not a known language; use a tag such as en or pt-BR";
 const UNKNOWN_ZONE: &str = "is not a known time zone; use a name such as Europe/Stockholm";
+const ARTIFACT_WARNING: &str =
+    "is used as written, but looks like a placeholder, a total, or an id that a spreadsheet has reformatted";
 const MAX_RECIPIENT_CHARS: usize = 255;
 const MAX_CHAT_CHARS: usize = 2048;
 
@@ -109,6 +112,10 @@ impl RowBuilder {
             if cell.field == "recipient" && number::is_scientific(cell.text) {
                 self.warnings.add(cell.column, line, ROUNDED_ID_WARNING);
             }
+            // The cell is not corrected, because that would change the row's id, and a repeated upload would send it again.
+            if cell.field == "recipient" && id::is_export_artifact(cell.text) {
+                self.warnings.add(cell.column, line, ARTIFACT_WARNING);
+            }
             match member {
                 Ok(member) => {
                     write!(to_json, "\"{}\":\"{}\",", cell.field, JsonEscaped(&member.text)).unwrap_or_default()
@@ -130,6 +137,7 @@ impl RowBuilder {
 fn parse_member<'a>(cell: &FieldCell<'a>, country: Option<Country>) -> Result<ToMember<'a>, &'static str> {
     let text = cell.text;
     let validate_single_line = |max_chars: usize, message: &'static str| {
+        address::check_unmasked(text)?;
         let is_valid = text.chars().count() <= max_chars && !text.contains(char::is_control);
         if is_valid { Ok(text.to_owned()) } else { Err(message) }
     };
@@ -143,8 +151,9 @@ fn parse_member<'a>(cell: &FieldCell<'a>, country: Option<Country>) -> Result<To
         }
         "phone" => {
             let text = phone::parse(text, country)?;
-            let number = address::parse_phone(&text)?;
-            (Cow::Owned(text), number.0)
+            address::parse_phone(&text)?;
+            let number = strip_trunk_prefix(&text).into_owned();
+            (Cow::Owned(text), number)
         }
         "webhook" => (Cow::Borrowed(text), address::parse_webhook_target(text)?.0),
         "chat" => {

@@ -280,3 +280,16 @@ fn opted_out_rows_are_counted_and_kept() {
         assert_eq!(counts, [("Unsubscribed from all email", first_line, 2)]);
     }
 }
+
+#[test]
+fn a_reformatted_recipient_id_is_a_warning_and_a_masked_address_is_refused() {
+    let warnings = format_warnings(&read_file("recipient\nann\nNULL\n1007.0\n'007\nTotal").1);
+    assert!(warnings[0].starts_with("3+4 recipient is used as written"), "{warnings:?}");
+    assert_eq!(read_file("email\na…@example.com").0, [bad_row(2, "email", crate::request::address::MASKED_MESSAGE)]);
+}
+
+#[test]
+fn a_row_with_an_old_mobile_number_keeps_the_id_that_earlier_releases_derived() {
+    let row = read_file("+551161234567").0.remove(0).unwrap();
+    assert_eq!(row.id, row_id_deriver(1, "sale", &[]).derive("phone", "+551161234567"));
+}

@@ -1,0 +1,123 @@
+//! Finds the recipient id in each row of a subscriber file.
+
+use belfry_core::text::column_name::comparison_key;
+use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
+use belfry_tables::values::{id, number, words};
+use belfry_tables::{Field, Header, OptOutColumn, Options, Row, Schema};
+
+const RECIPIENT: Field = Field {
+    name: "recipient",
+    synonyms: &[
+        "recipientid",
+        "subscriberid",
+        "userid",
+        "customerid",
+        "externalid",
+        "id",
+        "contactid",
+        "recordid",
+        "subscriber",
+    ],
+    marks_header: true,
+};
+
+pub static SCHEMA: Schema = Schema {
+    fields: &[RECIPIENT],
+    bare_list_field: None,
+    keeps_other_columns: false,
+    json_envelopes: &["subscribers", "recipients", "items", "data"],
+    max_row_bytes: 1024 * 1024,
+};
+
+const CHOOSE_COLUMN_HINT: &str = "choose the column with --map COLUMN=recipient";
+const OPTED_OUT_WARNING: &str = "says that the recipient has opted out, but the column does not stop the row; undo it \
+                                 with `belfry topics remove`";
+const ROUNDED_ID_MESSAGE: &str = "is in scientific notation, so Excel has rounded it; export the column as text";
+
+/// Parses the rows below one header.
+pub struct RowParser {
+    header: Header,
+    id_column: usize,
+    /// The other columns whose names suggest recipient ids.
+    alternative_columns: Vec<usize>,
+    opt_out_columns: Vec<OptOutColumn>,
+}
+
+impl RowParser {
+    /// Returns `None` if no column holds recipient ids.
+    pub fn new(header: Header, options: &Options) -> Option<Self> {
+        Some(Self {
+            id_column: header.column_index(RECIPIENT.name)?,
+            alternative_columns: header.alternative_columns(&RECIPIENT, options),
+            opt_out_columns: OptOutColumn::find_all(&header, options),
+            header,
+        })
+    }
+
+    fn column_name(&self, index: usize) -> &str {
+        &self.header.columns[index].name
+    }
+
+    /// Names the column that is used, if there was a choice.
+    pub fn column_warning(&self) -> Option<String> {
+        let used = self.column_name(self.id_column);
+        let unused = self.column_name(*self.alternative_columns.first()?);
+        Some(format!("the ids are read from `{used}`, not `{unused}`; {CHOOSE_COLUMN_HINT}"))
+    }
+
+    /// # Errors
+    /// The row has different ids in two columns, and their names do not say which is the recipient's.
+    pub fn check_unambiguous(&self, row: &Row) -> Result<(), String> {
+        let used = self.column_name(self.id_column);
+        let is_other_id = |id: &str| is_valid_id(id) && !is_flag(id) && Some(id) != id::read(row.cell(self.id_column));
+        for &index in &self.alternative_columns {
+            let unused = self.column_name(index);
+            if are_equally_likely(used, unused) && id::read(row.cell(index)).is_some_and(is_other_id) {
+                return Err(format!("both `{used}` and `{unused}` may hold the recipient ids; {CHOOSE_COLUMN_HINT}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the row's recipient, or `None` if the row is not data.
+    ///
+    /// # Errors
+    /// The row has no valid id.
+    pub fn parse<'r>(&self, row: &'r Row, mut warn: impl FnMut(String)) -> Result<Option<&'r str>, String> {
+        let cell = row.cell(self.id_column);
+        let mut recipient = id::read(cell).ok_or("has no recipient")?;
+        if id::is_total_label(cell) || recipient == self.column_name(self.id_column) {
+            warn("looks like a row of totals or a repeated header, so it was skipped".into());
+            return Ok(None);
+        }
+        if !is_valid_id(recipient) {
+            let detail = if number::is_scientific(recipient) { ROUNDED_ID_MESSAGE } else { INVALID_ID_MESSAGE };
+            return Err(format!("recipient {detail}"));
+        }
+        if let Some(integer) = id::strip_zero_fraction(cell) {
+            warn("recipient was read as a whole number; to keep its .0, put an apostrophe before it".into());
+            recipient = integer;
+        }
+        if RECIPIENT.synonyms.contains(&comparison_key(recipient).as_str()) {
+            warn("looks like a header; if it is one, remove the lines above it".into());
+        }
+        for column in self.opt_out_columns.iter().filter(|column| column.has_opted_out(row) == Some(true)) {
+            warn(format!("{} {OPTED_OUT_WARNING}", self.column_name(column.index)));
+        }
+        Ok(Some(recipient))
+    }
+}
+
+/// `Recipient` and `Subscriber` may hold names, and a customer may be either the person or their company.
+fn are_equally_likely(used_column: &str, unused_column: &str) -> bool {
+    matches!(
+        (comparison_key(used_column).as_str(), comparison_key(unused_column).as_str()),
+        ("recipient", "recipientid" | "subscriberid" | "userid")
+            | ("customerid", "id" | "contactid")
+            | ("userid" | "customerid" | "externalid" | "id" | "contactid" | "recordid", "subscriber")
+    )
+}
+
+fn is_flag(cell: &str) -> bool {
+    matches!(cell, "0" | "1") || words::parse_boolean(cell).or_else(|| words::parse_yes_or_no(cell)).is_some()
+}
