@@ -81,14 +81,15 @@ impl HistoryConfig {
             (has_url || self.adopt.is_none(), "adopt", "requires url"),
             (is_valid_adoption_code, "adopt", "must be the code that `belfry doctor` shows for a wrong database"),
         ];
+        let option_error = self.postgres_options().and_then(|options| options.validate().err());
         let mut problems: Vec<(&str, &str)> =
             checks.into_iter().filter(|(passed, ..)| !passed).map(|(_, key, message)| (key, message)).collect();
-        if let Some(Err(option_error)) = self.postgres_options().map(|options| options.validate())
+        if let Some(option_error) = &option_error
             && problems.iter().all(|(key, _)| *key != option_error.field)
         {
             let key =
                 if option_error.field == "url" && self.url_file.is_some() { "url_file" } else { option_error.field };
-            problems.push((key, option_error.reason));
+            problems.push((key, &option_error.reason));
         }
         problems.into_iter().map(|(key, message)| (format!("history.{key}"), message.to_owned())).collect()
     }

@@ -30,6 +30,10 @@ const REQUIRED_COLUMNS: [(&str, Type); 5] = [
 const MAX_LAG_COUNT: u32 = 100_000;
 
 pub(super) fn connection_config(config: &TransportConfig) -> Result<Config, TransportConfigError> {
+    // A transaction-mode pooler would lose `LISTEN`, and pass the session's settings on to the caller's application.
+    if config.url.split(['?', '&']).any(|parameter| parameter == "pgbouncer=true" || parameter.starts_with("supa=")) {
+        return Err(("url", "must not have the pooler parameters pgbouncer or supa; use a direct or session-mode URL"));
+    }
     // Treat `verify-full` as `require`: the server's certificate and host name are always verified.
     let mut pg_config: Config = config
         .url
@@ -226,5 +230,18 @@ impl EventSink for PostgresSink {
             result = client.execute(&insert_sql, &[&bodies, &headers]).await;
         }
         result.map(|_| confirmed_indexes.extend(0..events.len())).map_err(sanitize_error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pooler_parameter_is_refused_by_name() {
+        for query in ["pgbouncer=true", "sslmode=require&supa=base-pooler.x"] {
+            let config = TransportConfig { url: format!("postgres://u@db/app?{query}"), ..Default::default() };
+            assert!(config.validate().unwrap_err().1.contains("pgbouncer or supa"));
+        }
     }
 }

@@ -14,6 +14,9 @@ const MAX_CONNECTIONS: usize = 1_000;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Idle time before TCP keepalives start. They stop firewalls and load balancers from dropping idle connections.
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
+/// Parameters that hosting consoles add for other clients, such as Prisma, and that mean nothing to the server.
+const IGNORED_PARAMETERS: [&str; 7] =
+    ["pgbouncer", "supa", "workaround", "connection_limit", "pool_timeout", "statement_cache_size", "uselibpqcompat"];
 
 #[derive(Clone)]
 pub struct PostgresOptions {
@@ -31,17 +34,17 @@ pub struct PostgresOptions {
 }
 
 /// An invalid setting. The message never quotes the setting's value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field} {reason}")]
 pub struct InvalidOption {
     /// `url`, `ca_file` or `max_connections`.
     pub field: &'static str,
-    pub reason: &'static str,
+    pub reason: Cow<'static, str>,
 }
 
 impl InvalidOption {
     pub(crate) const fn url(reason: &'static str) -> Self {
-        Self { field: "url", reason }
+        Self { field: "url", reason: Cow::Borrowed(reason) }
     }
 }
 
@@ -78,18 +81,18 @@ impl PostgresOptions {
     pub(crate) fn parse(&self) -> Result<(Config, SslMode), InvalidOption> {
         const MALFORMED: InvalidOption = InvalidOption::url(
             "must have the form postgres://user@host:port/database?sslmode=MODE, with special characters \
-             percent-encoded and no unknown parameters",
+             percent-encoded",
         );
         if !(2..=MAX_CONNECTIONS).contains(&self.max_connections) {
-            return Err(InvalidOption { field: "max_connections", reason: "must be between 2 and 1000" });
+            return Err(InvalidOption { field: "max_connections", reason: "must be between 2 and 1000".into() });
         }
         if !self.url.starts_with("postgres://") && !self.url.starts_with("postgresql://") {
             return Err(MALFORMED);
         }
-        let (url, ssl_mode) = extract_ssl_mode(&self.url)?;
+        let (url, ssl_mode) = extract_parameters(&self.url)?;
         let ssl_mode = ssl_mode.unwrap_or(if self.ca_pem.is_some() { SslMode::VerifyFull } else { SslMode::Prefer });
         if ssl_mode == SslMode::VerifyCa && self.ca_pem.is_none() {
-            return Err(InvalidOption { field: "ca_file", reason: "is required with sslmode=verify-ca" });
+            return Err(InvalidOption { field: "ca_file", reason: "is required with sslmode=verify-ca".into() });
         }
         let mut config: Config = url.parse().map_err(|_| MALFORMED)?;
         if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
@@ -110,8 +113,8 @@ impl PostgresOptions {
     }
 }
 
-/// Removes the TLS parameters, most of which the driver does not know, and returns the mode that they select.
-fn extract_ssl_mode(url: &str) -> Result<(String, Option<SslMode>), InvalidOption> {
+/// Removes the parameters that are not for the driver, and returns the TLS mode that they select.
+fn extract_parameters(url: &str) -> Result<(String, Option<SslMode>), InvalidOption> {
     // As in the driver, everything before the first `@` is the user and the password.
     let (credentials, rest) = url.split_at(url.find('@').unwrap_or(0));
     if rest.matches('@').count() > 1 {
@@ -119,7 +122,7 @@ fn extract_ssl_mode(url: &str) -> Result<(String, Option<SslMode>), InvalidOptio
     }
     let Some((location, query)) = rest.split_once('?') else { return Ok((url.to_owned(), None)) };
     let (mut mode, mut implied_mode, mut other_parameters) = (None, None, Vec::new());
-    for parameter in query.split('&') {
+    for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
         let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
         let value: Cow<'_, str> = percent_decode_str(value).decode_utf8_lossy();
         match name {
@@ -131,13 +134,26 @@ fn extract_ssl_mode(url: &str) -> Result<(String, Option<SslMode>), InvalidOptio
             "sslcert" | "sslkey" => {
                 return Err(InvalidOption::url("must not have sslcert or sslkey: client certificates are unsupported"));
             }
-            _ => other_parameters.push(parameter),
+            "ssl" if value == "true" => mode = mode.or(Some(SslMode::Require)),
+            "schema" if value == "public" => {}
+            _ if IGNORED_PARAMETERS.contains(&name) => {}
+            _ if format!("postgres://host?{parameter}").parse::<Config>().is_ok() => other_parameters.push(parameter),
+            _ => return Err(unsupported_parameter(name, query)),
         }
     }
     if implied_mode.is_some() && mode.is_some_and(|mode| mode != SslMode::VerifyFull) {
         return Err(InvalidOption::url("must have sslmode=verify-full with sslrootcert=system"));
     }
     Ok((format!("{credentials}{location}?{}", other_parameters.join("&")), mode.or(implied_mode)))
+}
+
+/// Names the parameter, unless it could be part of a password that was not percent-encoded.
+fn unsupported_parameter(name: &str, query: &str) -> InvalidOption {
+    let is_word = name.bytes().all(|byte| byte.is_ascii_alphabetic() || b"_-".contains(&byte));
+    if !is_word || query.contains("password=") {
+        return InvalidOption::url("has an unsupported or invalid parameter");
+    }
+    InvalidOption { field: "url", reason: format!("has an unsupported or invalid parameter: {name}").into() }
 }
 
 #[cfg(test)]
@@ -150,11 +166,22 @@ mod tests {
             ("postgres://u:a?b@db/belfry", SslMode::Prefer),
             ("postgres://u:a?b@db/belfry?sslmode=allow", SslMode::Allow),
             ("postgresql://u:a%3Fb@db:6432/belfry?connect_timeout=3&sslmode=verify-full", SslMode::VerifyFull),
+            ("postgres://u:a?b@db/belfry?sslmode=require&supa=base-pooler.x", SslMode::Require),
+            ("postgres://u:a?b@db/belfry?pgbouncer=true&connection_limit=1&schema=public", SslMode::Prefer),
+            ("postgres://u:a?b@db/belfry?ssl=true&channel_binding=require&", SslMode::Require),
             ("postgres://u:a?b@db/belfry?sslrootcert=system", SslMode::VerifyFull),
         ] {
             let (config, mode) = PostgresOptions::new(url).parse().unwrap();
             assert_eq!(mode, expected_mode, "{url}");
             assert_eq!((config.get_password(), config.get_dbname()), (Some(&b"a?b"[..]), Some("belfry")), "{url}");
+        }
+    }
+
+    #[test]
+    fn an_unsupported_parameter_is_named() {
+        for (query, suffix) in [("sslmod=require", ": sslmod"), ("schema=app", ": schema"), ("password=a&b=c", "")] {
+            let error = PostgresOptions::new(format!("postgres://u@db/belfry?{query}")).validate().unwrap_err();
+            assert_eq!(error.to_string(), format!("url has an unsupported or invalid parameter{suffix}"));
         }
     }
 

@@ -1,5 +1,6 @@
 //! TLS with libpq's meanings of `sslmode`.
 
+use std::borrow::Cow;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -55,7 +56,8 @@ impl SslMode {
 }
 
 pub(crate) fn parse_roots(ca_pem: &str) -> Result<RootCertStore, InvalidOption> {
-    const INVALID: InvalidOption = InvalidOption { field: "ca_file", reason: "must contain valid PEM certificates" };
+    const INVALID: InvalidOption =
+        InvalidOption { field: "ca_file", reason: Cow::Borrowed("must contain valid PEM certificates") };
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(ca_pem.as_bytes()) {
         roots.add(certificate.map_err(|_| INVALID)?).map_err(|_| INVALID)?;
