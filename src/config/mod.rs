@@ -151,6 +151,9 @@ pub struct Config {
     /// Environment variables that have Belfry's prefix but are not recognised.
     #[serde(skip)]
     pub unknown_env_vars: Vec<String>,
+    /// Whether the environment has an AWS access key.
+    #[serde(skip)]
+    has_aws_env_key: bool,
     /// Where each key's value came from, by dotted key.
     #[serde(skip)]
     origins: BTreeMap<String, Origin>,
@@ -202,6 +205,7 @@ impl Config {
             problems.extend(check_problems.into_iter().filter(is_new_problem));
             if problems.is_empty() {
                 config.unknown_env_vars.clone_from(&layers.unknown_variables);
+                config.has_aws_env_key = sources.env.get("AWS_ACCESS_KEY_ID").is_some_and(|id| !id.trim().is_empty());
                 config.origins = show::collect_origins(&config, &origin_of);
                 return Ok(config);
             }
@@ -213,6 +217,7 @@ impl Config {
 
     /// Deserializes all sections. Returns `None` if one is invalid, after reporting its problem. Invalid named entries
     /// are left out.
+    #[expect(clippy::too_many_lines, reason = "lists every section")]
     fn read_sections(
         reader: &mut ConfigReader,
         sources: &ConfigSources,
@@ -275,6 +280,7 @@ impl Config {
             routes,
             bootstrap_key,
             unknown_env_vars: Vec::new(),
+            has_aws_env_key: false,
             origins: BTreeMap::new(),
             registry,
         })

@@ -26,6 +26,7 @@ impl Config {
             .chain(self.duplicate_title_warnings())
             .chain(self.unused_provider_warnings())
             .chain(self.provider_warnings())
+            .chain(self.aws_profile_warnings())
             .chain(self.single_alert_provider_warning())
             .collect()
     }
@@ -39,6 +40,21 @@ impl Config {
                 affects_recipients: false,
             })
         })
+    }
+
+    /// Warns about AWS profiles that have no effect, because keys in the environment take precedence.
+    fn aws_profile_warnings(&self) -> impl Iterator<Item = ConfigWarning> {
+        let providers = self.providers.iter().filter(|(_, provider)| provider.settings.aws_profile().is_some());
+        let transports = self.transports.iter().filter(|(_, transport)| transport.has_aws_profile());
+        providers
+            .map(|(name, _)| format!("providers.{name}.profile"))
+            .chain(transports.map(|(name, _)| format!("transports.{name}.url")))
+            .filter(|_| self.has_aws_env_key)
+            .map(|key| ConfigWarning {
+                key,
+                message: "names an AWS profile, but AWS_ACCESS_KEY_ID takes precedence; remove one of them".to_owned(),
+                affects_recipients: false,
+            })
     }
 
     /// Warns about providers that no channel or alert uses, so the messages meant for them go to the outbox.

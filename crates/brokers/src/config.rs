@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use belfry_aws::KeySource;
 use belfry_core::ports::events::TransportError;
 use belfry_core::tls::{client_config_builder, system_roots};
 use rustls::ClientConfig;
@@ -127,6 +128,14 @@ impl TransportConfig {
             TransportKind::Kafka => return Err(("url", "requires Belfry to be built with `--features kafka`")),
         }
         Ok(kind)
+    }
+
+    /// Whether this is an SQS transport whose URL names an AWS profile.
+    #[must_use]
+    pub fn has_aws_profile(&self) -> bool {
+        self.parse_url().is_ok_and(|url| url.kind == TransportKind::Sqs)
+            && crate::sqs::SqsEndpoint::parse(self)
+                .is_ok_and(|endpoint| matches!(endpoint.keys, KeySource::Chain { profile: Some(_) }))
     }
 
     pub(super) fn password(&self) -> Option<&str> {

@@ -3,7 +3,9 @@
 use belfry_core::message::{OutgoingMessage, RenderedContent, hash_with_settings};
 use belfry_core::ports::StoreError;
 use belfry_domain::delivery::DeferReason;
-use belfry_domain::{Delivery, DeliveryEvent, Reason, ReasonCode};
+use belfry_domain::key::{Key, KeyKind, derive_key};
+use belfry_domain::timeline::TimelineEvent;
+use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Reason, ReasonCode};
 
 use crate::MessageRenderError;
 use crate::attempt::Attempt;
@@ -11,6 +13,25 @@ use crate::settle::ClaimedDelivery;
 
 /// Retry delay when a frozen template or an attachment cannot be read from the store.
 const TEMPLATE_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
+
+/// Returns the key by which a provider deduplicates calls. An email gets a new one when it is redriven after the
+/// provider reported dropping it, because the provider would answer the old key with the dropped email's id and send
+/// nothing. The key changes only at a redrive, so a call and its retries always share one.
+fn send_key(delivery: &Delivery) -> Key {
+    let key = delivery.id.send_key(delivery.send);
+    if delivery.channel != ChannelKind::Email {
+        return key;
+    }
+    let events = delivery.timeline.entries_for_send(delivery.send).iter().rev().map(|entry| &entry.event);
+    let mut events_before_redrive = events.skip_while(|event| !matches!(event, TimelineEvent::Redriven { .. }));
+    let dropped_ref = events_before_redrive.find_map(|event| match event {
+        TimelineEvent::Reported(report) if report.reason.code.is_account_or_sender_error() => {
+            Some(&report.provider_ref)
+        }
+        _ => None,
+    });
+    dropped_ref.map_or(key, |dropped_ref| derive_key(KeyKind::Send, &[key.as_bytes(), dropped_ref.as_bytes()]))
+}
 
 impl<'a> Attempt<'a> {
     /// Renders the message. If an earlier call may have arrived, the content must be identical to that call's.
@@ -57,7 +78,7 @@ impl<'a> Attempt<'a> {
             notification: notification.id,
             delivery: delivery.id,
             send: delivery.send,
-            send_key: delivery.id.send_key(delivery.send),
+            send_key: send_key(delivery),
             signing_keys: Vec::new(),
             message_key: notification.message_key(delivery.send),
             created_at: notification.created_at,

@@ -7,9 +7,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use belfry_core::observe::{BounceIgnoredReason, ProviderEvent, TelemetryEvent};
 use belfry_core::policy::OUTBOX_PROVIDER;
+use belfry_core::policy::bounces::{DIRECTORY_BLOCK_STATUS, UNRESOLVED_ADDRESS_SUPPRESSION};
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::suppressions::{PutSuppressionResult, SuppressionEntry};
+use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
 use belfry_domain::rejection_spike::RejectionSpikeDetector;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Outcome, Reason};
@@ -107,17 +108,13 @@ pub(super) fn detect_bounce(engine: &EngineState, delivery: &Delivery, event: &D
             return None;
         }
     };
+    let now = engine.deps.clock.now();
+    let codes = smtp_codes(reason);
+    let is_directory_block = codes.as_ref().is_some_and(|codes| codes.ends_with(DIRECTORY_BLOCK_STATUS));
     let entry = SuppressionEntry {
-        channel: delivery.channel,
-        address_hash: delivery.address_hash.clone(),
-        address_mask: delivery.address_mask.clone(),
-        kind: SuppressionKind::HardBounce,
-        category: None,
-        sender: None,
-        since: engine.deps.clock.now(),
-        until: None,
-        origin: delivery.id.to_string(),
-        note: smtp_codes(reason),
+        until: is_directory_block.then(|| now.plus(UNRESOLVED_ADDRESS_SUPPRESSION)),
+        note: codes,
+        ..SuppressionEntry::from_delivery(delivery, SuppressionKind::HardBounce, now)
     };
     Some(PendingBounce { provider: provider.clone(), entry, in_spike: record_result(true) })
 }
@@ -139,7 +136,7 @@ impl EngineState {
             emit_event(ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::RejectionSpike });
             return self.remove_recent_suppressions(&provider).await;
         }
-        match self.deps.suppressions.put_suppression(owner, &entry).await {
+        match self.deps.suppressions.write_suppression(owner, &entry, OnConflict::KeepLonger).await {
             Ok(PutSuppressionResult::Stored(_)) => {
                 self.bounces.remember_suppression(&provider, owner.clone(), entry, self.deps.clock.monotonic());
                 if self.bounces.is_in_spike(&provider) {

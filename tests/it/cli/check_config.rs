@@ -197,3 +197,16 @@ fn the_routes_of_each_class_are_shown() {
     });
     assert_eq!(serde_json::from_str::<serde_json::Value>(&report).unwrap()["routes"][0], expected);
 }
+
+#[test]
+fn an_aws_profile_that_environment_keys_override_gets_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = "[providers.main]\nkind = 'ses'\nregion = 'local'\nurl = 'http://127.0.0.1:1'\nprofile = 'mail'\n\
+        from = 'a@b.example'\n[transports.queue]\nurl = 'sqs+http://127.0.0.1:1/1?region=local&profile=mail'\n";
+    std::fs::write(dir.path().join("belfry.toml"), config).unwrap();
+    for (key_id, expected_count) in [("", 0), ("AKID", 2)] {
+        let env = [("BELFRY_CONFIG", "belfry.toml"), ("AWS_ACCESS_KEY_ID", key_id)];
+        let output = run(dir.path(), &["check-config", "--output", "json"], &env);
+        assert_eq!((output.code, output.stdout.matches("takes precedence").count()), (0, expected_count), "{output:?}");
+    }
+}

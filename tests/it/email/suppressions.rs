@@ -188,3 +188,15 @@ fn a_resend_after_an_unknown_outcome_is_parked_if_the_sender_has_changed() {
     let senders: Vec<String> = app.stub.messages().into_iter().map(|email| email.from).collect();
     assert!(senders.len() > 1 && senders.iter().all(|from| from == "no-reply@example.com"), "{senders:?}");
 }
+
+#[test]
+fn an_address_that_microsoft_365_does_not_find_is_suppressed_for_a_day() {
+    let refusal = SmtpAction::Reply("550 5.4.1 Recipient address rejected: Access denied.".into());
+    let app = SmtpApp::new(SmtpScript::default().when_contains(SmtpStage::Rcpt, "bob@", refusal));
+    let notification = app.send_and_wait("first", &email_request("bob@example.com"));
+    assert_eq!(delivery_states(&notification), [("b…@example.com", "bounced")]);
+    let entry =
+        wait_until("the address is suppressed", belfry_test_support::smtp_stub::TIMEOUT, || app.suppressions().pop());
+    let seconds = |name: &str| entry[name].as_str().unwrap().parse::<jiff::Timestamp>().unwrap().as_second();
+    assert_eq!(seconds("until") - seconds("since"), 24 * 3600);
+}

@@ -31,7 +31,7 @@ fn assert_no_personal_data_and_find_mark(receipt: &MailReceipt) -> bool {
         receipt.provider_ref.as_ref().is_none_or(|id| id.len() <= 128 && id.is_ascii() && !id.contains(['@', ' ']))
     );
     for report in &receipt.statuses {
-        if let MailStatus::Bounced(reason) | MailStatus::DomainNotFound(reason) = &report.status {
+        if let MailStatus::Bounced(reason) | MailStatus::AddressUnresolved(reason) = &report.status {
             let is_status_code =
                 |code: &String| code.len() <= 9 && code.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
             assert!(reason.detail.as_ref().is_none_or(is_status_code), "{reason:?}");

@@ -82,7 +82,7 @@ fn the_requests_match_those_of_the_expo_sdk() {
     let server = LiveServer::start(runtime, &(config(&stub) + "access_token_file = '{dir}/key'"), &[("key", "k3y\n")]);
     let mut request = push_request(&inline_device(TOKEN));
     request["content"]["push"] = json!({"title": "已发货 🎉", "body": "Order 42", "badge": 3, "sound": "default",
-        "category": "ORDER", "data": {"order": "42"}, "expo": {"channelId": "orders", "ttl": 60}});
+        "category": "ORDER", "thread": "o42", "data": {"order": "42"}, "expo": {"channelId": "orders", "ttl": 60}});
     let id = server.send("k", &request);
     let belfry_requests = record_exchange(&stub);
     let is_confirmed = |delivery: &Value| delivery.to_string().contains("Expo passed it on");
@@ -92,7 +92,8 @@ fn the_requests_match_those_of_the_expo_sdk() {
     let sent_message = &belfry_requests[0]["body"][0];
     let metadata = json!({"id": delivery["id"], "seen": sent_message["data"]["belfry"]["seen"].as_str().unwrap()});
     let message = json!({"to": TOKEN, "title": "已发货 🎉", "body": "Order 42", "badge": 3, "sound": "default",
-        "categoryId": "ORDER", "data": {"order": "42", "category": "ORDER", "belfry": metadata},
+        "categoryId": "ORDER", "threadId": "o42",
+        "data": {"thread": "o42", "order": "42", "category": "ORDER", "belfry": metadata},
         "channelId": "orders", "ttl": 60, "priority": "high", "tag": sent_message["tag"].as_str().unwrap()});
     let mut sdk_command = node(SDK_SCRIPT);
     sdk_command.arg(message.to_string()).env("EXPO_BASE_URL", &stub.url);
@@ -161,4 +162,20 @@ fn a_temporary_error_is_resent_and_a_device_that_registered_again_stays_live() {
     assert_eq!(server.get(DEVICE_PATH)["standing"], "dead");
     expect_final_state(&server, &server.send("malformed", &push_request(&inline_device("abc"))), "failed");
     stub.assert_no_requests();
+}
+
+#[test]
+fn tokens_of_another_project_do_not_delay_other_pushes() {
+    let runtime = Runtime::new().unwrap();
+    let stub = HttpStub::start(&runtime);
+    let server = LiveServer::start(runtime, &config(&stub).replace("cap = ", "max_attempts = 1\ncap = "), &[]);
+    for name in ["bbb", "ccc", "ddd", "eee", "fff"] {
+        let id = server.send(name, &push_request(&inline_device(&TOKEN.replace("aaa", name))));
+        stub.next_request().respond(403, &json!({"errors": [{"code": "UNAUTHORIZED"}]}));
+        wait_for_state(&server, &id, "parked");
+    }
+    let id = server.send("own", &push_request(&inline_device(TOKEN)));
+    stub.next_request().respond(200, &ticket_response("t1"));
+    let delivery = wait_for_state(&server, &id, "accepted");
+    assert!(!delivery["timeline"].to_string().contains("deferred"), "{delivery}");
 }

@@ -71,6 +71,28 @@ fn resend_is_called_again_with_the_same_key_and_its_signed_events_find_the_deliv
 }
 
 #[test]
+fn an_email_that_resend_drops_for_a_quota_fails_and_is_redriven_under_a_new_key() {
+    let replies = [resend_success_reply(), ApiReply::Disconnect, ApiReply::json(200, &json!({"id": "re-2"}))];
+    let stub = ApiStub::start(replies);
+    let server = start_server("resend", &stub.url, "receipts = { secret_file = '{dir}/secret', wait = '0s' }\n");
+    let id = server.send("order-1", &email_request("receipt", "ann@example.com"));
+    expect_final_state(&server, &id, "accepted");
+    let tags = json!({"belfry": stub.requests()[0].json()["tags"][0]["value"]});
+    let data = json!({"email_id": "re-1", "tags": tags, "failed": {"reason": "reached_daily_quota"}});
+    let failure = ReceiptRequest::signed(&json!({"type": "email.failed", "data": data}));
+    assert_eq!(post_as_resend(&server, &failure), 200);
+    let delivery = expect_final_state(&server, &id, "failed");
+
+    let redrive_path = format!("/v1/deliveries/{}/redrive", delivery["id"].as_str().unwrap());
+    server.post(&redrive_path, "redrive", &json!({"after_send": 1}));
+    assert_eq!(post_as_resend(&server, &failure), 200);
+    assert_eq!(expect_final_state(&server, &id, "accepted")["provider_ref"], "re-2");
+    let [dropped, redriven, retried] = &stub.requests()[..] else { panic!("expected three calls") };
+    assert_ne!(dropped.header("idempotency-key"), redriven.header("idempotency-key"));
+    assert_eq!(redriven, retried);
+}
+
+#[test]
 fn postmark_is_searched_after_an_unknown_outcome_instead_of_sending_again() {
     let runtime = new_runtime();
     let postmark = HttpStub::start(&runtime);

@@ -4,8 +4,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    FourEmails, ReceiptFixture, ReceiptRequest, SIGNED_RECEIPTS_CONFIG, SIGNING_KEY, mark_header, merge_objects,
-    receipt_count, sign_requests,
+    FourEmails, ReceiptFixture, ReceiptRequest, SIGNED_RECEIPTS_CONFIG, SIGNING_KEY, email_request, list_suppressions,
+    mark_header, merge_objects, receipt_count, sign_requests,
 };
 
 /// The public key that matches the private key in `signer.py`.
@@ -125,7 +125,7 @@ fn a_mailgun_signature_is_single_use_and_expires() {
     emails.apply_and_verify(&fixture, &requests);
     // A captured signature cannot be reused for a different event.
     assert_eq!(fixture.post(&with_altered_body(&requests[0], "delivered", "complained")), 403);
-    assert_eq!(super::list_suppressions(&fixture.server).len(), 2);
+    assert_eq!(list_suppressions(&fixture.server).len(), 2);
 }
 
 #[test]
@@ -155,4 +155,24 @@ fn belfrys_own_format_uses_standard_webhooks_signatures_and_rejects_invalid_requ
     fixture.post_ok(&requests[6]);
     emails.assert_unchanged(&fixture);
     emails.apply_and_verify(&fixture, &requests);
+}
+
+#[test]
+fn an_unsubscribe_at_postmark_suppresses_the_class_of_the_email() {
+    let login = "postmark:a-password-of-some-length";
+    let fixture = ReceiptFixture::new("kind = 'postmark'\nsecret_file = '{dir}/secret'", login);
+    let (id, email) = fixture.submit_until_accepted(&email_request("receipt", "ann@example.com"));
+    let change = |reason: Option<&str>| {
+        json!({"RecordType": "SubscriptionChange", "Recipient": "ann@example.com", "Origin": "Recipient",
+            "SuppressSending": reason.is_some(), "SuppressionReason": reason, "ChangedAt": "2026-01-01T00:00:00Z",
+            "Metadata": {"belfry": email.header("X-PM-Metadata-belfry")}})
+    };
+    let changes = [None, Some("HardBounce"), Some("ManualSuppression")].map(change);
+    let requests = sign_requests("postmark", login, &changes).calls;
+    for (request, expected) in requests.iter().zip(["", "", "a…@example.com unsubscribe"]) {
+        fixture.post_ok(request);
+        assert_eq!(super::list_suppressions(&fixture.server).concat(), expected);
+    }
+    assert_eq!(fixture.server.get("/v1/suppressions")["data"][0]["category"], "receipt");
+    fixture.expect_final_state(&id, "accepted");
 }

@@ -1,6 +1,6 @@
 //! Parses an SQS transport's URL: `sqs://[ACCESS_KEY_ID@]sqs.REGION.amazonaws.com/ACCOUNT[?region=…&profile=…]`.
 
-use belfry_aws::{KeySource, is_valid_access_key_id, is_valid_region};
+use belfry_aws::{KeySource, is_aws_host, is_valid_access_key_id, is_valid_region};
 use reqwest::Url;
 
 use crate::config::{TransportConfig, TransportConfigError};
@@ -48,9 +48,8 @@ impl SqsEndpoint {
 
 /// Finds the region in a host such as `sqs.eu-west-1.amazonaws.com`, including FIPS, dual-stack and VPC endpoints.
 fn region_of_host(host: &str) -> Option<&str> {
-    let is_aws = [".amazonaws.com", ".amazonaws.com.cn", ".api.aws"].into_iter().any(|suffix| host.ends_with(suffix));
     let region = host.split('.').skip_while(|label| !["sqs", "sqs-fips"].contains(label)).nth(1)?;
-    (is_aws && region.contains('-')).then_some(region)
+    (is_aws_host(host) && region.contains('-')).then_some(region)
 }
 
 fn key_source(
@@ -86,6 +85,7 @@ mod tests {
         for (url, origin, region) in [
             ("sqs://sqs.eu-west-1.amazonaws.com/1", "https://sqs.eu-west-1.amazonaws.com", "eu-west-1"),
             ("sqs://v.sqs.us-east-2.vpce.amazonaws.com/1/", "https://v.sqs.us-east-2.vpce.amazonaws.com", "us-east-2"),
+            ("sqs://sqs.eusc-de-east-1.amazonaws.eu/1", "https://sqs.eusc-de-east-1.amazonaws.eu", "eusc-de-east-1"),
             ("sqs+http://localhost:9324/1?region=local&profile=p", "http://localhost:9324", "local"),
         ] {
             let endpoint = parse(url, None).unwrap();

@@ -1,7 +1,14 @@
-//! Recognises SES bounce and complaint events that are not real bounces or complaints. Receipts and reconciliation both
-//! use these rules.
+//! Rules about bounces and complaints that the engine, receipts and reconciliation share.
+
+use std::time::Duration;
 
 use serde_json::Value;
+
+/// How long an address is suppressed after DNS or Microsoft 365's directory did not find it. Short, because a DNS
+/// mistake, a lapsed registration or a directory that is out of sync affects good addresses too.
+pub const UNRESOLVED_ADDRESS_SUPPRESSION: Duration = Duration::from_secs(24 * 60 * 60);
+/// The enhanced status code with which Microsoft 365 refuses an address that is not in its directory.
+pub const DIRECTORY_BLOCK_STATUS: &str = "5.4.1";
 
 /// Whether an SES `bounce` for these recipients is an out-of-office reply. SES reports those as transient bounces
 /// without any server diagnostic.

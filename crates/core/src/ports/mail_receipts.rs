@@ -18,9 +18,12 @@ pub enum MailStatus {
     /// Delivery was abandoned. `NoSuchRecipient` suppresses the address. The reason's text contains only status codes,
     /// never free text.
     Bounced(Reason),
-    /// A bounce because DNS has no mail server for the address's domain. That can be fixed, so the suppression expires.
-    DomainNotFound(Reason),
+    /// A bounce because DNS has no mail server for the address's domain, or Microsoft 365 does not find the address in
+    /// its directory. A configuration mistake does that to good addresses too, so the suppression expires.
+    AddressUnresolved(Reason),
     Complained,
+    /// The recipient used the provider's own unsubscribe link.
+    Unsubscribed,
 }
 
 /// A status and, if the receipt names one, the address that it applies to.

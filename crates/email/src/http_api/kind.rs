@@ -50,6 +50,11 @@ pub trait EmailApiConfig: Debug + Send + Sync + 'static {
     /// Returns every error that would make [`Self::build_api`] fail, including one in `url`.
     fn api_errors(&self) -> Vec<ConfigError>;
 
+    /// See [`ProviderKind::aws_profile`].
+    fn aws_profile(&self) -> Option<&str> {
+        None
+    }
+
     /// Builds the API without connecting.
     ///
     /// # Errors
@@ -101,6 +106,10 @@ impl<C: EmailApiConfig> ProviderKind for EmailApiKind<C> {
 
     fn load_secrets(&mut self, loader: &mut dyn SecretLoader) {
         self.0.load_secrets(loader);
+    }
+
+    fn aws_profile(&self) -> Option<&str> {
+        self.0.aws_profile()
     }
 
     fn validate(&self) -> Vec<ConfigError> {

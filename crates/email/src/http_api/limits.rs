@@ -3,6 +3,8 @@
 
 use belfry_core::message::{Address, Attachment, EmailMessage};
 
+use crate::mime::size;
+
 const MIB: usize = 1024 * 1024;
 
 /// Rejects non-ASCII local parts, for an API that does not support internationalized addresses (RFC 6531). An
@@ -37,12 +39,10 @@ pub fn empty_subject(mail: &EmailMessage) -> Option<String> {
     mail.subject.trim().is_empty().then(|| "an email without a subject".to_owned())
 }
 
-/// Rejects an email whose bodies and base64-encoded attachments together exceed the API's size limit.
+/// Rejects an email whose MIME encoding exceeds the API's size limit.
 #[must_use]
 pub fn larger_than(mail: &EmailMessage, max_mib: usize) -> Option<String> {
-    let bodies = [&mail.text].into_iter().chain(&mail.html).chain(mail.alternatives.iter().map(|part| &part.text));
-    let size: usize = bodies.chain(mail.attachments.iter().map(|file| &file.base64)).map(String::len).sum();
-    (size > max_mib * MIB)
+    size::exceeds(mail, max_mib * MIB)
         .then(|| format!("an email of more than {max_mib} MiB, with attachments counted after base64 encoding"))
 }
 

@@ -25,6 +25,8 @@ pub enum Verdict {
     Account(ReasonCode),
     /// The provider's rate limit was exceeded. All messages are delayed by `Retry-After`.
     RateLimited,
+    /// The email was not sent, but may be later or by another provider. Only this message is retried or fails over.
+    NotSent(ReasonCode),
     /// The email may have been accepted.
     Unknown(ReasonCode),
     /// No provider-specific rule matched, so the HTTP status decides. A 2xx is then an unknown outcome.
@@ -66,6 +68,7 @@ impl Classification {
             Verdict::RateLimited => {
                 throttled_outcome(retry_after, ThrottleScope::Provider, reason(ReasonCode::RateLimited))
             }
+            Verdict::NotSent(code) => Outcome::NotAccepted { retry_after, reason: reason(code) },
             Verdict::Unknown(code) => Outcome::Unknown { retry_after, reason: reason(code) },
             Verdict::ByStatus => match status {
                 // The cause is unknown, so only this message fails. Many such refusals in a row are treated as an

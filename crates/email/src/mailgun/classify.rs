@@ -15,7 +15,9 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
         400 if lower_message.starts_with("to parameter") => Verdict::Recipient,
         400 if lower_message.starts_with("from parameter") => Verdict::Message(ReasonCode::ContentRefused),
         400 if lower_message.starts_with("message size") => Verdict::Message(ReasonCode::TooLarge),
-        400 if lower_message.starts_with("sandbox subdomains") => Verdict::Account(ReasonCode::AccountRefused),
+        // A sandbox domain or a free account sends only to its authorized recipients.
+        400 if lower_message.starts_with("sandbox subdomains") => Verdict::NotSent(ReasonCode::AccountRefused),
+        403 if lower_message.contains("authorized recipients") => Verdict::NotSent(ReasonCode::AccountRefused),
         403 if lower_message.contains("limit exceeded") => Verdict::Account(ReasonCode::QuotaExceeded),
         // The domain's limit on recipients per period.
         420 => Verdict::Account(ReasonCode::QuotaExceeded),

@@ -6,6 +6,7 @@
 
 mod body;
 pub(crate) mod header;
+pub(crate) mod size;
 mod validation;
 
 use std::time::{Duration, SystemTime};

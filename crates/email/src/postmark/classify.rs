@@ -9,6 +9,8 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
     let body = response.json();
     let (code, message) = (body["ErrorCode"].as_u64(), body["Message"].as_str().unwrap_or_default());
     let verdict = match code {
+        // The API is offline for maintenance.
+        Some(100) => Verdict::NotSent(ReasonCode::TryLater),
         _ if response.status.is_server_error() => Verdict::ByStatus,
         // The code is missing when Postmark accepts an email during a service delay.
         Some(0) | None if response.status.is_success() => {
@@ -25,8 +27,9 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
         Some(405) => Verdict::Account(ReasonCode::QuotaExceeded),
         // A suppressed ("inactive") recipient. The cause may be a complaint or a manual block, not a hard bounce.
         Some(406) => Verdict::Recipient,
-        // The account is pending approval or may not send.
-        Some(412 | 413) => Verdict::Account(ReasonCode::AccountRefused),
+        // The account is pending approval, and until then sends only to the From address's domain.
+        Some(412) => Verdict::NotSent(ReasonCode::AccountRefused),
+        Some(413) => Verdict::Account(ReasonCode::AccountRefused),
         // The message stream does not exist or cannot send.
         Some(1226 | 1235 | 1236) => Verdict::Account(ReasonCode::SetupRefused),
         _ => Verdict::ByStatus,

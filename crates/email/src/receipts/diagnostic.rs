@@ -3,7 +3,10 @@
 //! The phrases for a missing mailbox are strict, because a match suppresses the address. The phrases for other causes
 //! are loose and take precedence, because a false match only costs one more bounce.
 
+use belfry_core::policy::bounces::DIRECTORY_BLOCK_STATUS;
+
 use super::phrases::{Phrases, Words};
+use crate::smtp::reply::EnhancedStatusCode;
 
 /// The cause of a failure, as reported by a mail server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,6 +114,15 @@ static UNKNOWN_USER: Phrases = Phrases::new(&[
 
 /// Reply codes that stand for a full mailbox or a temporary failure (RFC 5321 4.2.3).
 static TEMPORARY_REPLY_CODE: Phrases = Phrases::new(&["^(?:smtp )?(?:4[25][0-9]|552)"]);
+
+static RECIPIENT_ACCESS_DENIED: Phrases = Phrases::new(&["recipient address rejected access denied"]);
+
+/// Whether this is Microsoft 365's reply for an address that is not in its directory (Directory-Based Edge Blocking).
+/// Postfix uses the same words for a policy, but with another code.
+pub(crate) fn is_directory_block(codes: &[EnhancedStatusCode], text: &str) -> bool {
+    EnhancedStatusCode::parse(DIRECTORY_BLOCK_STATUS).is_some_and(|code| codes.contains(&code))
+        && RECIPIENT_ACCESS_DENIED.occur_in(&Words::from_prose(text))
+}
 
 /// Returns the cause that `text` gives for a failure, or `None` if it gives no known one. Enhanced status codes,
 /// addresses and host names are ignored.

@@ -5,6 +5,7 @@ use belfry_core::message::Address;
 use belfry_core::policy::bounces::{is_ses_auto_reply, is_ses_unsent_complaint};
 use belfry_core::ports::mail_receipts::{MailReceipt, MailReceiptError, MailStatus, RecipientStatus};
 use belfry_core::text::strip_bom;
+use belfry_domain::{Reason, ReasonCode};
 use serde_json::Value;
 
 use super::status::{BounceVerdict, classify_bounce};
@@ -43,6 +44,11 @@ pub(crate) fn is_valid_provider_ref(id: &str) -> bool {
 fn find_tracking_mark_header(headers: &Value) -> Option<&Value> {
     let header = array_items(headers).find(|header| str_or_empty(&header["name"]).eq_ignore_ascii_case(MARK_HEADER));
     header.map(|header| &header["value"])
+}
+
+/// Returns the status of an email that the provider accepted and then dropped because of the account's quota.
+const fn quota_exceeded() -> MailStatus {
+    MailStatus::Bounced(Reason::new(ReasonCode::QuotaExceeded))
 }
 
 fn build_receipt(
@@ -128,7 +134,9 @@ pub fn parse_sendgrid(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError>
             ("dropped", _) if matches!(diagnostics[1], "Bounced Address" | "Invalid") => {
                 Some(classify_bounce(BounceVerdict::Hard, &[]))
             }
+            ("dropped", _) if diagnostics[1] == "Recipient List over Package Quota" => Some(quota_exceeded()),
             ("dropped", _) => Some(classify_bounce(BounceVerdict::Blocked, &[])),
+            ("unsubscribe" | "group_unsubscribe", _) => Some(MailStatus::Unsubscribed),
             ("spamreport", _) => Some(MailStatus::Complained),
             _ => None,
         };
@@ -155,6 +163,7 @@ pub fn parse_postmark(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError>
     let status = match (record_type, str_or_empty(&event["Type"])) {
         ("Delivery", _) => Some(MailStatus::Delivered),
         ("SpamComplaint", _) | ("Bounce", "SpamComplaint") => Some(MailStatus::Complained),
+        ("SubscriptionChange", _) if is_postmark_unsubscribe(&event) => Some(MailStatus::Unsubscribed),
         ("Bounce", "HardBounce" | "BadEmailAddress") => bounce_status(BounceVerdict::Hard),
         ("Bounce", "SoftBounce" | "DnsError") => bounce_status(BounceVerdict::Soft),
         ("Bounce", "Transient") => Some(MailStatus::Accepted),
@@ -170,6 +179,13 @@ pub fn parse_postmark(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError>
         &event["MessageID"],
         status.map(|status| recipient_status(recipient, status)),
     )])
+}
+
+/// Whether a subscription change is the recipient's own opt-out. Bounces and complaints have their own events.
+fn is_postmark_unsubscribe(event: &Value) -> bool {
+    event["SuppressSending"] == true
+        && event["SuppressionReason"] == "ManualSuppression"
+        && event["Origin"] == "Recipient"
 }
 
 /// Parses a Mailgun event.
@@ -197,6 +213,7 @@ pub fn parse_mailgun(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> 
             Some(classify_bounce(BounceVerdict::Blocked, &diagnostics))
         }
         ("failed", "permanent", _) => Some(classify_bounce(BounceVerdict::Unspecified, &diagnostics)),
+        ("unsubscribed", ..) => Some(MailStatus::Unsubscribed),
         ("complained", ..) => Some(MailStatus::Complained),
         _ => None,
     };
@@ -220,7 +237,9 @@ pub fn parse_resend(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
         "email.sent" | "email.delivery_delayed" => Some(MailStatus::Accepted),
         "email.delivered" => Some(MailStatus::Delivered),
         "email.complained" => Some(MailStatus::Complained),
+        "email.failed" if str_or_empty(&data["failed"]["reason"]).contains("quota") => Some(quota_exceeded()),
         "email.failed" | "email.suppressed" => Some(classify_bounce(BounceVerdict::Blocked, &[])),
+        "email.bounced" if is_resend_auto_reply(bounce) => None,
         "email.bounced" => {
             // Resend passes on the bounce types of SES.
             let verdict = match (str_or_empty(&bounce["type"]), str_or_empty(&bounce["subType"])) {
@@ -240,6 +259,13 @@ pub fn parse_resend(body: &[u8]) -> Result<Vec<MailReceipt>, MailReceiptError> {
     // The event's `to` only copies the To header, so the recipient is identified by the tracking mark instead.
     let status = status.map(|status| RecipientStatus { recipient: None, status });
     Ok(vec![build_receipt(tracking_mark.unwrap_or(&Value::Null), &data["email_id"], status)])
+}
+
+/// Like [`is_ses_auto_reply`], for the form in which Resend passes on an SES bounce.
+fn is_resend_auto_reply(bounce: &Value) -> bool {
+    bounce["type"] == "Transient"
+        && bounce["subType"] == "General"
+        && str_or_empty(&bounce["diagnosticCode"][0]).is_empty()
 }
 
 /// Parses Belfry's own format (`kind = "signed"`): one event or an array of events. Invalid events are rejected instead

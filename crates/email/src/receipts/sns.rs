@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use belfry_aws::region_domain;
 use belfry_core::ports::mail_receipts::{MailReceiptError, ReceiptPayload};
 use belfry_core::text::strip_bom;
 use belfry_provider_kit::https::{HttpsClient, HttpsSettings, HttpsTimeouts, common};
@@ -53,11 +54,10 @@ pub(crate) fn is_valid_aws_name(text: &str, max_len: usize) -> bool {
 /// Returns the SNS endpoint of a topic's region, such as `https://sns.eu-west-1.amazonaws.com`.
 fn origin_from_arn(arn: &str) -> Option<String> {
     let ["arn", partition, "sns", region, account, name] = arn.split(':').collect::<Vec<_>>()[..] else { return None };
-    let domain = match partition {
-        "aws" | "aws-us-gov" => "amazonaws.com",
-        "aws-cn" => "amazonaws.com.cn",
-        _ => return None,
-    };
+    if !["aws", "aws-us-gov", "aws-cn", "aws-eusc"].contains(&partition) {
+        return None;
+    }
+    let domain = region_domain(region);
     (is_valid_aws_name(region, 32) && is_valid_aws_name(account, 12) && is_valid_aws_name(name, 256))
         .then(|| format!("https://sns.{region}.{domain}"))
 }
@@ -168,4 +168,21 @@ impl SnsVerifier {
 
 async fn with_timeout<T>(request: impl Future<Output = Result<T, MailReceiptError>>) -> Result<T, MailReceiptError> {
     tokio::time::timeout(REQUEST_TIMEOUT, request).await.unwrap_or(Err(MailReceiptError::ProviderUnavailable))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn certificates_come_from_the_partition_of_the_topic() {
+        for (arn, expected) in [
+            ("arn:aws-eusc:sns:eusc-de-east-1:1:t", Some("https://sns.eusc-de-east-1.amazonaws.eu")),
+            ("arn:aws-cn:sns:cn-north-1:1:t", Some("https://sns.cn-north-1.amazonaws.com.cn")),
+            ("arn:aws-us-gov:sns:us-gov-west-1:1:t", Some("https://sns.us-gov-west-1.amazonaws.com")),
+            ("arn:other:sns:eu-west-1:1:t", None),
+        ] {
+            assert_eq!(origin_from_arn(arn).as_deref(), expected);
+        }
+    }
 }

@@ -1,10 +1,11 @@
 //! Classifies a bounce from its enhanced status codes (RFC 3463), its diagnostic text and the provider's own verdict.
 //! No I/O.
 
+use belfry_core::policy::bounces::DIRECTORY_BLOCK_STATUS;
 use belfry_core::ports::mail_receipts::MailStatus;
 use belfry_domain::{Reason, ReasonCode};
 
-use super::diagnostic::{FailureCause, diagnose};
+use super::diagnostic::{FailureCause, diagnose, is_directory_block};
 use super::phrases::{Phrases, Words};
 use crate::smtp::reply::EnhancedStatusCode;
 
@@ -37,6 +38,10 @@ pub(super) fn classify_bounce(verdict: BounceVerdict, texts: &[&str]) -> MailSta
     let text = texts.join("\n");
     let codes = failure_codes(&text);
     let overriding_code = codes.iter().find_map(|code| Some((*code, overriding_reason(*code)?)));
+    // This reply is worded like a block, so the provider's own verdict is not trusted.
+    if verdict != BounceVerdict::Forwarded && overriding_code.is_none() && is_directory_block(&codes, &text) {
+        return MailStatus::AddressUnresolved(Reason::with_detail(ReasonCode::NoSuchRecipient, DIRECTORY_BLOCK_STATUS));
+    }
     let cause = diagnose(&text);
     let is_unknown_domain = is_domain_missing(verdict, &codes, cause);
     let reason_code = match (overriding_code, verdict, cause) {
@@ -55,7 +60,7 @@ pub(super) fn classify_bounce(verdict: BounceVerdict, texts: &[&str]) -> MailSta
         code.or(codes.first().copied()).map(|code| format!("{}.{}.{}", code.class, code.subject, code.detail));
     let bounce_reason = Reason { code: reason_code, detail: status_code_text };
     if is_unknown_domain && reason_code == ReasonCode::NoSuchRecipient {
-        MailStatus::DomainNotFound(bounce_reason)
+        MailStatus::AddressUnresolved(bounce_reason)
     } else {
         MailStatus::Bounced(bounce_reason)
     }

@@ -20,7 +20,11 @@ pub(super) fn classify(response: &HttpsResponse) -> Classification {
             Verdict::Account(ReasonCode::CredentialRefused)
         }
         (_, "daily_quota_exceeded" | "monthly_quota_exceeded") => Verdict::Account(ReasonCode::QuotaExceeded),
-        // The sending domain is unverified, is Resend's test domain, or is not allowed for this API key.
+        // Resend's test domain sends only to the account's owner.
+        (403, _) if message.starts_with("You can only send testing emails") => {
+            Verdict::NotSent(ReasonCode::AccountRefused)
+        }
+        // The sending domain is unverified, or is not allowed for this API key.
         (403, "validation_error" | "invalid_from_address") => Verdict::Sender,
         (403, _) if message.starts_with("This API key is not authorized to send emails from") => Verdict::Sender,
         // An earlier call with this key is still in progress or had another body, and may have sent the email.

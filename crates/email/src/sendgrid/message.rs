@@ -75,7 +75,7 @@ impl<'a> Message<'a> {
             let content_id = email.inline_id(attachment);
             File {
                 filename: &attachment.filename,
-                media_type: &attachment.content_type,
+                media_type: without_parameters(&attachment.content_type),
                 content: &attachment.base64,
                 disposition: if content_id.is_some() { "inline" } else { "attachment" },
                 content_id,
@@ -84,7 +84,9 @@ impl<'a> Message<'a> {
         let mut content = vec![Content { media_type: "text/plain", value: email.text() }];
         content.extend(email.html().map(|value| Content { media_type: "text/html", value }));
         let alternatives = email.mail.alternatives.iter().filter(|part| !part.text.is_empty());
-        content.extend(alternatives.map(|part| Content { media_type: &part.content_type, value: &part.text }));
+        content.extend(
+            alternatives.map(|part| Content { media_type: without_parameters(&part.content_type), value: &part.text }),
+        );
         let (reply_to, reply_to_list) = match email.reply_to.as_slice() {
             [single_mailbox] => (Some(Mailbox::new(single_mailbox)), Vec::new()),
             mailboxes => (None, mailboxes.iter().map(Mailbox::new).collect()),
@@ -101,6 +103,11 @@ impl<'a> Message<'a> {
             custom_args: email.mark.iter().map(|mark| (MARK_METADATA_KEY, mark.to_string())).collect(),
         }
     }
+}
+
+/// Removes parameters such as `charset`, for which SendGrid refuses the whole email.
+fn without_parameters(media_type: &str) -> &str {
+    media_type.split(';').next().unwrap_or_default().trim()
 }
 
 pub(super) fn unsupported_content(mail: &EmailMessage, recipient: &Address) -> Option<String> {

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use belfry_aws::{KeySource, Signer, is_valid_access_key_id, is_valid_region};
+use belfry_aws::{KeySource, Signer, is_valid_access_key_id, is_valid_region, region_domain};
 use belfry_provider_kit::https::HttpsTimeouts;
 use belfry_provider_kit::https::common::default_connections;
 use belfry_provider_kit::kind::{BuildContext, SecretLoader, Starter};
@@ -54,11 +54,7 @@ pub struct SesConfig {
 
 impl SesConfig {
     fn base_url(&self) -> String {
-        let domain = match self.region.split('-').next() {
-            Some("cn") => "amazonaws.com.cn",
-            Some("eusc") => "amazonaws.eu",
-            _ => "amazonaws.com",
-        };
+        let domain = region_domain(&self.region);
         self.url.clone().unwrap_or_else(|| format!("https://email.{}.{domain}", self.region))
     }
 
@@ -120,6 +116,10 @@ impl EmailApiConfig for SesConfig {
             timeouts: &self.timeouts,
             receipts: self.receipts.as_ref(),
         }
+    }
+
+    fn aws_profile(&self) -> Option<&str> {
+        self.profile.as_deref()
     }
 
     fn load_secrets(&mut self, loader: &mut dyn SecretLoader) {

@@ -13,7 +13,7 @@ use belfry_domain::outcome::{Outcome, Reason, ReasonCode, ThrottleScope};
 use self::cause::RefusalCause;
 use super::redact::{self, Redactions};
 use super::reply::{Reply, ReplyReader};
-use crate::receipts::diagnostic::{FailureCause, diagnose};
+use crate::receipts::diagnostic::{FailureCause, diagnose, is_directory_block};
 
 /// How far the SMTP session has progressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -200,7 +200,9 @@ fn classify_permanent(phase: SmtpPhase, reply: &Reply, build_reason: impl Fn(Rea
         }
         SmtpPhase::Mail | SmtpPhase::Rcpt | SmtpPhase::Data | SmtpPhase::Body | SmtpPhase::Dot => {}
     }
-    if phase == SmtpPhase::Rcpt && is_unknown_mailbox(reply) {
+    if phase == SmtpPhase::Rcpt
+        && (is_unknown_mailbox(reply) || is_directory_block(reply.enhanced_code.as_slice(), &reply.text))
+    {
         return Outcome::RecipientGone { since: None, reason: build_reason(ReasonCode::NoSuchRecipient) };
     }
     let code = match (reply.code, reply.subject_and_detail()) {

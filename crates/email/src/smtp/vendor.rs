@@ -1,10 +1,9 @@
 //! Relays that need special handling because they rewrite headers.
 
+use belfry_aws::is_aws_host;
 use serde::{Deserialize, Serialize};
 
 use crate::receipts::config::ReceiptsKind;
-
-const AWS_DOMAINS: [&str; 4] = [".amazonaws.com", ".amazonaws.com.cn", ".amazonaws.eu", ".api.aws"];
 
 /// The service that an SMTP provider's email passes through.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize, PartialEq, Eq)]
@@ -24,8 +23,7 @@ impl SmtpVendor {
     pub(super) fn detect(host: &str, receipts_kind: Option<ReceiptsKind>) -> Self {
         let host = host.trim_end_matches('.');
         // Also matches FIPS endpoints and VPC endpoints.
-        let is_ses = host.split('.').any(|label| label.starts_with("email-smtp"))
-            && AWS_DOMAINS.iter().any(|domain| host.ends_with(domain));
+        let is_ses = host.split('.').any(|label| label.starts_with("email-smtp")) && is_aws_host(host);
         match receipts_kind {
             _ if is_ses => Self::Ses,
             _ if host.ends_with(".postmarkapp.com") => Self::Postmark,

@@ -31,11 +31,11 @@ impl Score {
 fn classify_email(email: &[u8]) -> &'static str {
     let verdict_of = |status: &MailStatus| match status {
         MailStatus::Bounced(reason) if reason.code == ReasonCode::NoSuchRecipient => "hard",
-        MailStatus::DomainNotFound(_) => "hard",
+        MailStatus::AddressUnresolved(_) => "hard",
         MailStatus::Bounced(_) => "soft",
         MailStatus::Complained => "complaint",
         MailStatus::Delivered => "delivered",
-        MailStatus::Accepted => "none",
+        MailStatus::Accepted | MailStatus::Unsubscribed => "none",
     };
     let statuses = parse_returned_mail(email).statuses;
     let is_reported = |name: &&str| statuses.iter().any(|entry| verdict_of(&entry.status) == *name);

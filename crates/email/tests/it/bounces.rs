@@ -18,7 +18,7 @@ fn summarise(receipt: &MailReceipt) -> String {
         let address = entry.recipient.as_ref().map_or("*", |address| address.0.as_str());
         match &entry.status {
             MailStatus::Bounced(reason) => format!("{address} {}", reason.code),
-            MailStatus::DomainNotFound(_) => format!("{address} DomainNotFound"),
+            MailStatus::AddressUnresolved(_) => format!("{address} AddressUnresolved"),
             other => format!("{address} {other:?}"),
         }
     });
@@ -101,9 +101,9 @@ fn user_unknown_without_a_code_suppresses_only_in_reply_to_rcpt() {
 #[test]
 fn a_domain_is_missing_only_if_the_failure_is_permanent_and_no_server_answered() {
     for (notice, status, diagnostic, expected) in [
-        ("Sorry.", "5.1.2", "smtp; 550 no", "DomainNotFound"),
-        ("Sorry.", "5.4.4", "X-Postfix; Host or domain name not found", "DomainNotFound"),
-        ("I couldn't find a mail exchanger.", "5.0.0", "", "DomainNotFound"),
+        ("Sorry.", "5.1.2", "smtp; 550 no", "AddressUnresolved"),
+        ("Sorry.", "5.4.4", "X-Postfix; Host or domain name not found", "AddressUnresolved"),
+        ("I couldn't find a mail exchanger.", "5.0.0", "", "AddressUnresolved"),
         ("Sorry.", "5.4.4", "smtp; 554 unable to route", "recipient_refused"),
         ("Sorry.", "4.4.3", "X-Postfix; Host or domain name not found", "try_later"),
         ("Sorry.", "5.1.2", "smtp; 550 DNS lookup timed out", "try_later"),
@@ -182,7 +182,7 @@ fn bounces_without_a_report_part_are_read() {
         ),
         (DAEMON_HEADERS, "550 5.1.1 mailbox unknown", "* no_such_recipient"),
         (exim_headers, "  ann@example.com\n    after RCPT TO: 550 No such user", "ann@example.com no_such_recipient"),
-        (exim_headers, "Unrouteable address", "ann@example.com DomainNotFound"),
+        (exim_headers, "Unrouteable address", "ann@example.com AddressUnresolved"),
         (DAEMON_HEADERS, "Unknown user: ann@example.com", "ann@example.com no_such_recipient"),
         ("From: news-owner@lists.example", "You are not subscribed to this mailing list.", "* recipient_refused"),
         (
@@ -210,7 +210,7 @@ fn a_failure_is_attributed_only_to_the_address_that_failed() {
         (
             "550 <ann@gone.example>... Host unknown\n>>> RCPT To:<bob@example.com>\n<<< 550 blocked\n\
              550 <bob@example.com>... User unknown\n>>> RCPT To:<cy@example.com>\n550 <cy@example.com>... User unknown",
-            "ann@gone.example DomainNotFound, bob@example.com policy_refused, cy@example.com no_such_recipient",
+            "ann@gone.example AddressUnresolved, bob@example.com policy_refused, cy@example.com no_such_recipient",
         ),
         ("  an undisclosed address\n    (generated from ann@example.com)\n    550 5.1.1 no", "* recipient_refused"),
         (
@@ -315,5 +315,32 @@ fn an_email_that_ses_did_not_send_is_neither_a_hard_bounce_nor_a_complaint() {
             summarise_ses_event(&json!({"eventType": "Complaint", "complaint": {"complaintSubType": subtype}})),
             expected
         );
+    }
+}
+
+#[test]
+fn access_denied_is_a_missing_address_only_with_the_code_and_words_of_microsoft_365() {
+    let denied = "Recipient address rejected: Access denied. AS(201806281)";
+    for (notice, status, text, expected) in [
+        ("(in reply to RCPT TO command)", "5.4.1", denied, "AddressUnresolved"),
+        ("(expanded from <list@example.com>)", "5.4.1", denied, "policy_refused"),
+        ("Sorry.", "5.7.1", denied, "policy_refused"),
+        ("Sorry.", "5.4.1", "Relay Access Denied", "policy_refused"),
+    ] {
+        let summary = summarise_report(notice, status, &format!("smtp; 550 {status} {text}"));
+        assert_eq!(summary, format!("ann@example.com {expected}"), "{notice} {status} {text}");
+    }
+}
+
+#[test]
+fn sendgrid_and_mailgun_report_unsubscribes_and_sendgrid_a_used_up_quota() {
+    let dropped = br#"[{"event": "dropped", "reason": "Recipient List over Package Quota"}]"#;
+    for (receipts, expected) in [
+        (events::parse_sendgrid(br#"[{"event": "unsubscribe"}]"#), "* Unsubscribed"),
+        (events::parse_sendgrid(br#"[{"event": "group_unsubscribe"}]"#), "* Unsubscribed"),
+        (events::parse_mailgun(br#"{"event-data": {"event": "unsubscribed"}}"#), "* Unsubscribed"),
+        (events::parse_sendgrid(dropped), "* quota_exceeded"),
+    ] {
+        assert_eq!(summarise(&receipts.unwrap()[0]), expected);
     }
 }

@@ -61,6 +61,11 @@ pub trait ProviderKind: Any + Debug + Send + Sync {
         Vec::new()
     }
 
+    /// Returns the AWS profile that the `profile` key names, if any.
+    fn aws_profile(&self) -> Option<&str> {
+        None
+    }
+
     /// Builds the provider without connecting. Called at startup, at every reload and for each alert target.
     ///
     /// # Errors

@@ -65,7 +65,11 @@ pub(super) fn classify_request_error(status: u16, body: &Value, retry_after: Opt
     let code = safe_error_code(&body["errors"][0]["code"]);
     let reason = |reason_code| Reason::with_detail(reason_code, summarize(status, code));
     match (status, code) {
-        (401, _) | (..500, Some("UNAUTHORIZED")) => credential_throttled_outcome(reason(ReasonCode::CredentialRefused)),
+        // Expo authorizes a push against the project of its device token, which anyone who registers a device chooses.
+        (..500, Some("UNAUTHORIZED")) => {
+            Outcome::NotAccepted { retry_after, reason: reason(ReasonCode::CredentialRefused) }
+        }
+        (401, _) => credential_throttled_outcome(reason(ReasonCode::CredentialRefused)),
         (400, Some(_)) => Outcome::Refused { reason: reason(ReasonCode::ContentRefused) },
         _ => classify_by_status(status, summarize(status, code), retry_after, ThrottleScope::Provider),
     }
@@ -130,7 +134,8 @@ mod tests {
             (200, json!({"data": []}), (Kind::Unknown, ReasonCode::Unrecognised)),
             (200, Value::Null, (Kind::Unknown, ReasonCode::Unrecognised)),
             (400, request_error("VALIDATION_ERROR"), (Kind::Refused, ReasonCode::ContentRefused)),
-            (403, request_error("UNAUTHORIZED"), (Kind::Throttled, ReasonCode::CredentialRefused)),
+            (403, request_error("UNAUTHORIZED"), (Kind::NotAccepted, ReasonCode::CredentialRefused)),
+            (401, json!({"error": "invalid_token"}), (Kind::Throttled, ReasonCode::CredentialRefused)),
             (429, request_error("TOO_MANY_REQUESTS"), (Kind::Throttled, ReasonCode::RateLimited)),
             (500, request_error("UNAUTHORIZED"), (Kind::Unknown, ReasonCode::ProviderFailed)),
             (503, Value::Null, (Kind::Unknown, ReasonCode::ProviderFailed)),

@@ -20,6 +20,10 @@ pub(super) fn build_body(outgoing: &OutgoingMessage, now: UnixMs) -> Option<Stri
         metadata["seen"] = json!(seen_token);
     }
     message.entry("data").or_insert(json!({})).as_object_mut()?.insert("belfry".to_owned(), metadata);
+    // Added here, because the rendered payload of an accepted notification must stay the same across versions.
+    if let Some(thread) = message["data"].get("thread").filter(|thread| thread.is_string()).cloned() {
+        message.entry("threadId").or_insert(thread);
+    }
     message.entry("priority").or_insert(json!(if settings.urgency == Urgency::High { "high" } else { "normal" }));
     if !message.contains_key("expiration") {
         message.entry("ttl").or_insert(json!(outgoing.expires_at.since(now).min(MAX_TTL).as_secs()));

@@ -111,9 +111,10 @@ impl Provider for ExpoProvider {
         Some(self)
     }
 
-    /// A 400 does not say whether the message or the project is at fault, so a content refusal counts as unrecognised.
+    /// A 400 does not say whether the message or the project is at fault, nor `UNAUTHORIZED` whether the device
+    /// token or the access token is, so both count as unrecognised.
     fn is_unrecognised_refusal(&self, reason: &Reason) -> bool {
-        matches!(reason.code, ReasonCode::Unrecognised | ReasonCode::ContentRefused)
+        matches!(reason.code, ReasonCode::Unrecognised | ReasonCode::ContentRefused | ReasonCode::CredentialRefused)
     }
 
     async fn send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Outcome {

@@ -2,10 +2,9 @@
 //! signed `X-Belfry-Mark` header that Belfry put in the email identifies the delivery and the address. Addresses in a
 //! report are used only to pick the matching entry; only the delivery's own address is ever suppressed.
 
-use std::time::Duration;
-
 use belfry_core::crypto::vault::Document;
 use belfry_core::observe::{BounceIgnoredReason, ProviderEvent, TelemetryEvent};
+use belfry_core::policy::bounces::UNRESOLVED_ADDRESS_SUPPRESSION;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::mail_receipts::{
@@ -22,10 +21,6 @@ use serde::{Deserialize, Serialize};
 use super::ReceiptService;
 use crate::deliveries::TransitionOutcome;
 use crate::request::address;
-
-/// How long an address is suppressed after its domain was not found. Short, because a DNS mistake or a lapsed
-/// registration affects good addresses too.
-const MISSING_DOMAIN_SUPPRESSION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// `(hash of the content that a receipt token first arrived with, expiry of this record)`.
 #[derive(Serialize, Deserialize)]
@@ -112,12 +107,13 @@ impl ReceiptService {
             MailStatus::Delivered => (Some(report_event(ReportStatus::Delivered, Reason::new(ReasonCode::Ok))), None),
             MailStatus::Bounced(reason) => {
                 let suppression = (reason.code == ReasonCode::NoSuchRecipient).then(|| bounce_entry(&reason, None));
-                (Some(report_event(ReportStatus::Bounced, reason)), suppression)
+                (Some(report_event(bounce_status(&delivery, &provider_ref, &reason), reason)), suppression)
             }
-            MailStatus::DomainNotFound(reason) => {
-                let suppression = bounce_entry(&reason, Some(self.clock.now().plus(MISSING_DOMAIN_SUPPRESSION)));
+            MailStatus::AddressUnresolved(reason) => {
+                let suppression = bounce_entry(&reason, Some(self.clock.now().plus(UNRESOLVED_ADDRESS_SUPPRESSION)));
                 (Some(report_event(ReportStatus::Bounced, reason)), Some(suppression))
             }
+            MailStatus::Unsubscribed => return self.unsubscribe(&delivery).await,
             MailStatus::Complained if mark.send != delivery.send && has_complaint(&delivery) => {
                 return Ok(ReceiptOutcome::Duplicate);
             }
@@ -136,16 +132,34 @@ impl ReceiptService {
         {
             self.suppress_delivery_address(&delivery, &suppression).await?;
         }
-        self.apply_receipt_event(delivery, &event).await
+        self.apply_receipt_event(provider, delivery, &event).await
+    }
+
+    /// Unsubscribes the address from the delivery's class, as Belfry's own link in that email would.
+    async fn unsubscribe(&self, delivery: &Delivery) -> Result<ReceiptOutcome, StoreError> {
+        let entry = SuppressionEntry {
+            category: Some(delivery.class.clone()),
+            ..SuppressionEntry::from_delivery(delivery, SuppressionKind::Unsubscribe, self.clock.now())
+        };
+        self.suppress_delivery_address(delivery, &entry).await?;
+        Ok(ReceiptOutcome::Applied)
     }
 
     async fn apply_receipt_event(
         &self,
+        provider: &str,
         delivery: Delivery,
         event: &DeliveryEvent,
     ) -> Result<ReceiptOutcome, StoreError> {
         Ok(match self.delivery_service.apply_delivery_event(delivery, event).await? {
-            TransitionOutcome::Written(_) => ReceiptOutcome::Applied,
+            TransitionOutcome::Written(_) => {
+                if let DeliveryEvent::Reported { report, .. } = event
+                    && report.reason.code.is_account_or_sender_error()
+                {
+                    self.emit_account_error(provider, report.reason.code);
+                }
+                ReceiptOutcome::Applied
+            }
             TransitionOutcome::Rejected(StepError::Duplicate, current) => {
                 self.emit_duplicate_receipt(&current);
                 ReceiptOutcome::Duplicate
@@ -202,7 +216,7 @@ impl ReceiptService {
         match &receipt.statuses.first().filter(|_| receipt.is_returned_mail)?.status {
             // The bounce is about a forwarding target, so do not report the original address as nonexistent: it may
             // well exist, and may forward to other addresses too.
-            MailStatus::Bounced(reason) | MailStatus::DomainNotFound(reason)
+            MailStatus::Bounced(reason) | MailStatus::AddressUnresolved(reason)
                 if reason.code == ReasonCode::NoSuchRecipient =>
             {
                 Some(MailStatus::Bounced(Reason { code: ReasonCode::RecipientRefused, ..reason.clone() }))
@@ -220,6 +234,18 @@ impl ReceiptService {
             self.telemetry.record(&TelemetryEvent::Provider { provider: delivery.lane.provider.clone(), event });
         }
         Ok(())
+    }
+}
+
+/// Returns `Undelivered` for an account error, which fails the delivery so that it can be redriven. Not if a relay
+/// accepted the email under another id, which would count as still in transit and keep the delivery `accepted`.
+fn bounce_status(delivery: &Delivery, provider_ref: &str, reason: &Reason) -> ReportStatus {
+    let is_same_id = delivery.provider_ref.as_deref().is_none_or(|accepted_ref| accepted_ref == provider_ref);
+    let has_failed_before = delivery.reports().any(DeliveryReport::is_failure);
+    if reason.code.is_account_or_sender_error() && (is_same_id || has_failed_before) {
+        ReportStatus::Undelivered
+    } else {
+        ReportStatus::Bounced
     }
 }
 

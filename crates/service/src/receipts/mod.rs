@@ -112,8 +112,7 @@ impl ReceiptService {
         senders: Vec<String>,
         cause: ReasonCode,
     ) -> Result<(), StoreError> {
-        let event = ProviderEvent::Misconfigured { reason: cause };
-        self.telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
+        self.emit_account_error(provider, cause);
         for sender in senders {
             let high_priority_tenant =
                 (refused_delivery.lane.priority == Priority::High).then(|| refused_delivery.tenant.clone());
@@ -122,6 +121,11 @@ impl ReceiptService {
             SenderRefusals::record(&self.vault, refusal).await?;
         }
         Ok(())
+    }
+
+    fn emit_account_error(&self, provider: &str, reason: ReasonCode) {
+        let event = ProviderEvent::Misconfigured { reason };
+        self.telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
     }
 
     pub(super) fn emit_duplicate_receipt(&self, delivery: &Delivery) {

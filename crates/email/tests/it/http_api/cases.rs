@@ -73,7 +73,7 @@ pub(super) fn postmark() -> ApiCase {
             (error(401, 10, "Request does not contain a valid Server token."), CredentialRefused),
             (error(422, 10, "Bad or missing API token."), CredentialRefused),
             (error(422, 405, "Not allowed to send."), QuotaExceeded),
-            (error(422, 412, "Your account is pending approval."), AccountRefused),
+            (error(422, 413, "This account is not approved to send email."), AccountRefused),
             (error(422, 1235, "The stream provided does not exist on this server."), SetupRefused),
             (error(422, 400, "The 'From' address you supplied is not a Sender Signature."), SenderRefused),
             (error(422, 406, "Found inactive addresses: ann@example.com."), RecipientRefused),

@@ -7,7 +7,7 @@ use belfry_test_support::mail::{leased_call, mailbox, named_mailbox, outgoing_em
 use serde_json::json;
 
 use super::attachment;
-use super::cases::{mailgun, postmark, resend, sendgrid};
+use super::cases::{graph, mailgun, postmark, resend, sendgrid};
 
 #[tokio::test]
 async fn a_display_name_cannot_add_a_recipient() {
@@ -77,5 +77,29 @@ async fn unsupported_content_is_refused_with_the_reason_and_without_a_call() {
             assert_eq!(provider.send(&outgoing, &leased_call()).await, Outcome::Refused { reason });
             assert!(stub.requests().is_empty());
         }
+    }
+}
+
+#[tokio::test]
+async fn sendgrid_gets_media_types_without_parameters() {
+    let calendar = AlternativeBody { content_type: "text/calendar ; method=REQUEST".into(), text: "BEGIN".into() };
+    let attachments = vec![attachment("data.csv", "text/csv; charset=utf-8")];
+    let mail = EmailMessage { attachments, alternatives: vec![calendar], html: None, ..plain_email() };
+    let body = sendgrid().request_for(&outgoing_email(mail)).await.json();
+    assert_eq!([&body["attachments"][0]["type"], &body["content"][1]["type"]], ["text/csv", "text/calendar"]);
+}
+
+#[tokio::test]
+async fn graph_accepts_only_emails_whose_request_fits_in_4_mib() {
+    let email = |file_bytes: usize, text: &str| {
+        let file = Attachment { base64: "AAAA".repeat(file_bytes / 3), ..attachment("a.pdf", "application/pdf") };
+        outgoing_email(EmailMessage { attachments: vec![file], text: text.to_owned(), ..plain_email() })
+    };
+    let request_len = graph().request_for(&email(2_290_000, "Hi")).await.body.len();
+    assert!((4_170_000..4 << 20).contains(&request_len), "{request_len}");
+    let stub = ApiStub::start([graph().accepted]);
+    for outgoing in [email(2_350_000, "Hi"), email(2_299_000, "Hi"), email(2_200_000, &"好".repeat(35_000))] {
+        let problem = graph().provider(&stub.url).unsupported_content(&outgoing.message, &outgoing.address);
+        assert!(problem.unwrap().contains("more than 3 MiB"));
     }
 }

@@ -174,3 +174,21 @@ async fn a_quoted_api_key_is_masked() {
         assert_eq!(outcome.reason().detail.as_deref(), Some("401 bad key …"), "{}", case.kind);
     }
 }
+
+#[tokio::test]
+async fn maintenance_or_a_recipient_outside_a_trial_is_not_sent_and_delays_no_other_email() {
+    use ReasonCode::{AccountRefused, TryLater};
+
+    use super::cases::{mailgun, postmark, resend};
+    let test_domain_error = json!({"name": "validation_error", "message": "You can only send testing emails to…"});
+    for (case, status, body, reason) in [
+        (postmark(), 503, json!({"ErrorCode": 100}), TryLater),
+        (postmark(), 422, json!({"ErrorCode": 412}), AccountRefused),
+        (mailgun(), 400, json!({"message": "Sandbox subdomains are for tests."}), AccountRefused),
+        (mailgun(), 403, json!({"message": "Add the address to authorized recipients."}), AccountRefused),
+        (resend(), 403, test_domain_error, AccountRefused),
+    ] {
+        let (outcome, _) = case.exchange(&outgoing_email(plain_email()), ApiReply::json(status, &body)).await;
+        assert_eq!(kind_and_code(&outcome), (OutcomeKind::NotAccepted, reason), "{body}");
+    }
+}

@@ -20,6 +20,12 @@ fn only_a_permanent_bounce_is_a_hard_bounce() {
         ("email.bounced", json!({"type": "Permanent", "subType": "Suppressed"}), bounced(ReasonCode::PolicyRefused)),
         ("email.bounced", json!({"type": "Transient", "subType": "MailboxFull"}), bounced(ReasonCode::TryLater)),
         ("email.bounced", json!({"type": "Undetermined"}), bounced(ReasonCode::RecipientRefused)),
+        ("email.bounced", json!({"type": "Transient", "subType": "General"}), None),
+        (
+            "email.bounced",
+            json!({"type": "Transient", "subType": "General", "diagnosticCode": ["451 busy"]}),
+            bounced(ReasonCode::TryLater),
+        ),
         ("email.suppressed", json!(null), bounced(ReasonCode::PolicyRefused)),
         ("email.failed", json!(null), bounced(ReasonCode::PolicyRefused)),
         ("email.opened", json!(null), None),
