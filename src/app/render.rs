@@ -256,7 +256,10 @@ fn missing_version_error(template: &TemplateRef) -> MessageRenderError {
 #[async_trait]
 impl ContentCheck for Templates {
     fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
-        self.catalog().freeze(template, locale).map_err(|problem| FieldProblem::new("/template", problem.to_string()))
+        self.catalog().freeze(template, locale).map_err(|problem| FieldProblem {
+            render_error: Some(problem.kind),
+            ..FieldProblem::new("/template", problem.to_string())
+        })
     }
 
     fn template_uses_links(&self, template: &TemplateRef) -> bool {
@@ -313,6 +316,7 @@ fn to_field_problem(inputs: &RenderInputs, render_error: RenderError) -> FieldPr
     };
     FieldProblem {
         timed_out: render_error.kind == RenderErrorKind::TimedOut,
+        render_error: Some(render_error.kind),
         ..FieldProblem::new(pointer, render_error.to_string())
     }
 }

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use belfry_core::ports::StoreError;
+use belfry_core::system::SystemClock;
 use belfry_service::accept::Intake;
+use belfry_workflows::definitions::{Definitions, WorkflowFolder};
 use belfry_workflows::{WorkflowDeps, WorkflowService, worker};
 
-use super::Role;
-use super::components::AppComponents;
+use super::components::{AppComponents, open_vault};
+use super::{Role, Stores};
 use crate::config::Config;
 
 impl AppComponents {
@@ -26,5 +29,12 @@ impl AppComponents {
         if self.roles.has(Role::Worker) {
             worker::start(service, &self.supervisor);
         }
+    }
+}
+
+impl Stores {
+    /// Opens the stored workflows, without those of the folder.
+    pub async fn stored_workflows(&self, config: &Config) -> Result<Definitions, StoreError> {
+        Ok(Definitions::new(open_vault(config, self).await?, Arc::new(SystemClock), WorkflowFolder::default()))
     }
 }

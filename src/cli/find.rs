@@ -108,11 +108,12 @@ fn format_page(output: &OutputStyle, page: &Page<NotificationView>) -> String {
             || primary.reason.clone(),
             |delivery| format!("Sent by {}. On {}: {}", delivery.channel, primary.channel, primary.reason),
         );
+        let overall_state = notification.display_state.as_ref().filter(|_| primary.matches != Some(true));
         vec![
             notification.id.clone(),
             received_at,
             notification.class.clone(),
-            output.paint_state(primary.display_state.as_ref().unwrap_or(&primary.state)),
+            output.paint_state(overall_state.or(primary.display_state.as_ref()).unwrap_or(&primary.state)),
             destination_text,
             reason,
         ]

@@ -4186,8 +4186,8 @@ export interface components {
             /** @description The caller's digest key. Notifications with the same key are batched together. */
             digest?: string;
             /**
-             * @description `in_digest` if `state` is `cancelled` because the notification was merged into a digest. Show it to people
-             *     instead of `state`.
+             * @description `in_digest` if `state` is `cancelled` because the notification was merged into a digest; `accepted` or
+             *     `delivered` if `state` is `suppressed` but another delivery was sent. Show it to people instead of `state`.
              * @example in_digest
              */
             display_state?: string;
@@ -4922,6 +4922,13 @@ export interface components {
             name: string;
             /** @description The id of the run. */
             run: string;
+            /**
+             * @description The step's channels that got no delivery, each with its reason: `no_address`, `too_large`, `render_failed` or
+             *     `unsupported` (by the provider).
+             */
+            skipped_channels?: {
+                [key: string]: string;
+            };
             step: string;
         };
         SentAlternative: {
@@ -5554,6 +5561,8 @@ export interface components {
             definition: components["schemas"]["WorkflowDefinition"];
             name: string;
             origin: components["schemas"]["WorkflowOrigin"];
+            /** @description Invalid expressions that an earlier release accepted, each with its step. Store a corrected definition. */
+            problems?: string[];
             /**
              * Format: date-time
              * @description When a stored workflow last changed.

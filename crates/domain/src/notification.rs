@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::delivery::{Delivery, StateName};
 use crate::device::SkippedDevice;
 use crate::key::{NotificationId, RunId};
-use crate::lane::ChannelKind;
+use crate::lane::{ChannelKind, named_enum};
 use crate::message_id::MessageIdVersion;
 use crate::time::UnixMs;
 use crate::timeline::EntryPoint;
@@ -98,6 +98,34 @@ pub struct WorkflowOrigin {
     pub name: String,
     pub run: RunId,
     pub step: String,
+    /// Releases before 0.3 ignore this field.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub skipped_channels: SkippedChannels,
+}
+
+/// The channels of a `send` step that got no delivery, by their names in the step.
+pub type SkippedChannels = BTreeMap<String, ChannelSkipReason>;
+
+named_enum!(
+    /// Why one of a step's channels got no delivery.
+    ChannelSkipReason {
+        NoAddress = "no_address",
+        TooLarge = "too_large",
+        RenderFailed = "render_failed",
+        Unsupported = "unsupported",
+    }
+);
+
+impl ChannelSkipReason {
+    #[must_use]
+    pub const fn description(self) -> &'static str {
+        match self {
+            Self::NoAddress => "the recipient has no address for it",
+            Self::TooLarge => "the message is too large for it",
+            Self::RenderFailed => "the template could not be rendered for it",
+            Self::Unsupported => "its provider does not support the content",
+        }
+    }
 }
 
 /// A template as frozen at accept.
@@ -182,6 +210,16 @@ impl NotificationRecord {
         least_finished_state(
             self.deliveries.iter().filter(|delivery| !delivery.is_unneeded()).map(|delivery| delivery.state.name()),
         )
+    }
+
+    /// If [`Self::state`] is suppressed although another delivery was sent to the recipient, returns the state of the
+    /// most successful one.
+    #[must_use]
+    pub fn state_despite_suppression(&self) -> Option<StateName> {
+        let deliveries = self.deliveries.iter().filter(|delivery| !delivery.is_cc_or_bcc());
+        let best = deliveries.map(|delivery| delivery.state.name()).max_by_key(|state| progress_rank(*state))?;
+        (self.state() == StateName::Suppressed && matches!(best, StateName::Accepted | StateName::Delivered))
+            .then_some(best)
     }
 
     #[must_use]

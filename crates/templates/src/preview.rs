@@ -95,6 +95,20 @@ pub fn preview(
     options: &PreviewOptions,
     output_dir: Option<&Path>,
 ) -> Result<Preview, PreviewError> {
+    preview_on(catalog, name, ChannelKind::ALL, options, output_dir)
+}
+
+/// Like [`preview`], for those of the template's channels that are in `channels`.
+///
+/// # Errors
+/// As for [`preview`].
+pub fn preview_on(
+    catalog: &TemplateCatalog,
+    name: &str,
+    channels: &[ChannelKind],
+    options: &PreviewOptions,
+    output_dir: Option<&Path>,
+) -> Result<Preview, PreviewError> {
     options.validate()?;
     let template =
         catalog.freeze(name, options.locale.as_deref()).map_err(|_| PreviewError::UnknownTemplate(name.to_owned()))?;
@@ -105,7 +119,7 @@ pub fn preview(
     let TemplateRef { version, locale, .. } = &preview_result.template;
     preview_result.terminal_output = format!("{name}, {locale}, version {version}\n{}\n", meta.description);
     let mut is_push_shown = false;
-    for channel in &meta.channels {
+    for channel in meta.channels.iter().filter(|channel| channels.contains(channel)) {
         // One payload serves all push channels.
         let is_push =
             matches!(channel, ChannelKind::Apns | ChannelKind::Fcm | ChannelKind::WebPush | ChannelKind::Expo);

@@ -72,7 +72,7 @@ export interface Notification {
   scope?: string;
   template?: { name: string; version: string; locale: string };
   traceparent?: string;
-  workflow?: { name: string; run: string; step: string };
+  workflow?: { name: string; run: string; step: string; skipped_channels?: Record<string, string> };
 }
 
 /** A rule that delays a delivery. Without `opens`, it lasts until someone lifts it. */

@@ -29,6 +29,8 @@ export interface Workflow {
   version: string;
   origin: string;
   definition: { description?: string; class: string; zone?: string; steps: StepDefinition[] };
+  /** Invalid expressions that an earlier release accepted. */
+  problems?: string[];
   updated_at?: string;
   updated_by?: string;
 }

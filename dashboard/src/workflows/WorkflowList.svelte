@@ -4,6 +4,7 @@
   import { listWorkflows, type Workflow } from "../api/workflows";
   import { router } from "../shell/router.svelte";
   import ActorName from "../ui/ActorName.svelte";
+  import Badge from "../ui/Badge.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
@@ -22,8 +23,12 @@
       rows={data}
       clickable
     >
-      {#snippet row({ name, definition, updated_at, updated_by }: Workflow)}
-        <td><a href={workflowLink(name)}>{name}</a><small>{definition.description}</small></td>
+      {#snippet row({ name, definition, problems, updated_at, updated_by }: Workflow)}
+        <td>
+          <a href={workflowLink(name)}>{name}</a>
+          {#if problems}<Badge tone="danger">Invalid expression</Badge>{/if}
+          <small>{definition.description}</small>
+        </td>
         <td>
           <ol class="step-chain">
             {#each definition.steps as step (step.name)}<li><StepIcon kind={kindOf(step)} />{step.name}</li>{/each}

@@ -3,6 +3,7 @@
   import { countByStep, listTriggers, readWorkflow, TOPIC_WORKFLOW } from "../api/workflows";
   import type { StepCounts, Trigger, Workflow } from "../api/workflows";
   import { link } from "../shell/router.svelte";
+  import Callout from "../ui/Callout.svelte";
   import Card from "../ui/Card.svelte";
   import Load from "../ui/Load.svelte";
   import PagedTable from "../ui/PagedTable.svelte";
@@ -24,6 +25,18 @@
   <Card title="Steps" plain>
     <Load from={read} every={3}>
       {#snippet children([workflow, counts]: [Workflow | undefined, StepCounts[]])}
+        {#if workflow?.problems}
+          <Callout tone="danger" title="Invalid expression">
+            {#each workflow.problems as text (text)}
+              <p>
+                {#each text.split("`") as part, index (index)}{#if index % 2}<code>
+                      {part}
+                    </code>{:else}{part}{/if}{/each}
+              </p>
+            {/each}
+            <p>Store a corrected definition with <code>belfry workflows push</code>.</p>
+          </Callout>
+        {/if}
         <Diagram {name} {workflow} {counts} />
       {/snippet}
     </Load>

@@ -17,6 +17,7 @@ mod memory;
 mod server;
 mod sources;
 mod store;
+mod workflows;
 
 const RESTORE_HOLD_MESSAGE: &str = "deliveries that were due before the store was restored are on hold until they are released or cancelled: see \
      `belfry restored`";
@@ -74,6 +75,7 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
     let open_result = open_store(&config).await;
     let history_check = history::check_database(&config, &open_result).await;
     let encryption_check = encryption::check_keys(&config, &open_result).await;
+    let workflows_check = workflows::check_stored(&config, &open_result).await;
     // The store's lock shows whether a server is using the store. A response at the listen address does not, because it
     // may come from a server on another store.
     match open_result {
@@ -100,6 +102,7 @@ pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
     check_providers(&config, &mut checks).await;
     sources::check_sqs_sources(&config, &mut checks).await;
     checks.push(check_templates(&config));
+    checks.extend(workflows_check);
     print_checks(&context.output, &checks)?;
     let has_findings = checks.iter().any(|check| check.verdict == CheckVerdict::Finding);
     Ok(if has_findings { Exit::Findings } else { Exit::Ok })

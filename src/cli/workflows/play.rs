@@ -45,7 +45,12 @@ pub fn run(context: &CommandContext, args: &TestArgs) -> anyhow::Result<Exit> {
     let mut report = simulate_scenario_file(&workflow, &args.scenario.clone().unwrap_or_else(default_scenario_path))
         .map_err(usage_error)?;
     let templates = args.templates.as_ref().unwrap_or(&config.templates.path);
-    report.render(&TemplateCatalog::load_with_built_in(templates).map_err(crate::cli::templates::compile_error)?);
+    let catalog = TemplateCatalog::load_with_built_in(templates).map_err(crate::cli::templates::compile_error)?;
+    report.render(&catalog, |name| {
+        let Some(class) = config.classes.get(name) else { return Vec::new() };
+        let escalation = class.admission_rules().escalation;
+        escalation.map_or_else(|| class.channels.clone(), |escalation| escalation.channels().collect())
+    });
     match context.output.format {
         Format::Json => print_json(&report_json(&workflow, &report))?,
         Format::Table => print(&format_report(&context.output, &workflow, &report, args.show_messages))?,

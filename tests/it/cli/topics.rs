@@ -133,7 +133,7 @@ fn failed_runs_are_redriven_and_discarded() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
-    let step = r#"{ name = "mail", if = "recipient.attributes.plan | length > 0", send = { template = "welcome" } }"#;
+    let step = r#"{ name = "mail", if = "recipient.id > 0", send = { template = "welcome" } }"#;
     std::fs::write(dir.join("broken.toml"), format!("class = 'receipt'\nsteps = [{step}]")).unwrap();
     run_ok(dir, "workflows push broken.toml");
     run_ok(dir, "workflows trigger broken --recipient ann");

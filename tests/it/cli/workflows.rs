@@ -3,6 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
+use belfry::app::probe::open_store;
+use belfry::config::{Config, ConfigSources};
+use belfry_domain::workflow::Workflow;
 use belfry_test_support::wait::wait_until;
 use rustix::process::Signal;
 
@@ -99,4 +102,29 @@ fn workflows_test_exits_with_findings_if_a_message_does_not_render() {
     let output = run_workflows(dir.path(), &["test", "shipping"]);
     assert!(output.stdout.contains("wait waited until 2026-01-06 09:00"), "{output:?}");
     assert!(output.code == 3 && output.stdout.contains("step `mail` does not render"), "{output:?}");
+}
+
+#[test]
+fn doctor_reports_a_stored_condition_that_does_not_parse_to_its_end() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let database = dir.join("store.db");
+    let env = [("BELFRY__STORE__SQLITE__PATH", database.to_str().unwrap())];
+    drop(ServerProcess::start(dir, &["--port", "0"], &env));
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let env = env.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let config = Config::load(&ConfigSources { file: None, env }).unwrap();
+        let stores = open_store(&config).await.unwrap();
+        let definition = toml::from_str(&format!("{SHIPPING_WORKFLOW}if = 'data.paid && data.consent'")).unwrap();
+        let workflow = Workflow::new("shipping", definition).unwrap();
+        let owner = stores.api_keys.list_owners().await.unwrap().remove(0);
+        stores.stored_workflows(&config).await.unwrap().save(&owner, workflow, "key_1").await.unwrap();
+        stores.close().await;
+    });
+    for is_serving in [false, true] {
+        let _server = is_serving.then(|| ServerProcess::start(dir, &["--port", "0"], &env));
+        let output = run(dir, &["doctor", "--output", "json"], &env);
+        let problem = "step `mail`: `if`: syntax error: unexpected `&`; write `and` instead of `&&`";
+        assert!(output.code == 3 && output.stdout.contains(problem), "{output:?}");
+    }
 }

@@ -12,13 +12,13 @@ const COMMENT = {
     { name: "mail", send: { channels: ["email"], template: "digest" } },
   ],
 };
-// Its second step fails for a recipient who has no `plan`.
+// Its second step fails for a recipient who has no `seats`.
 const ONBOARDING = {
   description: "Welcomes a new user.",
   class: "transactional",
   steps: [
     { name: "once", throttle: { window: "7d" } },
-    { name: "paying", stop_if: "recipient.attributes.plan | length > 4" },
+    { name: "paying", stop_if: "(recipient.attributes.seats or 'unknown') > 4" },
     { name: "wait", delay: { duration: "3d", local_time: "09:00" } },
     { name: "welcome", send: { channels: ["email"], template: "welcome" } },
   ],
@@ -116,7 +116,7 @@ async function redrivesAndDiscards(stage) {
   await sees("paying failed at");
   await checkScreen(stage, "failed-runs");
 
-  await api("PUT", "/v1/recipients/eli", { attributes: { plan: "free" } });
+  await api("PUT", "/v1/recipients/eli", { attributes: { seats: "1" } });
   const row = page.getByRole("row").filter({ has: page.getByRole("cell", { name: "eli", exact: true }) });
   await row.getByRole("button", { name: "Redrive" }).click();
   await stage.enter("Reason", "has a plan now");
@@ -142,6 +142,24 @@ async function showsTopicNotifications({ page, api, open, click, find, sees }) {
   await sees("2 runs, for at least one step");
   await find(`run_${"0".repeat(24)}`);
   await sees("has no such run");
+}
+
+// Only an earlier release can store such a workflow, so the test adds the problem to the responses.
+async function reportsInvalidExpressions(stage) {
+  const { page, open, click, sees } = stage;
+  const paths = /\/workflows(\/comment)?(\?|$)/;
+  await page.route(paths, async (route) => {
+    const json = await (await route.fetch()).json();
+    (json.data?.[0] ?? json).problems = ["step `mail`: `if`: syntax error: unexpected `&`"];
+    await route.fulfill({ json });
+  });
+  await open("workflows");
+  await sees("Invalid expression");
+  await checkScreen(stage, "workflows-invalid");
+  await click("comment");
+  await sees("step mail: if: syntax error");
+  await checkScreen(stage, "workflow-invalid");
+  await page.unrouteAll({ behavior: "wait" });
 }
 
 async function hostileTextStaysText(stage) {
@@ -194,6 +212,7 @@ require("./stage.cjs")(async (stage) => {
   await listsRecipientsRuns(stage);
   const failedRun = await redrivesAndDiscards(stage);
   await showsTopicNotifications(stage);
+  await reportsInvalidExpressions(stage);
   await hostileTextStaysText(stage);
   await viewerSeesNoNamesAndNoActions(stage, failedRun);
 });

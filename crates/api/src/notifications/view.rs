@@ -34,8 +34,8 @@ pub struct NotificationView {
     /// The state of the notification's least finished delivery.
     #[schema(value_type = closed_sets::State)]
     pub state: String,
-    /// `in_digest` if `state` is `cancelled` because the notification was merged into a digest. Show it to people
-    /// instead of `state`.
+    /// `in_digest` if `state` is `cancelled` because the notification was merged into a digest; `accepted` or
+    /// `delivered` if `state` is `suppressed` but another delivery was sent. Show it to people instead of `state`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("in_digest"))]
     pub display_state: Option<String>,
@@ -359,7 +359,8 @@ impl NotificationView {
             id: notification.id.to_string(),
             class: notification.class.clone(),
             state: record.state().name().into(),
-            display_state: display_state(record.state(), !digest_ids.is_empty()),
+            display_state: display_state(record.state(), !digest_ids.is_empty())
+                .or_else(|| record.state_despite_suppression().map(|state| state.to_string())),
             in_digests: digest_ids.iter().map(ToString::to_string).collect(),
             created_at: rfc3339(notification.created_at),
             remembered_until: rfc3339(notification.dedup_until),

@@ -2,7 +2,7 @@
 
 use belfry_domain::workflow::{Definition, Workflow};
 use belfry_service::request::instant::rfc3339;
-use belfry_workflows::definitions::CurrentWorkflow;
+use belfry_workflows::definitions::{CurrentWorkflow, expression_problems};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -27,6 +27,10 @@ pub struct WorkflowView {
     #[schema(value_type = WorkflowOrigin)]
     pub origin: String,
     pub definition: Definition,
+    /// Invalid expressions that an earlier release accepted, each with its step. Store a corrected definition.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub problems: Vec<String>,
     /// When a stored workflow last changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
@@ -50,6 +54,7 @@ impl WorkflowView {
             version: workflow.version.to_string(),
             origin: json_name(origin),
             definition: workflow.definition.clone(),
+            problems: expression_problems(workflow),
             updated_at: None,
             updated_by: None,
         }

@@ -196,7 +196,13 @@ async fn read(
 )]
 async fn list(State(api): State<SharedApi>, auth: Authorized<CanReadWorkflows>) -> Result<Json<WorkflowList>, Problem> {
     let workflows = api.call_store("workflow", api.deps.workflow_definitions.list(&auth.caller.owner())).await?;
-    Ok(Json(WorkflowList { data: workflows.into_iter().map(WorkflowView::from_current).collect() }))
+    let mut data = Vec::new();
+    for workflow in workflows {
+        data.push(WorkflowView::from_current(workflow));
+        // Each view parses its workflow's expressions.
+        tokio::task::yield_now().await;
+    }
+    Ok(Json(WorkflowList { data }))
 }
 
 /// Delete a workflow

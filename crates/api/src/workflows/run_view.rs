@@ -106,6 +106,11 @@ pub struct SendingStep {
     /// The id of the run.
     pub run: String,
     pub step: String,
+    /// The step's channels that got no delivery, each with its reason: `no_address`, `too_large`, `render_failed` or
+    /// `unsupported` (by the provider).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    pub skipped_channels: BTreeMap<String, String>,
 }
 
 /// The runs at one step, over all versions of the workflow that have a step of this name.
@@ -210,7 +215,13 @@ impl WorkflowRunList {
 
 impl From<&WorkflowOrigin> for SendingStep {
     fn from(origin: &WorkflowOrigin) -> Self {
-        Self { name: origin.name.clone(), run: origin.run.to_string(), step: origin.step.clone() }
+        let skipped = origin.skipped_channels.iter().map(|(channel, reason)| (channel.clone(), reason.to_string()));
+        Self {
+            name: origin.name.clone(),
+            run: origin.run.to_string(),
+            step: origin.step.clone(),
+            skipped_channels: skipped.collect(),
+        }
     }
 }
 

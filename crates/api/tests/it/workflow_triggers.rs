@@ -221,8 +221,7 @@ async fn a_topic_notification_reaches_each_subscriber_once_except_the_actor() {
 
 #[tokio::test]
 async fn failed_runs_are_listed_and_can_be_redriven_or_discarded() {
-    let step =
-        json!({"name": "mail", "if": "recipient.attributes.plan | length > 0", "send": {"template": "order_shipped"}});
+    let step = json!({"name": "mail", "if": "(recipient.attributes.seats or 'unknown') > 0", "send": {"template": "order_shipped"}});
     let app = app_with_workflow_steps(json!([step])).await;
     trigger_and_process(&app, "k", &order_trigger()).await;
     assert_eq!(app.get("/v1/failed-runs").await.json()["data"].as_array().unwrap().len(), 2);
@@ -232,7 +231,7 @@ async fn failed_runs_are_listed_and_can_be_redriven_or_discarded() {
         "{ann_run}"
     );
 
-    put_recipient(&app, "ann", json!({"plan": "pro"})).await;
+    put_recipient(&app, "ann", json!({"seats": "5"})).await;
     for (run, action, status) in
         [(&ann_run, "redrive", 204), (&ann_run, "redrive", 409), (&cat_run, "discard", 204), (&cat_run, "discard", 204)]
     {

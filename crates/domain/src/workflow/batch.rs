@@ -5,8 +5,9 @@
 //! different result by then.
 
 use super::evaluator::{Evaluator, evaluate};
-use super::run::{Cause, RunEnd, RunError, RunState, RunStatus};
+use super::run::{Cause, RunEnd, RunError, RunState, RunStatus, StepOutcome};
 use super::steps::{BatchStep, StepKind, Workflow};
+use crate::key::BatchId;
 use crate::time::UnixMs;
 
 /// The decision for one item of a closing batch.
@@ -46,6 +47,17 @@ pub fn decide_item(workflow: &Workflow, batch_step: u8, item: &RunState, evaluat
 }
 
 impl RunState {
+    /// Moves this run, an item of a batch that is being split, to the batch `part`.
+    pub fn move_to_batch(&mut self, part: BatchId) {
+        let outcome = self.records.last_mut().map(|record| &mut record.outcome);
+        if let (RunStatus::Batched { batch }, Some(StepOutcome::Joined { batch: joined, .. })) =
+            (&mut self.status, outcome)
+        {
+            *batch = part;
+            *joined = part;
+        }
+    }
+
     /// Ends this run, an item of a closed batch, according to `decision`. Returns whether it was still waiting in the
     /// batch.
     pub fn leave_batch(&mut self, decision: ItemDecision, now: UnixMs) -> bool {

@@ -61,7 +61,7 @@ impl RunError {
             Self::TooExpensive => "an expression takes too many operations",
             Self::InvalidTime => "the time to wait for is not valid, or is too far ahead",
             Self::UnknownTemplate => "the template does not exist",
-            Self::RenderFailed => "the template could not be rendered with this data",
+            Self::RenderFailed => "the template could not be rendered with this data, or the message is too large",
             Self::UnknownClass => "the class is not configured",
             Self::Refused => "the notification was refused",
             Self::Restored => "it was due before the store was restored from a backup, and may already have been sent",

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use jiff::civil::DateTime;
 
 use super::evaluator::{EvaluationError, Evaluator};
 use super::run::RunError;
@@ -13,7 +14,7 @@ use super::validation::MAX_WAIT;
 use crate::duration::ConfigDuration;
 use crate::schedule::{Cron, Recurrence};
 use crate::time::UnixMs;
-use crate::zone::{LocalTime, Zone};
+use crate::zone::Zone;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Delay {
@@ -57,7 +58,7 @@ impl Delay {
             Self::Until { time, before, after } => {
                 let Some(time) = parse_time(evaluator.text(time)?.trim(), zone) else {
                     return Err(invalid_time(
-                        "expected a time such as 2026-12-24T09:00:00Z, with or without a UTC offset",
+                        "expected a time such as 2026-12-24T09:00:00Z, with or without a UTC offset, a date, or a Unix time",
                     ));
                 };
                 let delay_end = time.minus(*before).plus(*after);
@@ -85,10 +86,26 @@ fn next_cron_match(cron: &Cron, zone: &Zone, after: UnixMs) -> Result<UnixMs, Ev
     recurrence.next_after(after).ok_or_else(|| invalid_time("the local time does not occur again"))
 }
 
+/// A time without an offset is in `zone`, and a date is the start of that day there.
 fn parse_time(text: &str, zone: &Zone) -> Option<UnixMs> {
-    match text.parse::<Timestamp>() {
-        Ok(timestamp) => Some(UnixMs(timestamp.as_millisecond())),
-        Err(_) => zone.to_instant(text.parse::<LocalTime>().ok()?),
+    if let Ok(timestamp) = text.parse::<Timestamp>() {
+        return Some(UnixMs(timestamp.as_millisecond()));
+    }
+    // The parser would ignore a zone in brackets.
+    let local_time = text.parse::<DateTime>().ok().filter(|_| !text.contains('['));
+    parse_unix_time(text).or_else(|| zone.first_instant(local_time?))
+}
+
+/// Parses seconds (10 digits) or milliseconds (13 digits), ignoring a fraction. Other numbers are refused: a duration
+/// such as `3600` would be a time in 1970, and so would not wait at all.
+fn parse_unix_time(text: &str) -> Option<UnixMs> {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let is_number = whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
+    let number: i64 = whole.parse().ok().filter(|_| is_number)?;
+    match whole.len() {
+        10 => Some(UnixMs(number * 1_000)),
+        13 => Some(UnixMs(number)),
+        _ => None,
     }
 }
 

@@ -64,7 +64,10 @@ pub trait ContentCheck: Send + Sync + 'static {
 #[async_trait]
 impl ContentCheck for TemplateCatalog {
     fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
-        Self::freeze(self, template, locale).map_err(|problem| FieldProblem::new("/template", problem.message))
+        Self::freeze(self, template, locale).map_err(|problem| FieldProblem {
+            render_error: Some(problem.kind),
+            ..FieldProblem::new("/template", problem.message)
+        })
     }
 
     fn template_uses_links(&self, template: &TemplateRef) -> bool {
@@ -121,5 +124,9 @@ fn to_field_problem(source: &ContentSource, error: &RenderError) -> FieldProblem
         (ContentSource::Template { .. }, RenderErrorKind::MissingVariable, None) => "/data".into(),
         (ContentSource::Template { .. }, _, _) => "/template".into(),
     };
-    FieldProblem { timed_out: error.kind == RenderErrorKind::TimedOut, ..FieldProblem::new(pointer, error.to_string()) }
+    FieldProblem {
+        timed_out: error.kind == RenderErrorKind::TimedOut,
+        render_error: Some(error.kind),
+        ..FieldProblem::new(pointer, error.to_string())
+    }
 }

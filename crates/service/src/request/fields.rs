@@ -4,6 +4,7 @@
 use std::fmt::Display;
 
 use belfry_core::policy::regions::HomeRegion;
+use belfry_templates::RenderErrorKind;
 use serde::Serialize;
 
 use super::json::child_pointer;
@@ -18,6 +19,9 @@ pub struct FieldProblem {
     /// Whether validation timed out; the field itself is not invalid.
     #[serde(skip)]
     pub timed_out: bool,
+    /// Set if the problem is that a message could not be rendered.
+    #[serde(skip)]
+    pub render_error: Option<RenderErrorKind>,
     /// The other region that must handle this request; the field itself is not invalid.
     #[serde(skip)]
     pub home_region: Option<Box<HomeRegion>>,
@@ -46,7 +50,14 @@ pub fn summarize_problems(problems: &[FieldProblem], limit: usize) -> Vec<String
 impl FieldProblem {
     #[must_use]
     pub fn new(pointer: impl Into<String>, detail: impl Into<String>) -> Self {
-        Self { pointer: pointer.into(), detail: detail.into(), timed_out: false, home_region: None, position: None }
+        Self {
+            pointer: pointer.into(),
+            detail: detail.into(),
+            timed_out: false,
+            render_error: None,
+            home_region: None,
+            position: None,
+        }
     }
 }
 

@@ -36,7 +36,12 @@ fn distinctive_entry(number: u64, tenant: &str) -> HistoryEntry {
         notification.event_id = Some("event 1".into());
         notification.traceparent = Some(format!("00-{TRACE_ID}-b7ad6b7169203331-01"));
         notification.template = Some(TemplateRef { name: "shipped".into(), version: "v1".into(), locale: "en".into() });
-        let origin = WorkflowOrigin { name: "comment".into(), run: RunId(id(0).0), step: "mail".into() };
+        let origin = WorkflowOrigin {
+            name: "comment".into(),
+            run: RunId(id(0).0),
+            step: "mail".into(),
+            skipped_channels: [].into(),
+        };
         notification.workflow = Some(Box::new(origin));
         let mut push = delivery(notification, ChannelKind::Apns, "new token");
         (push.original_address_hash, push.provider_ref) = (Some("old token".into()), Some("message 1".into()));

@@ -85,6 +85,9 @@ struct StoredWorkflowOrigin<'a> {
     run: ByteArray<12>,
     #[b(2)]
     step: &'a str,
+    /// Each channel with its reason.
+    #[b(3)]
+    skipped_channels: Option<Vec<(&'a str, &'a str)>>,
 }
 
 #[derive(Encode, Decode)]
@@ -206,7 +209,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
         digest_key: to_owned(stored.digest),
         requested_by: to_owned(stored.requested_by),
         event_id: to_owned(stored.event_id),
-        workflow: stored.workflow.map(StoredWorkflowOrigin::decode),
+        workflow: stored.workflow.map(StoredWorkflowOrigin::decode).transpose()?,
         brand: to_owned(stored.brand),
         message_id_version: match stored.message_id_version {
             None => MessageIdVersion::V1,
@@ -221,12 +224,18 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
 
 impl<'a> StoredWorkflowOrigin<'a> {
     fn new(origin: &'a WorkflowOrigin) -> Self {
-        Self { name: &origin.name, run: (*origin.run.0.as_bytes()).into(), step: &origin.step }
+        let skipped: Vec<_> =
+            origin.skipped_channels.iter().map(|(channel, reason)| (channel.as_str(), reason.name())).collect();
+        let skipped_channels = (!skipped.is_empty()).then_some(skipped);
+        Self { name: &origin.name, run: (*origin.run.0.as_bytes()).into(), step: &origin.step, skipped_channels }
     }
 
-    fn decode(self) -> Box<WorkflowOrigin> {
+    fn decode(self) -> Result<Box<WorkflowOrigin>> {
         let run = RunId(Key::from_bytes(self.run.into()));
-        Box::new(WorkflowOrigin { name: self.name.to_owned(), run, step: self.step.to_owned() })
+        let skipped = self.skipped_channels.into_iter().flatten();
+        let skipped_channels =
+            skipped.map(|(channel, reason)| Ok((channel.to_owned(), parse_name(reason)?))).collect::<Result<_>>()?;
+        Ok(Box::new(WorkflowOrigin { name: self.name.to_owned(), run, step: self.step.to_owned(), skipped_channels }))
     }
 }
 

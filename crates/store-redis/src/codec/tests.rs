@@ -33,7 +33,13 @@ fn sample_request_fingerprint() -> Fingerprint {
 fn a_notification_keeps_its_workflow_origin() {
     let mut notification = sample_new_notification().notification;
     let run = belfry_domain::workflow::RunId(notification.id.0);
-    let origin = belfry_domain::notification::WorkflowOrigin { name: "comment".into(), run, step: "mail".into() };
+    let skipped_channels = [("email".to_owned(), "no_address".parse().unwrap())].into();
+    let origin = belfry_domain::notification::WorkflowOrigin {
+        name: "comment".into(),
+        run,
+        step: "mail".into(),
+        skipped_channels,
+    };
     notification.workflow = Some(Box::new(origin));
     let body = super::notification::encode_notification_body(&notification);
     let fingerprint = notification.fingerprint.request_hash.clone();

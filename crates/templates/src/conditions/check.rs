@@ -45,7 +45,7 @@ pub fn check_expressions(workflow: &Workflow) -> Vec<DefinitionError> {
             .map(|expression| (ExpressionKind::Condition, expression))
             .chain(step.text_template().map(|expression| (ExpressionKind::Text, expression)));
         for (kind, (field, text)) in expressions {
-            let check_path = |path: &String| check_variable(path, kind, &workflow.steps[..index]);
+            let check_path = |path: &String| check_variable(path, kind, step, &workflow.steps[..index]);
             if let Err(problem) =
                 parse_variable_paths(text, kind).and_then(|paths| paths.iter().try_for_each(check_path))
             {
@@ -132,13 +132,13 @@ fn check_tokens(template: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn check_variable(path: &str, kind: ExpressionKind, earlier_steps: &[Step]) -> Result<(), String> {
+fn check_variable(path: &str, kind: ExpressionKind, step: &Step, earlier_steps: &[Step]) -> Result<(), String> {
     let follows_batch = earlier_steps.iter().any(is_batch);
     match path.split('.').collect::<Vec<_>>().as_slice() {
         [name @ ("steps" | "recipient"), ..] if kind == ExpressionKind::Text => {
             Err(format!("cannot use `{name}`, which can change; use `data`, `actor` or `brand`"))
         }
-        ["steps", step, fact] => check_step_fact(step, fact, earlier_steps),
+        ["steps", name, fact] => check_step_fact(name, fact, step, earlier_steps),
         ["steps", ..] => Err("expected `steps.NAME.sent`, `.delivered`, `.seen` or `.failed`".to_owned()),
         ["recipient", member, ..] if !RECIPIENT_MEMBERS.contains(member) => {
             Err(unknown_name_message("recipient field", member, &RECIPIENT_MEMBERS))
@@ -151,14 +151,15 @@ fn check_variable(path: &str, kind: ExpressionKind, earlier_steps: &[Step]) -> R
 }
 
 /// Checks `steps.<name>.<fact>`, where `fact` must be `sent`, `delivered`, `seen` or `failed`.
-fn check_step_fact(name: &str, fact: &str, earlier_steps: &[Step]) -> Result<(), String> {
+fn check_step_fact(name: &str, fact: &str, reading_step: &Step, earlier_steps: &[Step]) -> Result<(), String> {
     let is_send = |step: &Step| matches!(step.kind, StepKind::Send(_));
     let Some(position) = earlier_steps.iter().position(|step| step.name == name && is_send(step)) else {
         let names: Vec<&str> =
             earlier_steps.iter().filter(|step| is_send(step)).map(|step| step.name.as_str()).collect();
         return Err(format!("`{name}` is not an earlier `send` step{}", suggestion_suffix(name, &names)));
     };
-    if earlier_steps[position..].iter().any(is_batch) {
+    // A run is batched at most once, so a later batch step acts only on runs that skipped the earlier ones.
+    if !is_batch(reading_step) && earlier_steps[position..].iter().any(is_batch) {
         return Err(format!("`steps.{name}` differs for each item of the batch; use it in the batch's `drop_if`"));
     }
     let facts = SendFact::ALL.map(SendFact::name);

@@ -1,28 +1,31 @@
 //! Closes a batch. One transaction deletes the batch, ends its items (the runs that joined it) and creates the run that
 //! executes the steps after the batch step. The items are therefore fixed before any notification is accepted, and each
 //! is in exactly one batch.
+//!
+//! Other tenants' work waits while `drop_if` is evaluated, so a large or slow batch takes several turns to get there.
+//! Each turn stores its decisions.
 
-use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, decide_item};
+use belfry_core::ports::workflows::Due;
+use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, StepKind, decide_item};
 use belfry_domain::{Key, UnixMs};
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use belfry_service::background::TENANT_ROUND_BUDGET;
+use futures::future::try_join_all;
 
 use super::Batch;
 use crate::WorkflowService;
 use crate::records::{Change, Index, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
-use crate::runs::record::{ActiveRun, Run};
+use crate::runs::record::{ActiveRun, Run, run_queue};
+
+/// Maximum number of items whose `drop_if` is evaluated in one turn.
+const MAX_DECISIONS_PER_TURN: usize = 128;
 
 impl WorkflowService {
+    /// Takes one turn at closing a batch. If that is not enough, the batch is due again at once.
     pub(crate) async fn close_batch(&self, mut record: Tracked<Batch>, restored_at: Option<UnixMs>) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let keys: Vec<Key> = record.value.items.iter().map(|(run, _)| run.0).collect();
-            let mut items = self.attach_triggers(self.records.get_all(keys).await?).await?;
-            let batched_status = RunStatus::Batched { batch: record.value.id };
-            items.retain(|item| item.state().status == batched_status);
-            self.load_condition_inputs_of_all(&mut items).await?;
-            let decisions: Vec<_> = items.into_iter().map(|item| self.decide_item(record.value.step, item)).collect();
-            let items = stream::iter(decisions).buffered(MAX_CONCURRENT_RENDERS).try_collect().await?;
-            if self.records.commit_all(vec![self.plan_close(&record, items, restored_at)]).await? {
+            let change = self.plan_turn(record.clone(), restored_at).await?;
+            if self.records.commit_all(vec![change]).await? {
                 return Ok(());
             }
             match self.records.get::<Batch>(record.key).await? {
@@ -33,47 +36,117 @@ impl WorkflowService {
         Err(contention_error())
     }
 
-    async fn decide_item(&self, step: u8, item: ActiveRun) -> Result<(ActiveRun, ItemDecision)> {
-        if item.is_cancelled() {
-            return Ok((item, ItemDecision::Cancelled));
-        }
-        let decision = self
-            .evaluate_for_run(&item, |evaluator| decide_item(&item.trigger.workflow, step, item.state(), evaluator))
-            .await?;
-        Ok((item, decision))
-    }
-
-    /// Builds the transaction that closes the batch. If no item is kept, it creates no continuation run.
-    fn plan_close(
-        &self,
-        record: &Tracked<Batch>,
-        items: Vec<(ActiveRun, ItemDecision)>,
-        restored_at: Option<UnixMs>,
-    ) -> Change {
-        let (batch, now) = (&record.value, self.now());
-        let (mut change, mut included_items) = (Change::default(), Vec::new());
-        change.delete(record, |_| Index::default());
-        for (mut item, decision) in items {
-            item.record.value.state.leave_batch(decision, now);
-            self.put_run(&mut change, &mut item, now);
-            if decision == ItemDecision::Keep {
-                included_items.push(item);
+    async fn plan_turn(&self, mut record: Tracked<Batch>, restored_at: Option<UnixMs>) -> Result<Change> {
+        let batch = &record.value;
+        let keys: Vec<Key> = batch.items.iter().map(|(run, _)| run.0).collect();
+        let mut items = self.attach_triggers(self.records.get_all(keys.clone()).await?).await?;
+        items.retain(|item| item.state().status == RunStatus::Batched { batch: batch.id });
+        let kept_keys = keys.get(..batch.kept_count.unwrap_or(0)).unwrap_or_default();
+        let mut change = Change::default();
+        let mut kept = Vec::new();
+        let mut undecided = Vec::new();
+        for item in items {
+            if item.is_cancelled() {
+                self.end_item(&mut change, item, ItemDecision::Cancelled);
+            } else if has_drop_if(&item, batch.step) && !kept_keys.contains(&item.record.key) {
+                undecided.push(item);
+            } else {
+                kept.push(item);
             }
         }
-        let Some(last_item) = included_items.last() else { return change };
-        let mut run = Run {
-            items: included_items.iter().map(|item| item.trigger.id).collect(),
-            state: RunState::after_batch(batch.step, now),
+        let decisions = self.decide_within_budget(batch.step, &mut undecided).await?;
+        for (item, decision) in undecided.drain(..decisions.len()).zip(decisions) {
+            match decision {
+                ItemDecision::Keep => kept.push(item),
+                _ => self.end_item(&mut change, item, decision),
+            }
+        }
+        if !undecided.is_empty() {
+            self.put_closing_batch(&mut change, &mut record, &kept, &undecided);
+            return Ok(change);
+        }
+        // Runs join in any order: after delays, after a redrive, or on different nodes.
+        kept.sort_by_key(|item| item.trigger.state.created_at);
+        if let Some(mut continuation) = self.continuation_of(batch, &kept) {
+            if self.needs_split(continuation.clone()).await? {
+                self.plan_split(&mut change, record, kept);
+                return Ok(change);
+            }
+            if restored_at.is_some_and(|at| batch.closes_at <= at) {
+                // The batch may already have been sent between the backup and the restore.
+                continuation.record.value.state.fail(RunError::Restored, self.now());
+            }
+            for item in kept {
+                self.end_item(&mut change, item, ItemDecision::Keep);
+            }
+            self.put_run(&mut change, &mut continuation, self.now());
+        }
+        change.delete(&record, |_| Index::default());
+        Ok(change)
+    }
+
+    /// Evaluates `drop_if` for as many of the first items as fit in one turn, and for at least one.
+    async fn decide_within_budget(&self, step: u8, items: &mut [ActiveRun]) -> Result<Vec<ItemDecision>> {
+        let limit = items.len().min(MAX_DECISIONS_PER_TURN);
+        let items = &mut items[..limit];
+        self.load_condition_inputs_of_all(items).await?;
+        let deadline = self.records.clock.monotonic() + TENANT_ROUND_BUDGET;
+        let mut decisions = Vec::new();
+        while decisions.len() < limit {
+            // Groups start small and double, because the cost of the condition is not known yet.
+            let group_size = decisions.len().clamp(1, MAX_CONCURRENT_RENDERS);
+            let group: Vec<_> =
+                items[decisions.len()..].iter().take(group_size).map(|item| self.decide_item(step, item)).collect();
+            decisions.extend(try_join_all(group).await?);
+            if self.records.clock.monotonic() >= deadline {
+                break;
+            }
+        }
+        Ok(decisions)
+    }
+
+    async fn decide_item(&self, step: u8, item: &ActiveRun) -> Result<ItemDecision> {
+        self.evaluate_for_run(item, |evaluator| decide_item(&item.trigger.workflow, step, item.state(), evaluator))
+            .await
+    }
+
+    fn end_item(&self, change: &mut Change, mut item: ActiveRun, decision: ItemDecision) {
+        item.record.value.state.leave_batch(decision, self.now());
+        self.put_run(change, &mut item, self.now());
+    }
+
+    /// Stores a batch for its next turn, which comes after the work that is already due.
+    pub(super) fn put_closing_batch(
+        &self,
+        change: &mut Change,
+        record: &mut Tracked<Batch>,
+        kept: &[ActiveRun],
+        undecided: &[ActiveRun],
+    ) {
+        let items = kept.iter().chain(undecided);
+        record.value.items = items.map(|item| (item.id(), item.trigger.content.data.len())).collect();
+        record.value.kept_count = Some(kept.len());
+        let due = Due { queue: run_queue(record.value.is_bulk), at: self.now() };
+        self.records.put(change, record, Some(due), |_| Index::default());
+    }
+
+    /// Builds the run that executes the steps after the batch step, unless there are no items.
+    fn continuation_of(&self, batch: &Batch, items: &[ActiveRun]) -> Option<ActiveRun> {
+        let last_item = items.last()?;
+        let run = Run {
+            items: items.iter().map(|item| item.trigger.id).collect(),
+            state: RunState::after_batch(batch.step, self.now()),
             is_bulk: batch.is_bulk,
             ..last_item.record.value.clone()
         };
-        if restored_at.is_some_and(|at| batch.closes_at <= at) {
-            // Fail the run instead of sending: the batch may already have been sent between the backup and the restore.
-            run.state.fail(RunError::Restored, now);
-        }
         let mut continuation =
             ActiveRun::new(Tracked::new(RunId::from_batch(batch.id).0, run), last_item.trigger.clone());
-        self.put_run(&mut change, &mut continuation, now);
-        change
+        continuation.items = items.iter().map(|item| item.trigger.clone()).collect();
+        Some(continuation)
     }
+}
+
+fn has_drop_if(item: &ActiveRun, step: u8) -> bool {
+    let kind = item.trigger.workflow.step(step).map(|step| &step.kind);
+    matches!(kind, Some(StepKind::Batch(batch)) if batch.drop_if.is_some())
 }

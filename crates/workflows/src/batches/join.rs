@@ -70,8 +70,14 @@ impl WorkflowService {
     ) -> Result<Change> {
         let (now, mut change) = (self.now(), Change::default());
         let is_bulk = run.record.value.is_bulk;
-        let new_batch =
-            Batch { id: join.new_batch, step: join.step, closes_at: join.closes_at, is_bulk, items: Vec::new() };
+        let new_batch = Batch {
+            id: join.new_batch,
+            step: join.step,
+            closes_at: join.closes_at,
+            is_bulk,
+            items: Vec::new(),
+            kept_count: None,
+        };
         let mut record = match open_batch {
             Some(mut overdue) if overdue.value.closes_at <= now => {
                 let batch = std::mem::replace(&mut overdue.value, new_batch);
@@ -81,6 +87,8 @@ impl WorkflowService {
             Some(open_batch) => open_batch,
             None => Tracked::new(group_key, new_batch),
         };
+        // A node whose clock is ahead may have begun to close the batch.
+        record.value.kept_count = None;
         // Remove any stale entry with this run's id. An expired trigger with the same idempotency key had the same run
         // ids, and its cancelled or erased run may have left one.
         record.value.items.retain(|(item, _)| *item != run.id());

@@ -7,6 +7,7 @@
 mod actors;
 mod close;
 mod join;
+mod split;
 
 use belfry_core::ports::workflows::Due;
 use belfry_domain::workflow::{BatchId, RunId};
@@ -26,9 +27,12 @@ pub(crate) struct Batch {
     step: u8,
     closes_at: UnixMs,
     is_bulk: bool,
-    /// The runs in the order in which they joined, each with the size of its data. Some may have been cancelled or
-    /// erased since.
+    /// The runs that joined, each with the size of its data. Some may have been cancelled or erased since.
     items: Vec<(RunId, usize)>,
+    /// Set while the batch closes in several turns: how many of the first `items` have passed `drop_if`. Releases before
+    /// 0.3 ignore this field, and evaluate them again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    kept_count: Option<usize>,
 }
 
 impl JsonRecord for Batch {}

@@ -25,7 +25,8 @@ use serde::{Deserialize, Serialize};
 pub use folder::{WorkflowFolder, load_file, read_document};
 pub(crate) use parse::deserialize;
 pub use parse::{
-    MAX_DEFINITION_BYTES, check_classes, check_templates, missing_content_problem, parse_workflow, toml_to_json,
+    MAX_DEFINITION_BYTES, check_classes, check_templates, expression_problems, missing_content_problem, parse_workflow,
+    toml_to_json,
 };
 
 type Result<T> = std::result::Result<T, StoreError>;

@@ -73,6 +73,12 @@ pub fn parse_workflow(name: &str, document: &Value) -> Result<Workflow, Vec<Fiel
     if errors.is_empty() { Ok(workflow) } else { Err(to_problems(&errors)) }
 }
 
+/// Describes the invalid expressions of a stored workflow, which an earlier release may have accepted.
+#[must_use]
+pub fn expression_problems(workflow: &Workflow) -> Vec<String> {
+    check_expressions(workflow).iter().map(ToString::to_string).collect()
+}
+
 fn prefix_step_and_field(problem: FieldProblem, document: &Value) -> FieldProblem {
     let segments: Vec<&str> = problem.pointer.split('/').skip(1).collect();
     let (step, field) = match segments.as_slice() {

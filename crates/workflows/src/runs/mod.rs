@@ -5,6 +5,7 @@ mod decisions;
 mod encoding;
 mod erasure;
 pub(crate) mod events;
+mod preparation;
 mod progress;
 pub(crate) mod record;
 mod runner;

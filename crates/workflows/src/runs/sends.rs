@@ -6,24 +6,24 @@ use std::time::Duration;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
-use belfry_domain::notification::WorkflowOrigin;
+use belfry_domain::notification::{ChannelSkipReason, SkippedChannels};
 use belfry_domain::workflow::{ActionResult, RunError, SendStep, StepKind};
 use belfry_domain::{Lane, NotificationId, UnixMs};
-use belfry_service::accept::Candidate;
-use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::channels::is_missing_address;
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::accept::response::AcceptOutcome;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_service::accept::stored_recipients::StoredRecipients;
 use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
 use belfry_service::request::json::{Node, Value, parse};
+use belfry_templates::RenderErrorKind;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use serde_json::json;
 
+use super::preparation::SendPreparer;
 use super::record::ActiveRun;
 use crate::WorkflowService;
 use crate::records::Result;
@@ -43,7 +43,7 @@ pub(super) struct PendingSend {
 
 impl PendingSend {
     /// Returns the step's name and what it sends.
-    fn send_step(&self) -> Option<(&str, &SendStep)> {
+    pub fn send_step(&self) -> Option<(&str, &SendStep)> {
         let step = self.run.trigger.workflow.step(self.step)?;
         let StepKind::Send(send) = &step.kind else { return None };
         Some((&step.name, send))
@@ -72,14 +72,14 @@ pub(crate) struct StepRequest<'a> {
 
 impl StepRequest<'_> {
     /// Builds the request and passes its JSON to `validate`. If the recipient has an address on only some of the step's
-    /// channels, the request is built again without the others.
+    /// channels, the request is built again without the others, which `validate` also gets.
     pub async fn validate_with<T, F: Future<Output = T>>(
         &self,
-        validate: impl Fn(String) -> F,
+        validate: impl Fn(String, SkippedChannels) -> F,
         problems_of: fn(&T) -> &[FieldProblem],
     ) -> T {
         let all_channels: Vec<&String> = self.send.channels.iter().collect();
-        let validation_result = validate(self.to_json(&all_channels)).await;
+        let validation_result = validate(self.to_json(&all_channels), SkippedChannels::new()).await;
         let unaddressable_indexes: Vec<usize> =
             (problems_of(&validation_result).iter().filter(|problem| is_missing_address(problem)))
                 .filter_map(|problem| problem.pointer.strip_prefix("/channels/")?.parse().ok())
@@ -87,10 +87,12 @@ impl StepRequest<'_> {
         if unaddressable_indexes.is_empty() || unaddressable_indexes.len() == all_channels.len() {
             return validation_result;
         }
-        let usable_channels: Vec<&String> = (all_channels.into_iter().enumerate())
-            .filter_map(|(index, channel)| (!unaddressable_indexes.contains(&index)).then_some(channel))
+        let skipped: SkippedChannels = (unaddressable_indexes.into_iter())
+            .filter_map(|index| Some((self.send.channels.get(index)?.clone(), ChannelSkipReason::NoAddress)))
             .collect();
-        validate(self.to_json(&usable_channels)).await
+        let usable_channels: Vec<&String> =
+            all_channels.into_iter().filter(|channel| !skipped.contains_key(*channel)).collect();
+        validate(self.to_json(&usable_channels), skipped).await
     }
 
     /// Builds the request by concatenating JSON text, because parsing the data could round its numbers.
@@ -160,8 +162,8 @@ impl WorkflowService {
             inputs => inputs?,
         };
         let (mut candidates, mut valid_sends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
-        let prepare =
-            |send: PendingSend| async { (self.prepare_send(&caller, &recipients, &templates, &send).await, send) };
+        let preparer = SendPreparer { intake: &self.deps.intake, caller: &caller, recipients, templates };
+        let prepare = |send: PendingSend| async { (preparer.prepare(&send).await, send) };
         let mut preparations = stream::iter(sends).map(prepare).buffered(MAX_CONCURRENT_RENDERS).enumerate();
         while let Some((index, (candidate, send))) = preparations.next().await {
             // Yield regularly: preparing all these sends takes as long as serving many API requests, and sockets may
@@ -197,7 +199,7 @@ impl WorkflowService {
         Ok((runs, lanes))
     }
 
-    async fn load_send_inputs(
+    pub(super) async fn load_send_inputs(
         &self,
         caller: &Caller,
         sends: &[PendingSend],
@@ -231,33 +233,6 @@ impl WorkflowService {
     ) -> Result<LoadedTemplates> {
         template_names.remove("");
         self.deps.intake.load_templates(&caller.owner(), template_names).await
-    }
-
-    /// Builds and validates the step's notification request. Returns `None` if the step is not a `send` step.
-    async fn prepare_send(
-        &self,
-        caller: &Caller,
-        recipients: &StoredRecipients,
-        templates: &LoadedTemplates,
-        pending: &PendingSend,
-    ) -> Option<Candidate> {
-        let (run, content) = (&pending.run, &pending.run.trigger.content);
-        let (step_name, send) = pending.send_step()?;
-        let request = StepRequest {
-            content,
-            send,
-            to: json!({ "recipient": run.recipient() }).to_string(),
-            items: send.follows_batch.then(|| (items_json(run.sources()), run.sources().len())),
-        };
-        let brands: LoadedBrands = content.brand.clone().into_iter().collect();
-        let context = RequestContext { caller, recipients, brands: &brands, templates };
-        let origin =
-            &WorkflowOrigin { name: run.trigger.state.workflow.clone(), run: run.id(), step: step_name.to_owned() };
-        let traceparent = content.traceparent.as_deref();
-        let prepare = |json: String| async move {
-            self.deps.intake.prepare_step(pending.id, origin, context, traceparent, &parse_step_request(&json)).await
-        };
-        Some(request.validate_with(prepare, Candidate::problems).await)
     }
 
     /// Records the result of a step whose notification id is already taken by a different request. Usually this step
@@ -323,8 +298,10 @@ fn refusal_result(problems: &[FieldProblem]) -> ActionResult {
     };
     ActionResult::Failed(match problem.pointer.as_str() {
         "/class" => RunError::UnknownClass,
-        "/template" if !problem.timed_out => RunError::UnknownTemplate,
-        pointer if problem.timed_out || pointer.starts_with("/data") => RunError::RenderFailed,
+        _ if problem.render_error == Some(RenderErrorKind::UnknownTemplate) => RunError::UnknownTemplate,
+        pointer if problem.timed_out || problem.render_error.is_some() || pointer.starts_with("/data") => {
+            RunError::RenderFailed
+        }
         _ => RunError::Refused,
     })
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use belfry_core::ports::deliveries::Owner;
+use belfry_domain::notification::SkippedChannels;
 use belfry_domain::workflow::{RunId, RunState, StepExplanation, StepOutcome, TriggerId, Workflow, explain_run};
 use belfry_domain::{Key, NotificationId, UnixMs};
 
@@ -29,6 +30,8 @@ pub struct RunView {
     pub merged_into: Option<RunId>,
     /// For a run that continues a batch, the runs that were merged into it, oldest first.
     pub items: Vec<RunId>,
+    /// By step. Only [`WorkflowService::get_run`] loads them, from the notifications that are still on record.
+    pub skipped_channels: BTreeMap<u8, SkippedChannels>,
 }
 
 impl RunView {
@@ -44,13 +47,20 @@ impl RunView {
             ended_at: run.ended_at(),
             merged_into: run.merged_into(),
             items: run.items.iter().map(|trigger| RunId::new(*trigger, &run.recipient)).collect(),
+            skipped_channels: BTreeMap::new(),
         }
     }
 
     /// Describes each step in a sentence.
     #[must_use]
     pub fn explain(&self, format_time: &dyn Fn(UnixMs) -> String) -> Vec<StepExplanation> {
-        explain_run(&self.workflow, &self.state, format_time)
+        let mut steps = explain_run(&self.workflow, &self.state, format_time);
+        for step in &mut steps {
+            for (channel, reason) in self.skipped_channels.get(&step.step).into_iter().flatten() {
+                step.sentence += &format!("; not sent by {channel}: {}", reason.description());
+            }
+        }
+        steps
     }
 
     /// Returns the notifications that the run has sent, each with the index of its step.
@@ -82,7 +92,16 @@ impl WorkflowService {
     pub async fn get_run(&self, owner: &Owner, id: RunId) -> Result<Option<RunView>> {
         let Some(mut run) = self.load_runs(owner, vec![id.0]).await?.pop() else { return Ok(None) };
         self.refresh_progress(&mut run).await?;
-        Ok(Some(RunView::new(&run)))
+        let mut view = RunView::new(&run);
+        for (step, id) in view.notifications() {
+            if view.workflow.sends().any(|(index, send)| index == step && send.channels.len() > 1)
+                && let Some(record) = self.deps.intake.deps().deliveries.read(owner, id).await?
+                && let Some(origin) = record.notification.workflow
+            {
+                view.skipped_channels.insert(step, origin.skipped_channels);
+            }
+        }
+        Ok(Some(view))
     }
 
     /// Lists a trigger's runs in the order of their ids, including runs that continue a batch whose last item came from

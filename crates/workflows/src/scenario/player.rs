@@ -302,6 +302,7 @@ impl<'a> Player<'a> {
             self.runs[run_index].state.leave_batch(decision, self.now);
             included_indexes.extend((decision == ItemDecision::Keep).then_some(run_index));
         }
+        included_indexes.sort_by_key(|run_index| self.runs[*run_index].state.started_at);
         let Some(last_item) = included_indexes.last().map(|run_index| &self.runs[*run_index]) else { return };
         let continuation = Run {
             id: RunId::from_batch(id),

@@ -1,10 +1,10 @@
 //! The result of playing a scenario.
 
-use belfry_domain::UnixMs;
 use belfry_domain::workflow::{RunId, RunState, SendStep};
+use belfry_domain::{ChannelKind, UnixMs};
 use belfry_service::request::instant::rfc3339;
-use belfry_templates::TemplateCatalog;
-use belfry_templates::preview::{PreviewError, PreviewOptions, preview};
+use belfry_templates::preview::{PreviewError, PreviewOptions, preview_on};
+use belfry_templates::{RenderErrorKind, TemplateCatalog};
 use serde_json::Value;
 
 use super::format::ExpectedMessage;
@@ -33,7 +33,7 @@ pub struct PlayedMessage {
     pub count: Option<usize>,
     /// The template data.
     pub data: Value,
-    /// The message on each of the template's channels, once [`Report::render`] has run.
+    /// The message on each of the step's channels, once [`Report::render`] has run.
     pub rendered: Option<String>,
 }
 
@@ -49,8 +49,8 @@ pub struct PlayedRun {
 
 impl Report {
     /// Renders each message. A template missing from `catalog` gives a note, not a problem, because it may be a stored
-    /// template.
-    pub fn render(&mut self, catalog: &TemplateCatalog) {
+    /// template. `class_channels` gives the channels of a step that names none.
+    pub fn render(&mut self, catalog: &TemplateCatalog, class_channels: impl Fn(&str) -> Vec<ChannelKind>) {
         for message in &mut self.messages {
             let options = PreviewOptions {
                 locale: message.locale.clone(),
@@ -58,10 +58,16 @@ impl Report {
                 data: serde_json::value::to_raw_value(&message.data).ok(),
             };
             let step = &message.step;
-            match preview(catalog, &message.send.template, &options, None) {
+            let send = &message.send;
+            let channels = if send.channels.is_empty() { class_channels(&send.class) } else { send.channel_kinds() };
+            match preview_on(catalog, &send.template, &channels, &options, None) {
                 Ok(preview) => {
                     for problem in &preview.problems {
-                        push_unique(&mut self.problems, format!("step `{step}` does not render: {problem}"));
+                        if problem.kind == RenderErrorKind::TooLarge && message.count > Some(1) {
+                            push_unique(&mut self.notes, format!("step `{step}` would split its batch: {problem}"));
+                        } else {
+                            push_unique(&mut self.problems, format!("step `{step}` does not render: {problem}"));
+                        }
                     }
                     message.rendered = Some(preview.terminal_output);
                 }

@@ -1,7 +1,7 @@
 use std::path::{Path, PathBuf};
 
-use belfry_domain::UnixMs;
 use belfry_domain::workflow::{RunEnd, Workflow, explain_run};
+use belfry_domain::{ChannelKind, UnixMs};
 use belfry_templates::TemplateCatalog;
 use serde_json::{Value, json};
 
@@ -45,7 +45,7 @@ fn the_examples_render_and_send_what_their_scenarios_expect() {
         let scenario = Scenario::parse(&read_document(&path, MAX_SCENARIO_BYTES).unwrap()).unwrap();
         assert!(scenario.expected.as_ref().is_some_and(|expected| !expected.is_empty()));
         let mut report = play(workflow, &scenario).unwrap();
-        report.render(&catalog);
+        report.render(&catalog, |_| ChannelKind::ALL.to_vec());
         assert_eq!(report.problems, Vec::<String>::new(), "{}", workflow.name);
         assert!(report.messages.iter().all(|message| message.rendered.is_some()), "{:?}", report.notes);
     }
@@ -127,4 +127,35 @@ fn scenario_errors_name_the_event() {
         let problem = Scenario::parse(&json!({"events": [event]})).unwrap_err();
         assert!(problem.contains(expected), "{problem}");
     }
+}
+
+#[test]
+fn only_the_channels_of_a_step_are_rendered() {
+    let catalog = TemplateCatalog::built_in().unwrap();
+    let mut event = trigger("0s", "a");
+    event["trigger"]["data"]["title"] = json!("a".repeat(2_000));
+    for (channels, problem_count) in [(json!(["email"]), 0), (json!(["sms"]), 1), (Value::Null, 0)] {
+        let mut steps = steps_with_batch(&json!({"window": "1m"}));
+        steps[2]["send"] = json!({"template": "digest", "channels": channels});
+        let (_, mut report) = play_json(&steps, &json!({"events": [event]}));
+        report.render(&catalog, |_| vec![ChannelKind::Email]);
+        assert_eq!(report.problems.len(), problem_count, "{channels}: {:?}", report.problems);
+    }
+}
+
+#[test]
+fn each_of_two_conditional_batches_drops_what_was_seen() {
+    let batch = |window: &str| json!({"window": window, "drop_if": "steps.in_app.seen"});
+    let steps = json!([
+        {"name": "in_app", "send": {"template": "t"}},
+        {"name": "daily", "if": "data.id in 'ab'", "batch": batch("1d")},
+        {"name": "weekly", "if": "data.id in 'cd'", "batch": batch("7d")},
+        {"name": "mail", "send": {"template": "t"}},
+    ]);
+    let mut events = ["a", "b", "c", "d"].map(|key| trigger("0s", key)).to_vec();
+    let seen = |key: &str| json!({"at": "1m", "seen": {"recipient": "ann", "step": "in_app", "trigger": key}});
+    events.extend(["a", "c"].map(seen));
+    let (_, mut report) = play_json(&steps, &json!({"events": events}));
+    report.messages.retain(|message| message.step == "mail");
+    assert_eq!(item_ids(&report), ["b", "d"]);
 }

@@ -56,7 +56,7 @@ impl WorkflowService {
 
     async fn validate_step(&self, context: RequestContext<'_>, request: &StepRequest<'_>) -> Vec<FieldProblem> {
         let validate =
-            |json: String| async move { self.deps.intake.validate(context, &parse_step_request(&json)).await };
+            |json: String, _| async move { self.deps.intake.validate(context, &parse_step_request(&json)).await };
         request.validate_with(validate, Vec::as_slice).await
     }
 }

@@ -80,3 +80,32 @@ async fn a_cancelled_item_is_not_sent_and_does_not_count_towards_max_items() {
     harness.advance_time(10 * MINUTE).await;
     assert_eq!(harness.batch_titles().await, [["b", "c"]]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn items_are_sent_oldest_first_whenever_they_joined() {
+    let wait = json!({"name": "wait", "if": "data.title == 'a'", "delay": "1m"});
+    let [_, _, mail] = comment_steps(100);
+    let harness = Harness::new(&[wait, json!({"name": "all", "batch": {"window": "10m"}}), mail]).await;
+    harness.start("a", &comment("a", "7")).await;
+    harness.start("b", &comment("b", "7")).await;
+    harness.advance_time(MINUTE).await;
+    harness.advance_time(10 * MINUTE).await;
+    assert_eq!(harness.batch_titles().await, [["a", "b"]]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_large_batch_closes_in_turns_that_keep_their_decisions() {
+    let drop_if = "data.title == '0' or recipient.attributes.muted";
+    let batch = json!({"name": "all", "batch": {"window": "10m", "max_items": 200, "drop_if": drop_if}});
+    let harness = Harness::new(&[batch, send("in_app", "inbox", "digest")]).await;
+    let titles = Vec::from_iter((0..130).map(|number| number.to_string()));
+    for title in &titles {
+        harness.start(title, &comment(title, "7")).await;
+    }
+    let between_turns = async {
+        harness.put_profile("ann", &[("muted", "yes")]).await;
+        harness.cancel(&json!({"cancel_key": "1"})).await;
+    };
+    harness.records.stall.interrupt(harness.advance_time(10 * MINUTE), 1, between_turns).await.unwrap();
+    assert_eq!(harness.batch_titles().await, [&titles[2..128]]);
+}

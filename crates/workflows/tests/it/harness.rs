@@ -213,6 +213,10 @@ pub fn counts(entries: &[(&str, u64)]) -> BTreeMap<String, u64> {
 impl Harness {
     /// Creates a service whose workflow has these steps. The recipient `ann` has an email address.
     pub async fn new(steps: &[Value]) -> Self {
+        Self::with_templates(steps, TemplateCatalog::built_in().unwrap()).await
+    }
+
+    pub async fn with_templates(steps: &[Value], templates: TemplateCatalog) -> Self {
         let clock = Arc::new(VirtualClock(tokio::time::Instant::now()));
         let (store, telemetry_spy, policy) = (
             SqliteStore::in_memory(clock.clone()),
@@ -224,7 +228,7 @@ impl Harness {
         let intake_deps = IntakeDeps {
             vault: vault.clone(),
             deliveries: store.clone(),
-            content_check: Arc::new(TemplateCatalog::built_in().unwrap()),
+            content_check: Arc::new(templates),
             recipients: store.clone(),
             suppressions: store.clone(),
             preferences: store.clone(),

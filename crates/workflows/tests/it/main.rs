@@ -4,6 +4,7 @@
 
 mod batches;
 mod cancellation;
+mod channels;
 mod crashes;
 mod erasure;
 mod events;

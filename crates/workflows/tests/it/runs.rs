@@ -115,15 +115,16 @@ async fn a_throttle_limits_the_number_of_runs_per_window() {
 #[tokio::test(start_paused = true)]
 async fn a_failed_run_is_listed_and_a_redrive_repeats_only_its_failed_step() {
     let harness =
-        Harness::new(&[send("in_app", "inbox", "welcome"), mail_if("recipient.attributes.plan | length > 0")]).await;
-    harness.put_profile("bob", &[("plan", "pro")]).await;
+        Harness::new(&[send("in_app", "inbox", "welcome"), mail_if("(recipient.attributes.seats or 'unknown') > 0")])
+            .await;
+    harness.put_profile("bob", &[("seats", "1")]).await;
     let id = harness.start("k", &to(&["ann", "bob"])).await;
     assert_eq!(harness.status(id).await.runs, counts(&[("completed", 1), ("failed", 1)]));
     let failed_runs = harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
     assert_eq!(Vec::from_iter(failed_runs.iter().map(|run| run.id)), [RunId::new(id, "ann")]);
     assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["mail"].failed, 1);
 
-    harness.put_profile("ann", &[("plan", "team")]).await;
+    harness.put_profile("ann", &[("seats", "5")]).await;
     assert_eq!(harness.service.redrive_run(&owner(), failed_runs[0].id).await.unwrap(), FailedRunOutcome::Done);
     harness.advance_time(Duration::ZERO).await;
     assert_eq!(

@@ -48,6 +48,9 @@
     {@render fact("Group", group && nameOf(names, group), linkWithQuery("activity", { group }))}
     {@render fact("Scope", notification.scope)}
     {#if workflow}{@render fact("Workflow", `${workflow.name}, step ${workflow.step}`, link("run", workflow.run))}{/if}
+    {#each Object.entries(workflow?.skipped_channels ?? {}) as [channel, reason] (channel)}
+      {@render fact("Not sent by", `${channel}: ${reason.replaceAll("_", " ")}`)}
+    {/each}
     {@render fact("Event", notification.event_id)}
     {@render fact("Trace", notification.traceparent)}
     {#each notification.gathered ?? [] as item, index (index)}

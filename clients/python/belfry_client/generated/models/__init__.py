@@ -217,6 +217,7 @@ from .scheduled_summary import ScheduledSummary
 from .search import Search
 from .seen import Seen
 from .sending_step import SendingStep
+from .sending_step_skipped_channels import SendingStepSkippedChannels
 from .sent_alternative import SentAlternative
 from .sent_attachment import SentAttachment
 from .skipped_recipients import SkippedRecipients
@@ -492,6 +493,7 @@ __all__ = (
     "Search",
     "Seen",
     "SendingStep",
+    "SendingStepSkippedChannels",
     "SentAlternative",
     "SentAttachment",
     "SkippedRecipients",

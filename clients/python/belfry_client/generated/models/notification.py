@@ -40,8 +40,8 @@ class Notification:
         collapse (str | Unset):
         digest (str | Unset): The caller's digest key. Notifications with the same key are batched together.
         display_state (str | Unset): `in_digest` if `state` is `cancelled` because the notification was merged into a
-            digest. Show it to people
-            instead of `state`.
+            digest; `accepted` or
+            `delivered` if `state` is `suppressed` but another delivery was sent. Show it to people instead of `state`.
         event_id (str | Unset): The id of the event that the notification was created from.
         gathered (list[str] | Unset): For a digest: the notifications that it contains, oldest first.
         group (str | Unset):

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
@@ -26,6 +26,8 @@ class WorkflowView:
         origin (str): Where a version comes from: the API, the server's workflows folder, an earlier version, or a dry
             run.
         version (str): A hash of the definition.
+        problems (list[str] | Unset): Invalid expressions that an earlier release accepted, each with its step. Store a
+            corrected definition.
         updated_at (datetime.datetime | Unset): When a stored workflow last changed.
         updated_by (str | Unset): The API key or dashboard user that changed it.
     """
@@ -36,6 +38,7 @@ class WorkflowView:
     version: str
     updated_at: datetime.datetime | Unset = UNSET
     updated_by: str | Unset = UNSET
+    problems: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -46,6 +49,10 @@ class WorkflowView:
         origin = self.origin
 
         version = self.version
+
+        problems: list[str] | Unset = UNSET
+        if not isinstance(self.problems, Unset):
+            problems = self.problems
 
         updated_at: str | Unset = UNSET
         if not isinstance(self.updated_at, Unset):
@@ -63,6 +70,8 @@ class WorkflowView:
                 "version": version,
             }
         )
+        if problems is not UNSET:
+            field_dict["problems"] = problems
         if updated_at is not UNSET:
             field_dict["updated_at"] = updated_at
         if updated_by is not UNSET:
@@ -83,6 +92,8 @@ class WorkflowView:
 
         version = d.pop("version")
 
+        problems = cast(list[str], d.pop("problems", UNSET))
+
         _updated_at = d.pop("updated_at", UNSET)
         updated_at: datetime.datetime | Unset
         if isinstance(_updated_at, Unset):
@@ -97,6 +108,7 @@ class WorkflowView:
             name=name,
             origin=origin,
             version=version,
+            problems=problems,
             updated_at=updated_at,
             updated_by=updated_by,
         )

@@ -20,6 +20,13 @@ fn delays_follow_the_recipients_clock_through_daylight_saving_time() {
         (json!({"local_time": "0 9 * * mon-fri"}), "2026-03-27T12:00", "2026-03-30T07:00"),
         (json!({"until": "{{2026-07-01T09:00:00}}", "before": "1h"}), "2026-01-05T08:00", "2026-07-01T06:00"),
         (json!({"until": "{{2026-07-01T09:00:00-04:00}}", "after": "1h"}), "2026-01-05T08:00", "2026-07-01T14:00"),
+        (json!({"until": "{{2026-07-01}}"}), "2026-01-05T08:00", "2026-06-30T22:00"),
+        (json!({"until": "{{2026-07-01T09:00}}"}), "2026-01-05T08:00", "2026-07-01T07:00"),
+        (json!({"until": "{{2026-07-01 09:00}}"}), "2026-01-05T08:00", "2026-07-01T07:00"),
+        (json!({"until": "{{2026-07-01T09:00Z}}"}), "2026-01-05T08:00", "2026-07-01T09:00"),
+        (json!({"until": "{{1782896400}}"}), "2026-01-05T08:00", "2026-07-01T09:00"),
+        (json!({"until": "{{1782896400.25}}"}), "2026-01-05T08:00", "2026-07-01T09:00"),
+        (json!({"until": "{{1782896400000}}"}), "2026-01-05T08:00", "2026-07-01T09:00"),
     ] {
         let workflow = workflow(&[json!({"name": "wait", "delay": delay}), send("mail")]);
         let action = first_action(&workflow, &RunFacts { zone: Some("Europe/Stockholm"), ..facts() }, utc(now));
@@ -36,10 +43,9 @@ fn a_delay_until_a_past_time_does_not_wait_and_one_too_far_ahead_fails() {
         NextAction::Send(_)
     ));
     let invalid_time_failure = NextAction::End(RunEnd::Failed(RunError::InvalidTime));
-    assert_eq!(
-        first_action(&workflow_delayed_until("{{2030-01-01T00:00:00Z}}"), &facts(), START),
-        invalid_time_failure
-    );
+    for time in ["{{2030-01-01T00:00:00Z}}", "{{3600}}", "{{2026-02-30}}", "{{2026-07-01T09:00[Asia/Tokyo]}}"] {
+        assert_eq!(first_action(&workflow_delayed_until(time), &facts(), START), invalid_time_failure, "{time}");
+    }
 }
 
 #[test]

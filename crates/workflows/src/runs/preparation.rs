@@ -1,0 +1,115 @@
+//! Prepares the notification of a `send` step. A channel that cannot be used is left out, and the notification records
+//! why.
+
+use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
+use belfry_domain::workflow::SendStep;
+use belfry_service::accept::brands::LoadedBrands;
+use belfry_service::accept::channels::is_missing_address;
+use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_service::accept::templates::LoadedTemplates;
+use belfry_service::accept::{Candidate, Intake};
+use belfry_service::request::caller::Caller;
+use belfry_service::request::fields::FieldProblem;
+use belfry_templates::RenderErrorKind;
+use serde_json::json;
+
+use super::record::ActiveRun;
+use super::sends::{PendingSend, StepRequest, items_json, parse_step_request};
+use crate::WorkflowService;
+use crate::records::Result;
+
+pub(super) struct SendPreparer<'a> {
+    pub intake: &'a Intake,
+    pub caller: &'a Caller,
+    pub recipients: StoredRecipients,
+    pub templates: LoadedTemplates,
+}
+
+impl SendPreparer<'_> {
+    /// Builds and validates the step's notification. Returns `None` if the step is not a `send` step.
+    pub async fn prepare(&self, pending: &PendingSend) -> Option<Candidate> {
+        let (_, send) = pending.send_step()?;
+        let candidate = self.prepare_on(pending, &send.channels, &SkippedChannels::new()).await?;
+        if send.channels.len() < 2
+            || !candidate.problems().iter().any(|problem| skip_reason(problem).is_some())
+            || self.intake.should_await_rollout(candidate.problems()).await
+        {
+            return Some(candidate);
+        }
+        // A problem does not name its channel, so try each channel alone.
+        let mut skipped = SkippedChannels::new();
+        let mut usable_channels = Vec::new();
+        for channel in &send.channels {
+            let alone = self.prepare_on(pending, std::slice::from_ref(channel), &skipped).await?;
+            match alone.problems().first().map(skip_reason) {
+                None => usable_channels.push(channel.clone()),
+                Some(Some(reason)) => skipped.extend([(channel.clone(), reason)]),
+                Some(None) => return Some(alone),
+            }
+        }
+        if usable_channels.is_empty() {
+            return Some(candidate);
+        }
+        self.prepare_on(pending, &usable_channels, &skipped).await
+    }
+
+    /// Prepares the notification for those of `channels` on which the recipient has an address.
+    async fn prepare_on(
+        &self,
+        pending: &PendingSend,
+        channels: &[String],
+        skipped: &SkippedChannels,
+    ) -> Option<Candidate> {
+        let run = &pending.run;
+        let content = &run.trigger.content;
+        let (step_name, send) = pending.send_step()?;
+        let request = StepRequest {
+            content,
+            send: &SendStep { channels: channels.to_vec(), ..send.clone() },
+            to: json!({ "recipient": run.recipient() }).to_string(),
+            items: send.follows_batch.then(|| (items_json(run.sources()), run.sources().len())),
+        };
+        let brands: LoadedBrands = content.brand.clone().into_iter().collect();
+        let context = RequestContext {
+            caller: self.caller,
+            recipients: &self.recipients,
+            brands: &brands,
+            templates: &self.templates,
+        };
+        let traceparent = content.traceparent.as_deref();
+        let prepare = |json: String, mut skipped_channels: SkippedChannels| async move {
+            skipped_channels.extend(skipped.clone());
+            let name = run.trigger.state.workflow.clone();
+            let origin = WorkflowOrigin { name, run: run.id(), step: step_name.to_owned(), skipped_channels };
+            self.intake.prepare_step(pending.id, &origin, context, traceparent, &parse_step_request(&json)).await
+        };
+        Some(request.validate_with(prepare, Candidate::problems).await)
+    }
+}
+
+impl WorkflowService {
+    /// Whether the message that `run` would send at `step` exceeds a limit of one of its channels or providers.
+    pub(crate) async fn is_message_too_large(&self, run: ActiveRun, step: u8) -> Result<bool> {
+        let caller = run.trigger.caller();
+        // The notification is never accepted, so any id will do.
+        let pending = PendingSend { id: run.id().notification_id(""), run, step };
+        let Some((_, send)) = pending.send_step() else { return Ok(false) };
+        let (recipients, templates) = self.load_send_inputs(&caller, std::slice::from_ref(&pending)).await?;
+        let preparer = SendPreparer { intake: &self.deps.intake, caller: &caller, recipients, templates };
+        let candidate = preparer.prepare_on(&pending, &send.channels, &SkippedChannels::new()).await;
+        let mut reasons = candidate.iter().flat_map(Candidate::problems).filter_map(skip_reason);
+        Ok(reasons.any(|reason| matches!(reason, ChannelSkipReason::TooLarge | ChannelSkipReason::Unsupported)))
+    }
+}
+
+/// Returns `None` if the problem concerns the whole notification, or if a retry may succeed.
+fn skip_reason(problem: &FieldProblem) -> Option<ChannelSkipReason> {
+    match problem.render_error {
+        _ if problem.timed_out => None,
+        Some(RenderErrorKind::UnknownTemplate | RenderErrorKind::UnknownVersion) => None,
+        Some(RenderErrorKind::TooLarge | RenderErrorKind::LimitExceeded) => Some(ChannelSkipReason::TooLarge),
+        Some(_) => Some(ChannelSkipReason::RenderFailed),
+        None if is_missing_address(problem) => Some(ChannelSkipReason::NoAddress),
+        None => matches!(problem.pointer.as_str(), "/template" | "/content").then_some(ChannelSkipReason::Unsupported),
+    }
+}

@@ -1,0 +1,101 @@
+//! Steps whose message cannot be sent as it is on one of their channels.
+
+use std::sync::atomic::Ordering;
+
+use belfry_core::ports::deliveries::DeliveryStore as _;
+use belfry_domain::delivery::StateName;
+use belfry_domain::notification::NotificationRecord;
+use belfry_domain::workflow::{RunEnd, RunError};
+use belfry_domain::{ChannelKind, State};
+use belfry_templates::TemplateCatalog;
+use serde_json::{Value, json};
+
+use crate::batches::comment;
+use crate::harness::{Harness, MINUTE, owner, send, to};
+
+const TITLES: &str = "{% for item in items %}{{ item.data.title }} {% endfor %}";
+
+fn send_on_both(template: &str) -> Value {
+    json!({"name": "tell", "send": {"channels": ["inbox", "email"], "template": template}})
+}
+
+/// Opens a batch of four titles, of which an inbox message holds two. `inbox_body` is part of the template `list`.
+async fn open_batch(step: Value, inbox_body: &str) -> (Harness, [String; 4]) {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = dir.path().join("list");
+    std::fs::create_dir(&folder).unwrap();
+    for (file, text) in [
+        ("meta.toml", "description = 'Titles'\nchannels = ['email', 'inbox']\nlocale = 'en'"),
+        ("subject.txt", "Updates"),
+        ("text.txt", TITLES),
+        ("push.json", &json!({"title": "Updates", "body": inbox_body}).to_string()),
+    ] {
+        std::fs::write(folder.join(file), text).unwrap();
+    }
+    let steps = [json!({"name": "all", "batch": {"window": "1m"}}), step];
+    let harness = Harness::with_templates(&steps, TemplateCatalog::load(dir.path()).unwrap()).await;
+    let titles = ["a", "b", "c", "d"].map(|letter| letter.repeat(1_500));
+    for title in &titles {
+        let mut body = comment(title, "7");
+        body["cancel_key"] = json!("all");
+        harness.start(&title[..1], &body).await;
+    }
+    (harness, titles)
+}
+
+async fn first_record(harness: &Harness) -> NotificationRecord {
+    harness.store.read(&owner(), harness.accepted_ids()[0]).await.unwrap().unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_that_outgrows_a_channel_is_split_whichever_commit_fails() {
+    for (commit, is_applied) in [(1, false), (1, true), (2, false), (2, true), (3, false), (3, true)] {
+        let (harness, titles) = open_batch(send_on_both("list"), TITLES).await;
+        let commit = harness.records.commit_count.load(Ordering::SeqCst) + commit;
+        *harness.records.failure.lock().unwrap() = Some((commit, is_applied));
+        harness.advance_time(MINUTE).await;
+        harness.advance_time(MINUTE).await;
+        let mut parts = harness.batch_titles().await;
+        parts.sort();
+        assert_eq!(parts, [&titles[..2], &titles[2..]]);
+        assert_eq!(first_record(&harness).await.channels(), [ChannelKind::Inbox, ChannelKind::Email]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_channel_that_does_not_render_is_left_out_and_fails_the_step_only_if_it_is_alone() {
+    let body = "{% if count > 1 %}{{ count // 0 }}{% endif %}Hello";
+    let (harness, titles) = open_batch(send_on_both("list"), body).await;
+    harness.advance_time(MINUTE).await;
+    assert_eq!(harness.batch_titles().await, [titles]);
+    let record = first_record(&harness).await;
+    assert_eq!(record.channels(), [ChannelKind::Email]);
+    assert_eq!(json!(record.notification.workflow.unwrap().skipped_channels), json!({"inbox": "render_failed"}));
+
+    let (harness, _) = open_batch(send("tell", "inbox", "list"), body).await;
+    harness.advance_time(MINUTE).await;
+    let failed_runs = harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
+    assert_eq!(failed_runs[0].state.end(), Some(RunEnd::Failed(RunError::RenderFailed)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_names_the_channel_for_which_there_was_no_address() {
+    let harness = Harness::new(&[send_on_both("welcome")]).await;
+    let id = harness.start("k", &to(&["ann", "bob"])).await;
+    for (recipient, remark) in [("ann", ""), ("bob", "; not sent by email: the recipient has no address for it")] {
+        let steps = harness.run(id, recipient).await.explain(&|_| "10:00".to_owned());
+        assert_eq!(steps[0].sentence, format!("tell accepted at 10:00{remark}"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_suppressed_email_does_not_hide_that_the_inbox_was_reached() {
+    let harness = Harness::new(&[send_on_both("welcome")]).await;
+    harness.start("k", &to(&["ann"])).await;
+    let mut record = first_record(&harness).await;
+    record.deliveries[1].state = State::Suppressed;
+    for (inbox_state, expected) in [(State::Delivered, Some(StateName::Delivered)), (State::Suppressed, None)] {
+        record.deliveries[0].state = inbox_state;
+        assert_eq!(record.state_despite_suppression(), expected);
+    }
+}
