@@ -3,9 +3,10 @@
 
 use std::cmp::Ordering;
 
-use minijinja::value::{Value, ValueKind};
-use minijinja::{Environment, Error, State, tests};
+use minijinja::value::{Kwargs, Value, ValueKind};
+use minijinja::{Environment, Error, State, filters, tests};
 
+use crate::keyed_items::{ATTRIBUTE_OPTION, KeyedItems};
 use crate::language::variable_error;
 use crate::strict_filters::ensure_defined;
 use crate::value::ExactNumber;
@@ -33,7 +34,7 @@ struct Operand<'a> {
     name: &'a str,
 }
 
-/// Registers the filter and the tests. A null whose name starts with `optional_prefix` is neither less nor greater
+/// Registers the filters and the tests. A null whose name starts with `optional_prefix` is neither less nor greater
 /// than anything; ordering any other null is an error.
 pub fn register(env: &mut Environment<'static>, optional_prefix: Option<&'static str>) {
     env.add_filter(COMPARE_FILTER, move |state: &State, chain: Value, names: &str| {
@@ -48,6 +49,23 @@ pub fn register(env: &mut Environment<'static>, optional_prefix: Option<&'static
         }
         Ok::<_, Error>(true)
     });
+    env.add_filter("sort", |state: &State, list: Value, options: Kwargs| {
+        let Some((entries, options)) = with_numeric_keys(state, &list, &options)? else {
+            return filters::sort(state, list, options);
+        };
+        let sorted = filters::sort(state, entries, options)?;
+        sorted.try_iter()?.map(|entry| entry.get_item_by_index(0)).collect::<Result<Vec<_>, _>>().map(Value::from)
+    });
+    for (name, filter) in
+        [("min", filters::min as fn(&State, Value, Kwargs) -> Result<Value, Error>), ("max", filters::max)]
+    {
+        env.add_filter(name, move |state: &State, list: Value, options: Kwargs| {
+            match with_numeric_keys(state, &list, &options)? {
+                Some((entries, options)) => filter(state, entries, options)?.get_item_by_index(0),
+                None => filter(state, list, options),
+            }
+        });
+    }
     for (operator, names) in COMPARISON_TESTS {
         for name in names {
             // `selectattr` passes over the items that lack the attribute.
@@ -56,6 +74,14 @@ pub fn register(env: &mut Environment<'static>, optional_prefix: Option<&'static
             });
         }
     }
+}
+
+/// Returns a list filter's arguments with numeric text as numbers, or `None` if no key needs that.
+fn with_numeric_keys(state: &State, list: &Value, options: &Kwargs) -> Result<Option<(Value, Kwargs)>, Error> {
+    KeyedItems::new(state, list, options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?)?
+        .filter(|items| items.keys().any(|key| !key.is_number() && to_number(key).is_some()))
+        .map(|items| items.to_arguments(options, |key| Ok(to_number(key).unwrap_or_else(|| key.clone()))))
+        .transpose()
 }
 
 fn compare(
@@ -87,7 +113,16 @@ fn compare(
 /// Two texts are equal only as text, because ids such as `007` and `7` differ.
 fn equals(left: &Value, right: &Value) -> bool {
     let are_texts = left.as_str().is_some() && right.as_str().is_some();
-    left == right || (!are_texts && to_number(left).is_some_and(|number| Some(number) == to_number(right)))
+    let parse = |value: &Value| to_number(value).or_else(|| to_boolean(value).map(Value::from));
+    left == right || (!are_texts && parse(left).is_some_and(|parsed| Some(parsed) == parse(right)))
+}
+
+/// Returns a boolean, or the text `true` or `false` in any case, as a boolean.
+pub fn to_boolean(value: &Value) -> Option<bool> {
+    let Some(text) = value.as_str() else { return (value.kind() == ValueKind::Bool).then(|| value.is_true()) };
+    [("true", true), ("false", false)]
+        .into_iter()
+        .find_map(|(word, flag)| text.eq_ignore_ascii_case(word).then_some(flag))
 }
 
 fn contains(state: &State, container: &Value, item: &Value) -> Result<bool, Error> {

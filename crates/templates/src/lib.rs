@@ -19,6 +19,7 @@ mod folder;
 mod grammar;
 pub mod inputs;
 pub mod json;
+mod keyed_items;
 pub mod language;
 mod large_data;
 pub mod lint;

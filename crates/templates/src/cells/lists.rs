@@ -7,9 +7,7 @@ use minijinja::{Environment, Error, State, filters};
 
 use super::BoundCells;
 use super::operators::{CONDITION_FILTER, compare_order, input_conversion, to_number, typed_value};
-use crate::strict_filters::ensure_defined;
-
-const ATTRIBUTE_OPTION: &str = "attribute";
+use crate::keyed_items::{ATTRIBUTE_OPTION, KeyedItems};
 
 type Arguments = Rest<ValueOrKwargs>;
 
@@ -44,68 +42,15 @@ fn test_or_default(test: Option<String>) -> Cow<'static, str> {
     test.map_or(Cow::Borrowed(CONDITION_FILTER), Cow::Owned)
 }
 
-/// The items of a list, each with the keys that it is sorted or summed by: the item itself, or some of its attributes.
-struct KeyedItems(Vec<(Value, Vec<Value>)>);
-
-impl KeyedItems {
-    /// Extracts each item's keys, or returns `None` if no key is a cell. `paths` is a filter's `attribute` argument.
-    fn new(state: &State, list: &Value, paths: Option<&str>) -> Result<Option<Self>, Error> {
-        ensure_defined(state, list)?;
-        if !matches!(list.kind(), ValueKind::Seq | ValueKind::Iterable) {
-            return Ok(None);
-        }
-        let (cells, mut items) = (BoundCells::from_state(state)?, Vec::new());
-        for item in list.try_iter()? {
-            let keys: Vec<Value> = match paths {
-                Some(paths) => paths.split(',').map(|path| value_at_path(&item, path.trim())).collect(),
-                None => vec![item.clone()],
-            };
-            state.consume_fuel(keys.len() as u64)?;
-            items.push((item, keys));
-        }
-        let keyed_items = Self(items);
-        let has_cell = keyed_items.keys().any(|key| cells.find(key).is_some());
-        Ok(has_cell.then_some(keyed_items))
-    }
-
-    fn keys(&self) -> impl Iterator<Item = &Value> {
-        self.0.iter().flat_map(|(_, keys)| keys)
-    }
-
-    /// Returns the arguments for the engine's filter: a list of `[item, key, …]` with the keys converted, and options
-    /// whose `attribute` names those keys.
-    fn to_arguments(
-        &self,
-        options: &Kwargs,
-        convert: impl Fn(&Value) -> Result<Value, Error>,
-    ) -> Result<(Value, Kwargs), Error> {
-        let mut entries = Vec::with_capacity(self.0.len());
-        for (item, keys) in &self.0 {
-            let entry = std::iter::once(Ok(item.clone())).chain(keys.iter().map(&convert));
-            entries.push(Value::from(entry.collect::<Result<Vec<Value>, Error>>()?));
-        }
-        let key_count = self.0.first().map_or(1, |(_, keys)| keys.len());
-        let positions: Vec<String> = (1..=key_count).map(|position| position.to_string()).collect();
-        let mut pairs = vec![(ATTRIBUTE_OPTION, Value::from(positions.join(",")))];
-        for name in options.args().filter(|name| *name != ATTRIBUTE_OPTION) {
-            pairs.push((name, options.peek::<Value>(name)?));
-        }
-        Ok((Value::from(entries), pairs.into_iter().collect()))
-    }
-}
-
-/// Returns the item's value at a dotted path such as `data.points`.
-fn value_at_path(item: &Value, path: &str) -> Value {
-    let get_child = |parent: Value, name: &str| match name.parse::<usize>() {
-        Ok(index) => parent.get_item_by_index(index),
-        Err(_) => parent.get_attr(name),
-    };
-    path.split('.').try_fold(item.clone(), get_child).unwrap_or_default()
+/// Returns the list's items with their keys, or `None` if no key is a cell.
+fn items_with_cell_keys(state: &State, list: &Value, paths: Option<&str>) -> Result<Option<KeyedItems>, Error> {
+    let cells = BoundCells::from_state(state)?;
+    Ok(KeyedItems::new(state, list, paths)?.filter(|items| items.keys().any(|key| cells.find(key).is_some())))
 }
 
 /// The `sort` filter. Numbers come before text, as in the engine's own filter.
 fn sort(state: &State, list: Value, options: Kwargs) -> Result<Value, Error> {
-    let Some(keyed_items) = KeyedItems::new(state, &list, options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?)? else {
+    let Some(keyed_items) = items_with_cell_keys(state, &list, options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?)? else {
         return filters::sort(state, list, options);
     };
     let cells = BoundCells::from_state(state)?;
@@ -123,7 +68,7 @@ fn min_or_max(
     options: Kwargs,
     filter: fn(&State, Value, Kwargs) -> Result<Value, Error>,
 ) -> Result<Value, Error> {
-    let Some(keyed_items) = KeyedItems::new(state, &list, options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?)? else {
+    let Some(keyed_items) = items_with_cell_keys(state, &list, options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?)? else {
         return filter(state, list, options);
     };
     let cells = BoundCells::from_state(state)?;
@@ -136,7 +81,8 @@ fn min_or_max(
 }
 
 fn sum(state: &State, list: Value, path: Option<&str>, start: Option<Value>, options: Kwargs) -> Result<Value, Error> {
-    let Some(keyed_items) = KeyedItems::new(state, &list, path.or(options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?))?
+    let Some(keyed_items) =
+        items_with_cell_keys(state, &list, path.or(options.peek::<Option<&str>>(ATTRIBUTE_OPTION)?))?
     else {
         return filters::sum(state, list, path, start, options);
     };

@@ -12,6 +12,7 @@ use belfry_domain::workflow::{EvaluationError, Evaluator, RunError, SendFact, St
 use minijinja::value::{Enumerator, Object};
 use minijinja::{Environment, ErrorKind, UndefinedBehavior, Value};
 
+use crate::cells::operators::CONDITION_FILTER;
 use crate::expression::ExpressionContext;
 use crate::json::{Json, MAX_DEPTH, validate};
 use crate::language::{data_free_message, syntax};
@@ -34,8 +35,14 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     // Recipients differ in what is stored about them, and an attribute that one of them lacks must not fail their run.
     comparisons::register(&mut env, Some("recipient."));
     nulls::register(&mut env);
+    env.add_filter(CONDITION_FILTER, as_condition);
     env
 });
+
+/// Makes the text `false` false, because a recipient's attributes can only be text.
+fn as_condition(value: Value) -> Value {
+    comparisons::to_boolean(&value).map_or(value, Value::from)
+}
 
 /// The variables available to one workflow run's expressions. Not `Debug`, because it holds personal data.
 #[derive(Clone, Copy)]
@@ -119,7 +126,7 @@ impl Evaluator for RunEvaluator<'_> {
             let value = path.split('.').try_fold(context.clone(), |value, name| value.get_attr(name).ok());
             value.is_none_or(|value| value.is_undefined())
         };
-        compiled.eval(context.clone()).map(|value| value.is_true()).map_err(|error| match error.kind() {
+        compiled.eval(context.clone()).map(|value| as_condition(value).is_true()).map_err(|error| match error.kind() {
             ErrorKind::UndefinedError => missing_value_error(paths.into_iter().filter(is_missing).min(), "missing"),
             ErrorKind::OutOfFuel => {
                 EvaluationError { code: RunError::TooExpensive, problem: "takes too many operations".to_owned() }

@@ -37,6 +37,7 @@ fn conditions_read_data_recipient_actor_and_steps() {
         ("recipient.attributes.age < 18 or recipient.attributes.age >= 18", false),
         ("'n' in recipient.attributes.team | lower", false),
         ("data.nothing | default(3) > 2", true),
+        ("recipient.attributes.a|trim!='' or data.nothing | trim != ''", false),
         ("data.nothing is defined and data.nothing > 0", false),
         ("recipient.attributes.a | lower in 'gold,silver' or recipient.attributes.a | lower < 'm'", false),
         ("(recipient.attributes.a or recipient.attributes.b) > 3 or recipient.attributes.a | trim > 3", false),
@@ -54,6 +55,18 @@ fn conditions_read_data_recipient_actor_and_steps() {
 fn a_recipient_without_attributes_compares_as_none() {
     let evaluator = RunEvaluator::new(&RunVariables { recipient: None, ..VARIABLES });
     assert_eq!(evaluator.condition("recipient.attributes.plan == 'pro'", &[]), Ok(false));
+}
+
+#[test]
+fn an_attribute_that_says_false_is_false() {
+    for (text, expected) in [("False", false), ("true", true)] {
+        let recipient = format!(r#"{{"attributes": {{"ok": "{text}"}}}}"#);
+        let evaluator = RunEvaluator::new(&RunVariables { recipient: Some(&recipient), ..VARIABLES });
+        for condition in ["OK", "OK and 1", "data.absent or OK", "not not OK", "OK == true", "OK != false"] {
+            let condition = condition.replace("OK", "recipient.attributes.ok");
+            assert_eq!(evaluator.condition(&condition, &[]), Ok(expected), "{condition}");
+        }
+    }
 }
 
 #[test]

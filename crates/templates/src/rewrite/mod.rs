@@ -177,7 +177,8 @@ impl Rewriter<'_> {
             Expr::BinOp(node) => self.visit_binary(expression, node.op, [&node.left, &node.right]),
             Expr::Compare(node) => {
                 let operands: Vec<_> = [&node.expr].into_iter().chain(node.ops.iter().map(|op| &op.expr)).collect();
-                self.visit_comparison(node.span(), &operands);
+                operands.iter().for_each(|operand| self.visit(operand));
+                self.rewrite_comparison(node.span(), &operands);
             }
             Expr::UnaryOp(node) if matches!(node.op, UnaryOpKind::Not) => {
                 self.visit_and_convert(&node.expr, CONDITION_FILTER);
@@ -292,11 +293,17 @@ impl Rewriter<'_> {
         use BinOpKind::{Add, Concat, Div, Eq, FloorDiv, Gt, Gte, In, Lt, Lte, Mul, Ne, Pow, Rem, ScAnd, ScOr, Sub};
         match operator {
             Eq | Ne | Lt | Lte | Gt | Gte | In => {
+                for operand in [left, right] {
+                    self.visit(operand);
+                    // `note|trim != ""` must be false for null.
+                    if matches!(operator, Eq | Ne)
+                        && matches!(operand, Expr::Filter(filter) if checks::prints_null(filter.name))
+                    {
+                        self.insert_null_check(operand);
+                    }
+                }
                 if self.rewrites.cells || self.rewrites.is_condition || checks::may_mix_types(operator, [left, right]) {
-                    self.visit_comparison(binary_expression.span(), &[left, right]);
-                } else {
-                    self.visit(left);
-                    self.visit(right);
+                    self.rewrite_comparison(binary_expression.span(), &[left, right]);
                 }
             }
             ScAnd | ScOr => {
@@ -332,8 +339,7 @@ impl Rewriter<'_> {
 
     /// Rewrites a comparison as a call of the compare filter. The parser's `span` begins at the token before the
     /// comparison, so the comparison starts at the next token.
-    fn visit_comparison(&mut self, span: Span, operands: &[&Expr<'_>]) {
-        operands.iter().for_each(|operand| self.visit(operand));
+    fn rewrite_comparison(&mut self, span: Span, operands: &[&Expr<'_>]) {
         let first_token_index = self.tokens.partition_point(|(start, _)| *start <= span.start_offset as usize);
         let operators: Option<Vec<Edit>> =
             operands[..operands.len() - 1].iter().map(|operand| self.operator_edit_after(operand)).collect();
@@ -366,7 +372,7 @@ impl Rewriter<'_> {
     /// Applies `filter` to each part of the expression whose value may be a cell and may become the result.
     fn insert_conversion(&mut self, expression: &Expr<'_>, filter: &str) {
         match expression {
-            _ if !self.rewrites.cells => {}
+            _ if !(self.rewrites.cells || self.rewrites.is_condition && filter == CONDITION_FILTER) => {}
             Expr::Var(_) | Expr::GetAttr(_) | Expr::GetItem(_) | Expr::Filter(_) | Expr::Call(_) => {
                 self.insert(expression.span().end_offset, format!("|{filter}"));
             }

@@ -31,6 +31,8 @@ fn numeric_text_compares_as_a_number_and_null_counts_as_absent() {
         ("id == '7' or word == 7 or nothing == 0", "false"),
         ("day < '2027-12-01'", "true"),
         ("rows|selectattr('n', 'gt', 100)|list|length", "1"),
+        ("['100', '9.5', 20]|sort|join(' ')", "9.5 20 100"),
+        ("['9.50', 100]|max ~ ' ' ~ ['9.50', 100]|min", "100 9.50"),
         ("nothing is defined", "false"),
         ("nothing is none", "true"),
         ("nothing|default('you')", "you"),
