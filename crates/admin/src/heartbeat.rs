@@ -1,7 +1,6 @@
 //! Node heartbeats. Every few seconds a node stores its status and counters, and checks whether a reload was requested.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::{Document, Vault};
@@ -88,6 +87,8 @@ impl Document for ReloadNonce {
 #[derive(Default)]
 pub(super) struct HeartbeatState {
     pub heartbeat: Option<Heartbeat>,
+    /// When a node of a release before 0.3 was last found running.
+    pub older_node_seen_at: Option<UnixMs>,
     configuration: Option<NodeConfiguration>,
     counters: Counters,
     /// Log lines not yet stored. They are buffered through a store outage, which is when they tend to be produced.
@@ -125,8 +126,6 @@ impl Admin {
             self.add_outcomes(outcomes).await.ok();
             if heartbeat_number.is_multiple_of(20) {
                 self.sweep_logs().await.and(self.load_heartbeats().await).ok();
-            } else if self.has_older_nodes.load(Ordering::Relaxed) {
-                with_timeout(self.load_heartbeats()).await.ok();
             }
             context.sleep(HEARTBEAT_INTERVAL).await;
         }
@@ -266,8 +265,10 @@ impl Admin {
         {
             self.deps.vault.remove(heartbeat_key(&expired_heartbeat.node)).await?;
         }
-        let has_older_nodes = running_configurations(&heartbeats, self.deps.clock.now()).iter().any(Option::is_none);
-        self.has_older_nodes.store(has_older_nodes, Ordering::Relaxed);
+        let now = self.deps.clock.now();
+        if running_configurations(&heartbeats, now).iter().any(Option::is_none) {
+            lock(&self.heartbeat_state).older_node_seen_at = Some(now);
+        }
         Ok(heartbeats)
     }
 

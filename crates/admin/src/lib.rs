@@ -21,7 +21,6 @@ pub mod same_content;
 pub mod sso;
 pub mod users;
 
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
@@ -103,7 +102,6 @@ pub struct Admin {
     user_cache: Mutex<users::UserCache>,
     denials: Mutex<logs::DenialCounts>,
     heartbeat_state: Mutex<heartbeat::HeartbeatState>,
-    has_older_nodes: AtomicBool,
     overview: tokio::sync::Mutex<overview::Overview>,
 }
 
@@ -119,7 +117,6 @@ impl Admin {
             user_cache: Mutex::default(),
             denials: Mutex::default(),
             heartbeat_state: Mutex::default(),
-            has_older_nodes: AtomicBool::new(false),
             overview: Default::default(),
         })
     }

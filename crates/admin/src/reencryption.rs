@@ -193,7 +193,7 @@ impl Reencryptor {
             if self.vault.is_from_other_key(&stamp) {
                 return Ok(Some(format!(
                     "Node {node} encrypts with another key. Restart every node with the same first line in \
-                     encryption.keys_file."
+                     encryption.keys_file. If that node has stopped, try again in a minute."
                 )));
             }
             if !options.unencrypted_snapshots && ["0.1.", "0.2."].iter().any(|prefix| version.starts_with(prefix)) {

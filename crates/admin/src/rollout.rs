@@ -1,7 +1,6 @@
 //! Compares the nodes' configurations, by the fingerprints in their heartbeats.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -10,7 +9,7 @@ use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 
 use crate::heartbeat::Heartbeat;
-use crate::{Admin, Result, with_timeout};
+use crate::{Admin, Result, lock, with_timeout};
 
 /// A node with no heartbeat for this long is not compared.
 const SILENT_AFTER: Duration = Duration::from_secs(15);
@@ -18,6 +17,8 @@ const SILENT_AFTER: Duration = Duration::from_secs(15);
 const MAX_ROLLOUT_DURATION: Duration = Duration::from_secs(3_600);
 /// How long work that began under the previous configuration may still be in progress.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
+/// An older node that has stopped may only be restarting. Nodes look for one every minute.
+const OLDER_NODE_GRACE_PERIOD: Duration = Duration::from_secs(300);
 
 /// A short hash of each section of a configuration.
 pub type ConfigFingerprint = BTreeMap<String, String>;
@@ -61,7 +62,9 @@ impl RolloutMonitor for Admin {
     }
 
     fn has_older_nodes(&self) -> bool {
-        self.has_older_nodes.load(Ordering::Relaxed)
+        lock(&self.heartbeat_state)
+            .older_node_seen_at
+            .is_some_and(|at| self.deps.clock.now().since(at) < OLDER_NODE_GRACE_PERIOD)
     }
 }
 

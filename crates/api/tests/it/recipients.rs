@@ -359,3 +359,15 @@ async fn a_masked_address_is_refused_wherever_an_address_is_taken() {
         assert!(response.status == 422 && response.text.contains(MASKED_MESSAGE), "{field}: {}", response.text);
     }
 }
+
+#[tokio::test]
+async fn a_masked_email_that_an_earlier_release_stored_counts_as_no_address() {
+    let app = TestApp::new().await;
+    let owner = Owner { tenant: "acme".into(), environment: "live".into() };
+    let body = json!({"class": "receipt", "to": {"recipient": "ann"}, "channels": ["email"], "content": {"subject": "S", "text": "T"}});
+    for (key, email, status) in [("full", "ann@example.com", 202), ("masked", "a…@example.com", 422)] {
+        let profile = serde_json::from_value(json!({"email": address::parse_stored_mailbox(email).unwrap()})).unwrap();
+        app.store.put_profile(&owner, "ann", &profile).await.unwrap();
+        assert_eq!(app.send(key, &body).await.status, status);
+    }
+}

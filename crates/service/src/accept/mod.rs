@@ -22,7 +22,7 @@ pub mod regions;
 mod render_cache;
 pub mod request;
 pub mod response;
-mod rollout;
+pub(crate) mod rollout;
 pub mod send_window;
 mod store;
 pub mod stored_recipients;
@@ -43,7 +43,6 @@ use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
-use belfry_core::ports::rollout::RolloutMonitor;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_templates::stored::StoredTemplates;
 
@@ -84,7 +83,7 @@ pub struct Intake {
     workflows: OnceLock<Weak<dyn Workflows>>,
     /// Weak, because the worker's dependencies hold this intake.
     worker: OnceLock<Weak<dyn LocalWorker>>,
-    rollout_monitor: OnceLock<Weak<dyn RolloutMonitor>>,
+    pub(crate) rollout: rollout::RolloutHandle,
     urgent_traffic: UrgentTraffic,
 }
 
@@ -101,7 +100,7 @@ impl Intake {
             stored_templates: None,
             workflows: OnceLock::new(),
             worker: OnceLock::new(),
-            rollout_monitor: OnceLock::new(),
+            rollout: rollout::RolloutHandle::default(),
             urgent_traffic: UrgentTraffic::default(),
         }
     }

@@ -1,7 +1,7 @@
 //! Work that one node has accepted is validated again by the node that sends it. While a configuration is rolled out,
 //! that node may lack a class, template, workflow, sender or provider, so its refusal is not final.
 
-use std::sync::Weak;
+use std::sync::{Arc, OnceLock, Weak};
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
@@ -11,16 +11,30 @@ use super::Intake;
 use super::channels::is_missing_address;
 use crate::request::fields::FieldProblem;
 
+/// The monitor, which is attached after the services are built.
+#[derive(Clone, Default)]
+pub(crate) struct RolloutHandle(Arc<OnceLock<Weak<dyn RolloutMonitor>>>);
+
+impl RolloutHandle {
+    fn monitor(&self) -> Option<Arc<dyn RolloutMonitor>> {
+        self.0.get().and_then(Weak::upgrade)
+    }
+
+    pub fn has_older_nodes(&self) -> bool {
+        self.monitor().is_some_and(|monitor| monitor.has_older_nodes())
+    }
+}
+
 impl Intake {
     /// Only the first call has an effect.
     pub fn attach_rollout_monitor(&self, monitor: Weak<dyn RolloutMonitor>) {
-        self.rollout_monitor.get_or_init(|| monitor);
+        self.rollout.0.get_or_init(|| monitor);
     }
 
     /// # Errors
     /// [`StoreError`].
     pub async fn rollout_status(&self) -> Result<RolloutStatus, StoreError> {
-        match self.rollout_monitor.get().and_then(Weak::upgrade) {
+        match self.rollout.monitor() {
             Some(monitor) => monitor.rollout_status().await,
             None => Ok(RolloutStatus::default()),
         }
@@ -28,8 +42,7 @@ impl Intake {
 
     /// Returns the newest rules that every running node knows, because any of them may render the message.
     pub(super) fn render_rules(&self) -> RenderRules {
-        let monitor = self.rollout_monitor.get().and_then(Weak::upgrade);
-        if monitor.is_some_and(|monitor| monitor.has_older_nodes()) { RenderRules::V1 } else { RenderRules::CURRENT }
+        if self.rollout.has_older_nodes() { RenderRules::V1 } else { RenderRules::CURRENT }
     }
 
     /// Whether accepted work that this node refuses for `problems` should be tried again later.

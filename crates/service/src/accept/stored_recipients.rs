@@ -15,8 +15,8 @@ use super::brands::LoadedBrands;
 use super::templates::LoadedTemplates;
 use crate::request::caller::Caller;
 use crate::request::json::{Node, RawJson};
-use crate::request::phone;
 use crate::request::recipient::ParsedRecipient;
+use crate::request::{address, phone};
 
 /// The caller, and the stored recipients, brands and templates that the request refers to.
 #[derive(Clone, Copy)]
@@ -93,7 +93,9 @@ impl StoredRecipients {
         };
         let Recipient { profile, devices } = stored_recipient;
         let to = &mut parsed.to;
-        to.email = to.email.take().or_else(|| profile.email.clone());
+        // An earlier release may have stored a masked address.
+        let stored_email = profile.email.as_ref().filter(|mailbox| !address::is_masked(&mailbox.email.0));
+        to.email = to.email.take().or_else(|| stored_email.cloned());
         // A profile from an earlier release holds the number as it was written.
         let stored_phone = profile.phone.as_ref().map(|number| Address(phone::normalize(&number.0).into_owned()));
         to.phone = to.phone.take().or(stored_phone);

@@ -107,7 +107,7 @@ impl ReceiptService {
             MailStatus::Delivered => (Some(report_event(ReportStatus::Delivered, Reason::new(ReasonCode::Ok))), None),
             MailStatus::Bounced(reason) => {
                 let suppression = (reason.code == ReasonCode::NoSuchRecipient).then(|| bounce_entry(&reason, None));
-                (Some(report_event(bounce_status(&delivery, &provider_ref, &reason), reason)), suppression)
+                (Some(report_event(self.bounce_status(&delivery, &provider_ref, &reason), reason)), suppression)
             }
             MailStatus::AddressUnresolved(reason) => {
                 let suppression = bounce_entry(&reason, Some(self.clock.now().plus(UNRESOLVED_ADDRESS_SUPPRESSION)));
@@ -143,6 +143,22 @@ impl ReceiptService {
         };
         self.suppress_delivery_address(delivery, &entry).await?;
         Ok(ReceiptOutcome::Applied)
+    }
+
+    /// Returns `Undelivered` for an account error, which fails the delivery so that it can be redriven. Not if a relay
+    /// accepted the email under another id, which would count as still in transit and keep the delivery `accepted`.
+    /// Nor beside an older node, which would redrive it under the dropped email's idempotency key.
+    fn bounce_status(&self, delivery: &Delivery, provider_ref: &str, reason: &Reason) -> ReportStatus {
+        let is_same_id = delivery.provider_ref.as_deref().is_none_or(|accepted_ref| accepted_ref == provider_ref);
+        let has_failed_before = delivery.reports().any(DeliveryReport::is_failure);
+        if reason.code.is_account_or_sender_error()
+            && (is_same_id || has_failed_before)
+            && !self.rollout.has_older_nodes()
+        {
+            ReportStatus::Undelivered
+        } else {
+            ReportStatus::Bounced
+        }
     }
 
     async fn apply_receipt_event(
@@ -234,18 +250,6 @@ impl ReceiptService {
             self.telemetry.record(&TelemetryEvent::Provider { provider: delivery.lane.provider.clone(), event });
         }
         Ok(())
-    }
-}
-
-/// Returns `Undelivered` for an account error, which fails the delivery so that it can be redriven. Not if a relay
-/// accepted the email under another id, which would count as still in transit and keep the delivery `accepted`.
-fn bounce_status(delivery: &Delivery, provider_ref: &str, reason: &Reason) -> ReportStatus {
-    let is_same_id = delivery.provider_ref.as_deref().is_none_or(|accepted_ref| accepted_ref == provider_ref);
-    let has_failed_before = delivery.reports().any(DeliveryReport::is_failure);
-    if reason.code.is_account_or_sender_error() && (is_same_id || has_failed_before) {
-        ReportStatus::Undelivered
-    } else {
-        ReportStatus::Bounced
     }
 }
 

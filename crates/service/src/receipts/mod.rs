@@ -21,6 +21,7 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Delivery, DeliveryEvent, Priority, ReasonCode};
 
 use crate::accept::canonical::Secret;
+use crate::accept::rollout::RolloutHandle;
 use crate::accept::{Intake, PolicySource};
 use crate::deliveries::{DeliveryService, TransitionOutcome};
 
@@ -35,6 +36,7 @@ pub struct ReceiptService {
     telemetry: Arc<dyn TelemetrySink>,
     policy: PolicySource,
     secret: Secret,
+    rollout: RolloutHandle,
 }
 
 impl ReceiptService {
@@ -50,6 +52,7 @@ impl ReceiptService {
             telemetry: intake.deps.telemetry.clone(),
             policy: intake.deps.policy.clone(),
             secret: intake.secret().clone(),
+            rollout: intake.rollout.clone(),
         }
     }
 
