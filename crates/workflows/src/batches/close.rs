@@ -68,7 +68,7 @@ impl WorkflowService {
         // Runs join in any order: after delays, after a redrive, or on different nodes.
         kept.sort_by_key(|item| item.trigger.state.created_at);
         if let Some(mut continuation) = self.continuation_of(batch, &kept) {
-            if self.needs_split(continuation.clone()).await? {
+            if self.needs_split(batch, continuation.clone()).await? {
                 self.plan_split(&mut change, record, kept);
                 return Ok(change);
             }

@@ -1,16 +1,19 @@
 //! Halves a closing batch whose message would be too large for a channel. Each half then closes, or is halved again,
 //! like any other batch.
 
-use belfry_domain::workflow::BatchId;
+use belfry_domain::workflow::{BatchId, StepKind};
 
 use super::Batch;
 use crate::WorkflowService;
 use crate::records::{Change, Result, Tracked};
 use crate::runs::record::ActiveRun;
 
+/// The variables whose values depend on a batch's items.
+const ITEM_VARIABLES: [&str; 4] = ["count", "items", "data", "actor"];
+
 impl WorkflowService {
     /// Whether a message of `run`, which continues a batch, is too large and would fit with fewer items.
-    pub(super) async fn needs_split(&self, mut run: ActiveRun) -> Result<bool> {
+    pub(super) async fn needs_split(&self, batch: &Batch, mut run: ActiveRun) -> Result<bool> {
         if run.items.len() < 2 {
             return Ok(false);
         }
@@ -19,20 +22,54 @@ impl WorkflowService {
         smallest.items = Vec::from_iter(run.items.iter().min_by_key(|item| item.content.data.len()).cloned());
         let later_steps = (0..=u8::MAX).zip(&run.trigger.workflow.steps).skip(run.state().first_step.into());
         for (index, step) in later_steps {
-            if self.is_message_too_large(run.clone(), index).await?
+            if self.is_message_too_large(run.clone(), index, batch.closes_at).await?
                 && self.may_hold(&run, step.condition.as_deref()).await?
-                && !self.is_message_too_large(smallest.clone(), index).await?
+                && !self.is_message_too_large(smallest.clone(), index, batch.closes_at).await?
             {
-                return Ok(true);
+                return self.halves_take_the_same_steps(&run).await;
             }
         }
         Ok(false)
     }
 
-    /// A condition on the progress of another step cannot be evaluated yet, and so may hold.
+    /// Each half runs the later steps by itself, so a throttle or a condition such as `count >= 50` could drop items
+    /// that the whole batch would send.
+    async fn halves_take_the_same_steps(&self, run: &ActiveRun) -> Result<bool> {
+        let halves = <[_; 2]>::from(run.items.split_at(run.items.len() / 2)).map(|items| {
+            let mut half = run.clone();
+            half.trigger = items.last().unwrap_or(&run.trigger).clone();
+            half.items = items.to_vec();
+            half
+        });
+        for step in run.trigger.workflow.steps.iter().skip(run.state().first_step.into()) {
+            let stop_condition = match &step.kind {
+                StepKind::Throttle(_) => return Ok(false),
+                StepKind::StopIf(condition) => Some(condition),
+                _ => None,
+            };
+            for condition in step.condition.iter().chain(stop_condition) {
+                if !ITEM_VARIABLES.iter().any(|name| condition.contains(name)) {
+                    continue;
+                }
+                let result = self.evaluate_early(run, condition).await?;
+                for half in &halves {
+                    if result.is_none() || self.evaluate_early(half, condition).await? != result {
+                        return Ok(false);
+                    }
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns `None` if the condition cannot be evaluated yet, because it reads the progress of another step.
+    async fn evaluate_early(&self, run: &ActiveRun, condition: &str) -> Result<Option<bool>> {
+        self.evaluate_for_run(run, |evaluator| evaluator.condition(condition, &[]).ok()).await
+    }
+
     async fn may_hold(&self, run: &ActiveRun, condition: Option<&str>) -> Result<bool> {
         let Some(condition) = condition else { return Ok(true) };
-        self.evaluate_for_run(run, |evaluator| evaluator.condition(condition, &[]) != Ok(false)).await
+        Ok(self.evaluate_early(run, condition).await? != Some(false))
     }
 
     /// Moves the later half of `items`, of which there are at least two, to a new batch.

@@ -1,6 +1,8 @@
 //! Prepares the notification of a `send` step. A channel that cannot be used is left out, and the notification records
 //! why.
 
+use belfry_core::ports::StoreError;
+use belfry_domain::UnixMs;
 use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
 use belfry_domain::workflow::SendStep;
 use belfry_service::accept::brands::LoadedBrands;
@@ -14,7 +16,9 @@ use belfry_templates::RenderErrorKind;
 use serde_json::json;
 
 use super::record::ActiveRun;
-use super::sends::{PendingSend, StepRequest, items_json, parse_step_request};
+use super::sends::{
+    PendingSend, ROLLOUT_RETRY_PERIOD, SLOW_TEMPLATE_RETRY_PERIOD, StepRequest, items_json, parse_step_request,
+};
 use crate::WorkflowService;
 use crate::records::Result;
 
@@ -32,7 +36,7 @@ impl SendPreparer<'_> {
         let candidate = self.prepare_on(pending, &send.channels, &SkippedChannels::new()).await?;
         if send.channels.len() < 2
             || !candidate.problems().iter().any(|problem| skip_reason(problem).is_some())
-            || self.intake.should_await_rollout(candidate.problems()).await
+            || self.should_await_rollout(pending, candidate.problems()).await
         {
             return Some(candidate);
         }
@@ -51,6 +55,13 @@ impl SendPreparer<'_> {
             return Some(candidate);
         }
         self.prepare_on(pending, &usable_channels, &skipped).await
+    }
+
+    /// Whether another node may soon be able to send on every channel. None could send a message that is too large.
+    async fn should_await_rollout(&self, pending: &PendingSend, problems: &[FieldProblem]) -> bool {
+        problems.iter().all(|problem| skip_reason(problem) != Some(ChannelSkipReason::TooLarge))
+            && pending.is_within(ROLLOUT_RETRY_PERIOD, self.intake.deps().clock.now())
+            && self.intake.should_await_rollout(problems).await
     }
 
     /// Prepares the notification for those of `channels` on which the recipient has an address.
@@ -89,7 +100,7 @@ impl SendPreparer<'_> {
 
 impl WorkflowService {
     /// Whether the message that `run` would send at `step` exceeds a limit of one of its channels or providers.
-    pub(crate) async fn is_message_too_large(&self, run: ActiveRun, step: u8) -> Result<bool> {
+    pub(crate) async fn is_message_too_large(&self, run: ActiveRun, step: u8, due_at: UnixMs) -> Result<bool> {
         let caller = run.trigger.caller();
         // The notification is never accepted, so any id will do.
         let pending = PendingSend { id: run.id().notification_id(""), run, step };
@@ -97,7 +108,11 @@ impl WorkflowService {
         let (recipients, templates) = self.load_send_inputs(&caller, std::slice::from_ref(&pending)).await?;
         let preparer = SendPreparer { intake: &self.deps.intake, caller: &caller, recipients, templates };
         let candidate = preparer.prepare_on(&pending, &send.channels, &SkippedChannels::new()).await;
-        let mut reasons = candidate.iter().flat_map(Candidate::problems).filter_map(skip_reason);
+        let problems = candidate.as_ref().map_or(&[][..], Candidate::problems);
+        if problems.iter().any(|problem| problem.timed_out) && self.now().since(due_at) < SLOW_TEMPLATE_RETRY_PERIOD {
+            return Err(StoreError::Unavailable("a batch's message was not rendered in time".into()));
+        }
+        let mut reasons = problems.iter().filter_map(skip_reason);
         Ok(reasons.any(|reason| matches!(reason, ChannelSkipReason::TooLarge | ChannelSkipReason::Unsupported)))
     }
 }

@@ -30,9 +30,9 @@ use crate::records::Result;
 use crate::triggers::record::{Program, Trigger, TriggerContent};
 
 /// A step whose template keeps timing out is retried for this long, then fails.
-const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
+pub(super) const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
 /// A step that needs configuration which this node lacks is retried for this long, then fails.
-const ROLLOUT_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
+pub(super) const ROLLOUT_RETRY_PERIOD: Duration = Duration::from_secs(3_600);
 const SENDS_BETWEEN_YIELDS: usize = 4;
 
 pub(super) struct PendingSend {
@@ -42,6 +42,12 @@ pub(super) struct PendingSend {
 }
 
 impl PendingSend {
+    /// Whether the step has been runnable for less than `period`.
+    pub fn is_within(&self, period: Duration, now: UnixMs) -> bool {
+        let runnable_at = self.run.record.saved.as_ref().and_then(super::record::Run::runnable_at);
+        runnable_at.is_some_and(|since| now.since(since) < period)
+    }
+
     /// Returns the step's name and what it sends.
     pub fn send_step(&self) -> Option<(&str, &SendStep)> {
         let step = self.run.trigger.workflow.step(self.step)?;
@@ -270,7 +276,6 @@ impl WorkflowService {
         if self.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
             return Ok(Some(self.record_result(send.run, ActionResult::Accepted)));
         }
-        let runnable_at = send.run.record.saved.as_ref().and_then(super::record::Run::runnable_at);
         let result = refusal_result(&problems);
         let retry_period = match result {
             _ if problems.iter().any(|problem| problem.timed_out) => SLOW_TEMPLATE_RETRY_PERIOD,
@@ -278,7 +283,7 @@ impl WorkflowService {
             ActionResult::Failed(error) if is_rolling_out || error == RunError::UnknownClass => ROLLOUT_RETRY_PERIOD,
             _ => Duration::ZERO,
         };
-        let may_retry = runnable_at.is_some_and(|since| self.now().since(since) < retry_period);
+        let may_retry = send.is_within(retry_period, self.now());
         Ok((!may_retry).then(|| self.record_result(send.run, result)))
     }
 

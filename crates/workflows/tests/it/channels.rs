@@ -20,7 +20,7 @@ fn send_on_both(template: &str) -> Value {
 }
 
 /// Opens a batch of four titles, of which an inbox message holds two. `inbox_body` is part of the template `list`.
-async fn open_batch(step: Value, inbox_body: &str) -> (Harness, [String; 4]) {
+async fn open_batch(later_steps: &[Value], inbox_body: &str) -> (Harness, [String; 4]) {
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("list");
     std::fs::create_dir(&folder).unwrap();
@@ -32,7 +32,7 @@ async fn open_batch(step: Value, inbox_body: &str) -> (Harness, [String; 4]) {
     ] {
         std::fs::write(folder.join(file), text).unwrap();
     }
-    let steps = [json!({"name": "all", "batch": {"window": "1m"}}), step];
+    let steps = [&[json!({"name": "all", "batch": {"window": "1m"}})][..], later_steps].concat();
     let harness = Harness::with_templates(&steps, TemplateCatalog::load(dir.path()).unwrap()).await;
     let titles = ["a", "b", "c", "d"].map(|letter| letter.repeat(1_500));
     for title in &titles {
@@ -50,7 +50,7 @@ async fn first_record(harness: &Harness) -> NotificationRecord {
 #[tokio::test(start_paused = true)]
 async fn a_batch_that_outgrows_a_channel_is_split_whichever_commit_fails() {
     for (commit, is_applied) in [(1, false), (1, true), (2, false), (2, true), (3, false), (3, true)] {
-        let (harness, titles) = open_batch(send_on_both("list"), TITLES).await;
+        let (harness, titles) = open_batch(&[send_on_both("list")], TITLES).await;
         let commit = harness.records.commit_count.load(Ordering::SeqCst) + commit;
         *harness.records.failure.lock().unwrap() = Some((commit, is_applied));
         harness.advance_time(MINUTE).await;
@@ -63,16 +63,31 @@ async fn a_batch_that_outgrows_a_channel_is_split_whichever_commit_fails() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_batch_is_not_split_if_a_later_step_could_drop_a_part() {
+    for (step, part_count) in [
+        (json!({"name": "gate", "stop_if": "count < 2"}), 2),
+        (json!({"name": "gate", "stop_if": "count < 3"}), 1),
+        (json!({"name": "gate", "throttle": {"window": "1h"}}), 1),
+    ] {
+        let (harness, titles) = open_batch(&[step, send_on_both("list")], TITLES).await;
+        harness.advance_time(MINUTE).await;
+        let mut parts = harness.batch_titles().await;
+        parts.sort();
+        assert_eq!((parts.len(), parts.concat()), (part_count, titles.to_vec()));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_channel_that_does_not_render_is_left_out_and_fails_the_step_only_if_it_is_alone() {
     let body = "{% if count > 1 %}{{ count // 0 }}{% endif %}Hello";
-    let (harness, titles) = open_batch(send_on_both("list"), body).await;
+    let (harness, titles) = open_batch(&[send_on_both("list")], body).await;
     harness.advance_time(MINUTE).await;
     assert_eq!(harness.batch_titles().await, [titles]);
     let record = first_record(&harness).await;
     assert_eq!(record.channels(), [ChannelKind::Email]);
     assert_eq!(json!(record.notification.workflow.unwrap().skipped_channels), json!({"inbox": "render_failed"}));
 
-    let (harness, _) = open_batch(send("tell", "inbox", "list"), body).await;
+    let (harness, _) = open_batch(&[send("tell", "inbox", "list")], body).await;
     harness.advance_time(MINUTE).await;
     let failed_runs = harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
     assert_eq!(failed_runs[0].state.end(), Some(RunEnd::Failed(RunError::RenderFailed)));
