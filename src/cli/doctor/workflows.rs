@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use belfry_api::workflows::definition_view::WorkflowView;
 use belfry_client::Page;
+use belfry_core::ports::deliveries::Owner;
 use belfry_workflows::definitions::{CurrentWorkflow, expression_problems};
 use tokio::time::timeout;
 
@@ -37,7 +38,13 @@ pub(super) async fn check_stored(config: &Config, store: &Result<Stores, OpenSto
 async fn scan_store(config: &Config, stores: &Stores) -> anyhow::Result<Vec<String>> {
     let definitions = stores.stored_workflows(config).await?;
     let mut problems = Vec::new();
-    for owner in stores.api_keys.list_owners().await? {
+    let mut owners = Vec::from_iter(stores.api_keys.list_owners().await?);
+    // The bootstrap key is not stored.
+    let default_owner = Owner { tenant: "default".into(), environment: "live".into() };
+    if !owners.contains(&default_owner) {
+        owners.push(default_owner);
+    }
+    for owner in owners {
         for CurrentWorkflow { workflow, .. } in definitions.list(&owner).await? {
             let name = format!("{} ({}/{})", workflow.name, owner.tenant, owner.environment);
             problems.extend(expression_problems(&workflow).iter().map(|problem| format!("{name}: {problem}")));

@@ -69,10 +69,11 @@ impl RowParser {
     /// The row has different ids in two columns, and their names do not say which is the recipient's.
     pub fn check_unambiguous(&self, row: &Row) -> Result<(), String> {
         let used = self.column_name(self.id_column);
-        let is_other_id = |id: &str| is_valid_id(id) && !is_flag(id) && Some(id) != id::read(row.cell(self.id_column));
+        let is_other_id = |id: &str| is_valid_id(id) && Some(id) != id::read(row.cell(self.id_column));
         for &index in &self.alternative_columns {
             let unused = self.column_name(index);
-            if are_equally_likely(used, unused) && id::read(row.cell(index)).is_some_and(is_other_id) {
+            let is_status = comparison_key(unused) == "subscriber" && is_flag(row.cell(index));
+            if !is_status && are_equally_likely(used, unused) && id::read(row.cell(index)).is_some_and(is_other_id) {
                 return Err(format!("both `{used}` and `{unused}` may hold the recipient ids; {CHOOSE_COLUMN_HINT}"));
             }
         }

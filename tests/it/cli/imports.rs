@@ -12,6 +12,7 @@ fn a_topic_import_subscribes_only_the_ids_that_the_file_means() {
     let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
     let cases = [
         ("id,subscriber\nann,yes\nbob,no", 0, "ann bob", "read from `id`, not `subscriber`"),
+        ("id,customer_id\n1,2", 2, "", "--map COLUMN=recipient"),
         ("id,subscriber\n7,ann", 2, "", "--map COLUMN=recipient"),
         ("id,user_id\n7,ann", 0, "ann", "read from `user_id`, not `id`"),
         ("Customer ID,4711\nExported,2027-03-04\n\nuser_id,name\nann,Ann", 0, "ann", "line 4: was taken as"),

@@ -10,7 +10,8 @@ const TOTAL_LABELS: &[&str] =
 #[must_use]
 pub fn read(cell: &str) -> Option<&str> {
     let id = unwrap_cell(cell);
-    (!id.is_empty() && !words::is_missing(cell) && !words::is_formula_error(cell)).then_some(id)
+    let is_missing = words::is_missing(cell) || matches!(cell, "None" | "undefined");
+    (!id.is_empty() && !is_missing && !words::is_formula_error(cell)).then_some(id)
 }
 
 /// Returns `1007` for `1007.0`, which is how pandas writes a column of integers that has gaps.
