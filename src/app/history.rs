@@ -115,6 +115,7 @@ impl AppComponents {
         }
         if let Some(change_log) = &self.stores.change_log {
             self.supervisor.spawn("history changes", change_log.clone(), ChangeLog::run);
+            self.supervisor.spawn("lost changes", change_log.clone(), ChangeLog::report_lost_changes);
         }
         let interval = config.engine.purge_interval.0;
         self.supervisor

@@ -70,7 +70,7 @@ pub struct Stores {
     /// The combined live and history store, if `[history]` is configured. `deliveries`, `retention`, `support` and
     /// `journal` then use it.
     pub history: Option<Arc<CombinedStore>>,
-    pub(super) change_log: Option<Arc<ChangeLog>>,
+    pub change_log: Option<Arc<ChangeLog>>,
     pub(super) live_records: Arc<dyn LiveStore>,
     /// One sentence describing what a crash of the store can lose.
     pub durability: String,

@@ -7,6 +7,9 @@ pub const EMPTY_STORE_MESSAGE: &str = "the store is empty, but the history datab
     opt-outs and repeat messages. Stop every node. Then correct the [store] section or history.url, or restore a backup \
     and run `belfry serve --after-restore`. Without a backup, see docs/history.md#the-live-store-is-lost";
 
+pub const CHANGES_LOST_MESSAGE: &str = "The store has lost opt-outs, erasures or revocations, through a restore or a \
+    failover. Stop every node, then run `belfry serve --after-restore`; see docs/restore.md.";
+
 /// The history store's status, as last observed by this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryStatus {

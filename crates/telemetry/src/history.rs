@@ -2,6 +2,7 @@
 
 use std::sync::{Mutex, PoisonError};
 
+use belfry_core::history_status::CHANGES_LOST_MESSAGE;
 use belfry_core::observe::HistoryEvent;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -82,6 +83,7 @@ impl HistoryMetrics {
             HistoryEvent::ChangesReplayed { count: changes } => {
                 info!(target: LOG_TARGET, fact = "changes_replayed", changes, "applied the opt-outs, erasures and revocations that the backup lacked, as far back as history.change_retention");
             }
+            HistoryEvent::ChangesLost => error!(target: LOG_TARGET, fact = "changes_lost", "{CHANGES_LOST_MESSAGE}"),
             HistoryEvent::ChangesUndone => {
                 warn!(target: LOG_TARGET, fact = "changes_undone", "the restore undid all suppressions, unsubscribes, preferences, erasures, API key revocations and changes to dashboard users and webhook endpoints since the backup; repeat them before you send, see docs/restore.md");
             }

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use belfry_core::history_status::CHANGES_LOST_MESSAGE;
 use belfry_core::observe::flows::FlowEvent;
 use belfry_core::observe::incidents::{Incident, IncidentKind};
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::observe::store_health::StoreHealthEvent;
-use belfry_core::observe::{MonitoringEvent, ProviderEvent, TelemetryEvent};
+use belfry_core::observe::{HistoryEvent, MaintenanceEvent, MonitoringEvent, ProviderEvent, TelemetryEvent};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::{UnixMs, plural};
@@ -63,6 +64,9 @@ impl IncidentTracker {
             }
             TelemetryEvent::Store(StoreHealthEvent::WritesLost { .. }) => {
                 (IncidentKind::StoreLostWrites, "", "The store has lost acknowledged writes.".to_owned())
+            }
+            TelemetryEvent::Maintenance(MaintenanceEvent::History(HistoryEvent::ChangesLost)) => {
+                (IncidentKind::StoreLostWrites, "", CHANGES_LOST_MESSAGE.to_owned())
             }
             TelemetryEvent::Flow(side, name, FlowEvent::Lost(1..)) => {
                 flow = format!("{} {name}", side.name());

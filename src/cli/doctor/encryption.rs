@@ -20,6 +20,12 @@ pub(super) async fn check_keys(config: &Config, store: &Result<Stores, OpenStore
     if !matches!(store, Ok(_) | Err(OpenStoreError::InUse)) {
         return None;
     }
+    // An empty store would suggest that keys can be removed, although its backup needs them.
+    if let Ok(stores) = store
+        && stores.is_lost().await == Ok(true)
+    {
+        return None;
+    }
     let usage = match tokio::time::timeout(SCAN_TIMEOUT, count_records(config, store.as_ref().ok())).await {
         Ok(Ok(usage)) => usage,
         Ok(Err(error)) => return Some(unchecked(&error.to_string())),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use belfry_core::history_status::HistoryFault;
+use belfry_core::history_status::{CHANGES_LOST_MESSAGE, HistoryFault};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{HistoryIdentity, HistoryStore as _};
 use belfry_service::request::instant::rfc3339;
@@ -31,6 +31,7 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
         Ok((identity, _)) => check_pairing(config, store, &identity).await,
         Err(error) => Err(error),
     };
+    let changes_check = if pairing_result == Ok(None) { check_lost_changes(store).await } else { None };
     let (verdict, message) = match pairing_result {
         Ok(Some(caveat)) => (CheckVerdict::Note, format!("Postgres is reachable, but {caveat}")),
         Ok(None) if config.history.move_records => {
@@ -51,7 +52,12 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
             ),
         ),
     };
-    [CheckResult::new("history", verdict, message)].into_iter().chain(access_check).collect()
+    [CheckResult::new("history", verdict, message)].into_iter().chain(access_check).chain(changes_check).collect()
+}
+
+async fn check_lost_changes(store: &Result<Stores, OpenStoreError>) -> Option<CheckResult> {
+    let has_lost_changes = store.as_ref().ok()?.change_log.as_ref()?.has_lost_changes().await.ok()?;
+    has_lost_changes.then(|| CheckResult::new("lost changes", CheckVerdict::Finding, CHANGES_LOST_MESSAGE))
 }
 
 async fn probe_with_grants(history: &PostgresHistory) -> Result<(HistoryIdentity, Vec<Grant>), StoreError> {

@@ -25,6 +25,8 @@ pub enum HistoryEvent {
     ChangesReplayed { count: usize },
     /// A store without history was restored, so its later changes to consent and access are lost.
     ChangesUndone,
+    /// The live store lacks changes to consent and access that the history store has.
+    ChangesLost,
     /// This node has no history store configured, although moved records exist there until this time.
     NotConfigured { until: UnixMs },
 }

@@ -18,6 +18,7 @@ use crate::{CombinedStore, Result};
 pub use replay::Replay;
 
 const COPY_INTERVAL: Duration = Duration::from_millis(500);
+const CHECK_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Every fallible method fails if a store is unavailable, and is safe to retry.
 pub struct ChangeLog {
@@ -42,6 +43,17 @@ impl ChangeLog {
                 self.store.report(HistoryEvent::Failed { operation: "copy", error: error.to_string() });
             }
             context.sleep(if result == Ok(true) { Duration::ZERO } else { COPY_INTERVAL }).await;
+        }
+    }
+
+    /// Reports lost changes once, in case a backup was restored without a replay.
+    pub async fn report_lost_changes(self: Arc<Self>, context: WorkerContext) {
+        loop {
+            match self.has_lost_changes().await {
+                Ok(true) => return self.store.report(HistoryEvent::ChangesLost),
+                Ok(false) => return,
+                Err(_) => context.sleep(CHECK_RETRY_DELAY).await,
+            }
         }
     }
 

@@ -66,6 +66,11 @@ impl ChangeLog {
         Ok(replay)
     }
 
+    /// Whether a replay has anything to apply. Reads the whole log.
+    pub async fn has_lost_changes(&self) -> Result<bool> {
+        Ok(self.find_gaps().await?.values().any(|partition| !partition.gaps.is_empty()))
+    }
+
     async fn find_gaps(&self) -> Result<BTreeMap<u16, Partition>> {
         let mut partitions = BTreeMap::<u16, Partition>::new();
         let mut cursor = ChangePosition::default();

@@ -1,6 +1,7 @@
 //! A restore does not undo opt-outs, erasures or revocations.
 
 use std::fs;
+use std::process::Command;
 
 use belfry_admin::users::{Role, UserChange};
 use belfry_test_support::http_stub::HttpStub;
@@ -41,6 +42,12 @@ impl Installation {
         let password = role.map(|_| "a long password".into());
         let change = UserChange { name: name.into(), role, password, only_if_no_admin: false };
         assert_eq!(self.server.runtime.block_on(self.server.app().admin.change_user(change)), Ok(None));
+    }
+
+    fn doctor_reports_lost_changes(&self) -> bool {
+        let mut doctor = Command::new(env!("CARGO_BIN_EXE_belfry"));
+        doctor.current_dir(self.server.dir.path()).args(["doctor", "--config", "belfry.toml"]);
+        String::from_utf8(doctor.output().unwrap().stdout).unwrap().contains("lost changes")
     }
 
     fn consent_and_access(&self) -> Vec<Value> {
@@ -168,6 +175,11 @@ fn a_replay_keeps_newer_state() {
 
     // The operator forgets --after-restore at first.
     app.enable_history("");
+    wait_until("the loss is reported", TIMEOUT, || {
+        let incidents = app.server.app().recorder.local_incidents();
+        incidents.iter().any(|incident| incident.summary.contains("--after-restore")).then_some(())
+    });
+    assert!(app.doctor_reports_lost_changes());
     app.suppress("again");
     app.server.put("/v1/preferences/eve", &json!({"every": {"email": false}}));
     let preferences = app.server.get("/v1/preferences/eve");
@@ -178,6 +190,8 @@ fn a_replay_keeps_newer_state() {
     let subscribers = app.server.get("/v1/topics/old/subscribers").to_string();
     assert!(subscribers.contains("dan") && !subscribers.contains("ann"), "{subscribers}");
     assert_eq!(app.status("GET", "/v1/recipients/eve", None), 404);
+
+    assert!(!app.doctor_reports_lost_changes());
 
     // A flag that is left in place replays nothing twice.
     app.server.put("/v1/recipients/eve", &json!({"email": "eve@example.com"}));
