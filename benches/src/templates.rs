@@ -34,11 +34,11 @@ const REQUESTS_PER_SAMPLE: usize = 300;
 const CONCURRENT_PUBLISHERS: usize = 4;
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    report.add([measure_cpu(plan).await?]);
+    report.add(measure_cpu(plan).await?);
     measure_latency(plan, report).await
 }
 
-async fn measure_cpu(plan: &BenchPlan) -> Result<ReportRow> {
+async fn measure_cpu(plan: &BenchPlan) -> Result<[ReportRow; 2]> {
     eprintln!("templates: CPU time per email");
     let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
     let files = RECEIPT_FILES.map(|(name, content)| (format!("templates/{RECEIPT_COPY_NAME}/{name}"), content));
@@ -64,19 +64,23 @@ async fn measure_cpu(plan: &BenchPlan) -> Result<ReportRow> {
         sink.wait_for_count(expected_count).await?;
         anyhow::Ok(per_item((node.cpu_time()? - cpu_before).as_secs_f64() * 1e6, count))
     };
-    let label = format!("CPU per email, stored template and brand, {}", plan.store.name());
-    let mut row = ReportRow::lower_is_better(&label, "µs", 1.25, 1.05).with_baseline("folder template");
+    let [mut row, mut branded_row] = ["stored template", "stored template and brand"].map(|subject| {
+        let label = format!("CPU per email, {subject}, {}", plan.store.name());
+        ReportRow::lower_is_better(&label, "µs", 1.25, 1.05).with_baseline("folder template")
+    });
     let email_count = plan.scaled_steeply(EMAILS_PER_SAMPLE);
     cpu_per_email(&folder_node, None, "warm-up", email_count / 10).await?;
     cpu_per_email(&stored_node, Some("acme"), "warm-up", email_count / 10).await?;
     for round in 0..plan.rounds {
         let key_prefix = format!("round{round}");
         let folder_cpu = cpu_per_email(&folder_node, None, &key_prefix, email_count).await?;
-        row.rounds.push((cpu_per_email(&stored_node, Some("acme"), &key_prefix, email_count).await?, folder_cpu));
+        row.rounds.push((cpu_per_email(&stored_node, None, &key_prefix, email_count).await?, folder_cpu));
+        let branded_cpu = cpu_per_email(&stored_node, Some("acme"), &format!("branded{round}"), email_count).await?;
+        branded_row.rounds.push((branded_cpu, folder_cpu));
     }
     folder_node.stop().await?;
     stored_node.stop().await?;
-    Ok(row)
+    Ok([row, branded_row])
 }
 
 #[derive(Clone, Copy)]
