@@ -92,7 +92,11 @@ fn a_message_that_exceeds_the_limit_after_accept_is_a_dead_letter_without_an_att
     let notification = tenant.wait_for(&format!("/v1/notifications/{}", id.as_str().unwrap()), "too many operations");
     let delivery = &notification["deliveries"][0];
     assert_eq!(delivery["attempts"], 0, "{delivery}");
-    tenant.wait_for("/v1/dead-letters", "render_failed");
+    let get_page = |query: &str| send(&tenant.request("GET", &format!("/v1/dead-letters{query}"))).1;
+    let mut pages = std::iter::successors(Some(get_page("")), |page| {
+        Some(get_page(&format!("?cursor={}", page["next_cursor"].as_str()?)))
+    });
+    assert!(pages.any(|page| page["data"][0]["notification"] == id));
 }
 
 #[test]

@@ -84,10 +84,11 @@ fn decimals_support_arithmetic_after_explicit_conversion() {
 #[test]
 fn an_unconverted_decimal_can_be_compared_but_not_calculated_with() {
     let json = r#"{"price": 19.90, "n": 30}"#;
-    for template in ["{{ [n, price]|max }}", "{{ price * 2 }}", "{{ price + n }}", "{{ [price, n]|sum }}"] {
+    for template in ["{{ price * 2 }}", "{{ price + n }}", "{{ [price, n]|sum }}"] {
         let error = render_sms(template, json).unwrap_err();
         assert_eq!(error.kind, RenderErrorKind::Failed, "{template}");
         assert!(error.message.contains("number") && !error.message.contains("19.9 "), "{template}: {error}");
     }
     assert_eq!(render_sms("{{ price > 20 }} {{ price == 19.9 }} {{ n < price }}", json).unwrap(), "false true false");
+    assert_eq!(render_sms("{{ [n, price]|max }} {{ [n, price]|min }}", json).unwrap(), "30 19.90");
 }
