@@ -32,7 +32,7 @@ impl Stores {
         Ok(Reencryptor {
             vault: open_vault(config, self).await?,
             installation: self.installation.clone(),
-            workflows: self.workflows.clone(),
+            workflows: self.records.clone(),
             clock: Arc::new(SystemClock),
         })
     }

@@ -210,7 +210,7 @@ pub async fn dry_run(
     let stores = Stores::open(config, true, store_options).await?;
     let vault = components::open_vault(config, &stores).await?;
     let definitions = Arc::new(Definitions::new(vault.clone(), clock.clone(), load_workflows(config, false)?));
-    let (workflows, topics) = (stores.workflows.clone(), stores.topics.clone());
+    let (workflows, topics) = (stores.records.clone(), stores.topics.clone());
     let (caps, holds) = (stores.caps.clone(), stores.holds.clone());
     let Stores { deliveries, recipients, suppressions, preferences, digests, installation, outbox, .. } = stores;
     let providers = ProviderFactory::new(config, outbox, vault.clone(), clock.clone(), mpsc::channel(1).0);

@@ -25,12 +25,12 @@ use belfry_core::ports::paces::PaceStore;
 use belfry_core::ports::pauses::PauseStore;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
+use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::ports::schedules::ScheduleStore;
 use belfry_core::ports::support::SupportStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::topics::TopicStore;
-use belfry_core::ports::workflows::WorkflowStore;
 use belfry_core::system::SystemRng;
 use belfry_history::{ChangeLog, CombinedStore, LiveStore};
 use belfry_store_redis::client::{
@@ -63,7 +63,7 @@ pub struct Stores {
     pub schedules: Arc<dyn ScheduleStore>,
     pub broadcasts: Arc<dyn BroadcastStore>,
     pub topics: Arc<dyn TopicStore>,
-    pub workflows: Arc<dyn WorkflowStore>,
+    pub records: Arc<dyn RecordStore>,
     pub api_keys: Arc<dyn ApiKeyStore>,
     pub installation: Arc<dyn InstallationStore>,
     pub outbox: Arc<dyn OutboxStore>,
@@ -153,7 +153,7 @@ impl Stores {
             + JournalStore
             + SupportStore
             + TopicStore
-            + WorkflowStore
+            + RecordStore
             + DigestStore,
     {
         Self {
@@ -176,7 +176,7 @@ impl Stores {
             pauses: store.clone(),
             schedules: store.clone(),
             topics: store.clone(),
-            workflows: store.clone(),
+            records: store.clone(),
             live_records: store.clone(),
             history: None,
             change_log: None,

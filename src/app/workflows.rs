@@ -17,7 +17,7 @@ impl AppComponents {
         WorkflowService::new(WorkflowDeps {
             intake: intake.clone(),
             definitions: self.workflow_definitions.clone(),
-            workflows: self.stores.workflows.clone(),
+            workflows: self.stores.records.clone(),
             topics: self.stores.topics.clone(),
             caps: self.stores.caps.clone(),
             holds: self.stores.holds.clone(),

@@ -17,7 +17,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::documents::{DocumentPart, version_stamp};
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor};
-use belfry_core::ports::workflows::WorkflowStore;
+use belfry_core::ports::records::RecordStore;
 use belfry_domain::Key;
 use futures::future::try_join_all;
 
@@ -89,7 +89,7 @@ enum Outcome {
 pub struct Reencryptor {
     pub vault: Arc<Vault>,
     pub installation: Arc<dyn InstallationStore>,
-    pub workflows: Arc<dyn WorkflowStore>,
+    pub workflows: Arc<dyn RecordStore>,
     pub clock: Arc<dyn Clock>,
 }
 
@@ -158,7 +158,7 @@ impl Reencryptor {
         let key = id.try_into().map(Key::from_bytes).map_err(|_| StoreError::Corrupt("a record's key".into()));
         Ok(match collection {
             Collection::Documents => self.vault.read_sealed(key?, DocumentPart::Whole).await?.into(),
-            Collection::WorkflowRecords => {
+            Collection::Records => {
                 self.workflows.get_records(vec![key?]).await.pop().transpose()?.unwrap_or_default().into()
             }
             Collection::Snapshots => {

@@ -14,6 +14,7 @@ pub mod opaque;
 pub mod pause_cache;
 pub mod policy;
 pub mod ports;
+pub mod records;
 pub mod simulated_failures;
 pub mod store_deadline;
 pub mod store_rules;

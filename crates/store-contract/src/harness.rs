@@ -25,12 +25,12 @@ use belfry_core::ports::paces::PaceStore;
 use belfry_core::ports::pauses::PauseStore;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
+use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::ports::schedules::ScheduleStore;
 use belfry_core::ports::support::SupportStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::topics::TopicStore;
-use belfry_core::ports::workflows::WorkflowStore;
 use belfry_domain::UnixMs;
 use belfry_history::memory::MemoryHistory;
 use belfry_store_redis::client::{Durability, RedisClient, RedisClientSettings};
@@ -98,7 +98,7 @@ pub trait AllStores:
     + SupportStore
     + DigestStore
     + TopicStore
-    + WorkflowStore
+    + RecordStore
     + LiveRecordStore
 {
 }
@@ -124,7 +124,7 @@ impl<S> AllStores for S where
         + SupportStore
         + DigestStore
         + TopicStore
-        + WorkflowStore
+        + RecordStore
         + LiveRecordStore
 {
 }

@@ -6,6 +6,7 @@ use std::sync::PoisonError;
 use async_trait::async_trait;
 use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
 use belfry_core::ports::installation::InstallationStore;
+use belfry_core::ports::markers::{Marker, Markers};
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
 use belfry_domain::UnixMs;
 use redis::Value;
@@ -14,7 +15,7 @@ use crate::client::{ScriptCall, WaitFor};
 use crate::codec::{Result, corrupt};
 use crate::raw::snapshot_args;
 use crate::replies;
-use crate::store::{RedisStore, signed_arg};
+use crate::store::{LAYOUT_VERSION, LAYOUT_WITH_MARKERS, RedisStore, decimal_arg, signed_arg};
 
 /// A template that no node has used for this long is deleted. This is longer than a notification can be scheduled ahead
 /// (90 days), retried and retained.
@@ -62,6 +63,17 @@ impl RedisStore {
         }
     }
 
+    /// Runs an operation that returns the markers, and remembers them.
+    async fn run_marker_op(&self, operation: &str, args: Vec<Vec<u8>>, wait_for: WaitFor) -> Result<Markers> {
+        let reply = self.run_installation_op(operation, args, wait_for).await?.ok_or_else(|| corrupt("the markers"))?;
+        let mut markers = Markers::new();
+        for [name, value] in replies::into_rows(reply)? {
+            markers.insert(Marker::from_name(&replies::into_string(name)?)?, replies::into_string(value)?);
+        }
+        self.known_markers.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&markers);
+        Ok(markers)
+    }
+
     /// Refreshes the last-used time of this node's templates, and deletes those that no node has used for a long time.
     pub(super) async fn purge_templates(&self, now: UnixMs) -> Result<()> {
         let versions_in_use: BTreeSet<String> =
@@ -90,6 +102,16 @@ impl InstallationStore for RedisStore {
         let stored_secret = replies::into_bytes(stored_secret.ok_or_else(|| corrupt("the secret"))?)?;
         let secret: [u8; 32] = stored_secret.try_into().map_err(|_| corrupt("the secret"))?;
         Ok(*self.secret.get_or_init(|| secret))
+    }
+
+    async fn get_markers(&self) -> Result<Markers> {
+        self.run_marker_op("markers", Vec::new(), WaitFor::Executed).await
+    }
+
+    async fn set_marker(&self, marker: Marker, value: Option<String>) -> Result<()> {
+        let mut args = vec![decimal_arg(LAYOUT_VERSION), decimal_arg(LAYOUT_WITH_MARKERS), marker.name().into()];
+        args.extend(value.map(String::into_bytes));
+        self.run_marker_op("set_marker", args, WaitFor::Durable).await.map(drop)
     }
 
     async fn put_raw_snapshot(&self, version: &str, value: RawValue) -> Result<()> {

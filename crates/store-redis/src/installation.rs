@@ -13,7 +13,7 @@ use redis::Value;
 use crate::client::WaitFor;
 use crate::codec::{Result, corrupt};
 use crate::replies;
-use crate::store::{LAYOUT_VERSION, RedisStore, decimal_arg};
+use crate::store::{LAYOUT_VERSION, LAYOUT_WITH_MARKERS, RedisStore, SUPPORTED_LAYOUTS, decimal_arg};
 
 /// Interval between installation checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +31,10 @@ impl RedisStore {
         let must_have_templates = self.has_history.load(Ordering::SeqCst)
             && !self.stored_template_versions.lock().unwrap_or_else(PoisonError::into_inner).is_empty();
         let secret = self.secret.get().map(|secret| secret.to_vec()).unwrap_or_default();
-        let args = vec![decimal_arg(LAYOUT_VERSION), decimal_arg(self.key_names.shard_count()), secret.clone()];
+        let markers = self.known_markers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let known_layout = if markers.is_empty() { LAYOUT_VERSION } else { LAYOUT_WITH_MARKERS };
+        let mut args = vec![decimal_arg(known_layout), decimal_arg(self.key_names.shard_count()), secret.clone()];
+        args.extend(markers.into_iter().flat_map(|(marker, value)| [marker.name().into(), value.into_bytes()]));
         let reply = self
             .run_admin_unchecked("stand", args, WaitFor::Executed)
             .await?
@@ -41,7 +44,7 @@ impl RedisStore {
             self.was_emptied.store(true, Ordering::SeqCst);
         }
         let stored_secret = replies::into_optional_bytes(stored_secret)?.unwrap_or_default();
-        let is_same_installation = replies::parse_i64(&layout)? == i64::try_from(LAYOUT_VERSION).unwrap_or(i64::MAX)
+        let is_same_installation = SUPPORTED_LAYOUTS.contains(&replies::parse_i64(&layout)?.unsigned_abs())
             && replies::parse_i64(&shards)? == i64::from(self.key_names.shard_count())
             && (secret.is_empty() || secret == stored_secret);
         self.installation_replaced.store(!is_same_installation, Ordering::SeqCst);

@@ -39,6 +39,7 @@ mod raw;
 mod read;
 mod recent_writes;
 mod recipients;
+mod records;
 mod recovery;
 mod replies;
 mod schedules;
@@ -52,7 +53,6 @@ mod suppressions;
 mod tokens;
 mod topics;
 pub mod wipe;
-mod workflows;
 mod write;
 
 pub use store::{Clocks, PrepareError, RedisStore, StoreClock};

@@ -1,7 +1,7 @@
 //! Scans and rewrites values as bytes.
 
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
-use belfry_core::ports::workflows::WorkQueue;
+use belfry_core::ports::records::WorkQueue;
 use redis::Value;
 
 use crate::client::{ScriptCall, WaitFor};
@@ -27,7 +27,7 @@ impl RedisStore {
         // On a Cluster a script can read only one shard. Elsewhere, one pass over the keys finds all documents.
         let (operation, root, is_per_shard) = match collection {
             Collection::Documents => ("scan_documents", names.workflows(shard), self.client.is_cluster()),
-            Collection::WorkflowRecords => ("scan_records", names.workflows(shard), true),
+            Collection::Records => ("scan_records", names.workflows(shard), true),
             Collection::Snapshots => ("scan_snapshots", names.installation(""), false),
         };
         let pattern = names.document_pattern(is_per_shard.then_some(shard));
@@ -47,7 +47,7 @@ impl RedisStore {
     pub(super) async fn rewrite_raw(&self, collection: Collection, entry: RawEntry, value: RawValue) -> Result<bool> {
         let operation = match collection {
             Collection::Documents => "rewrite_document",
-            Collection::WorkflowRecords => "rewrite_record",
+            Collection::Records => "rewrite_record",
             Collection::Snapshots => {
                 let args = snapshot_args(entry.id, value, entry.stamp);
                 return Ok(

@@ -8,6 +8,7 @@ use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DueUrgency;
+use belfry_core::ports::markers::Markers;
 use belfry_core::ports::preferences::PreferenceRecord;
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::store_rules::due::DueSignal;
@@ -29,8 +30,11 @@ use crate::scripts::Scripts;
 use crate::shard::Shard;
 use crate::{recovery, replies};
 
-/// Version of the data layout that the scripts write. Any other version is rejected.
+/// Version of the data layout that the scripts write.
 pub(super) const LAYOUT_VERSION: u64 = 2;
+/// The same layout, while a [marker](belfry_core::ports::markers) is set.
+pub(super) const LAYOUT_WITH_MARKERS: u64 = 3;
+pub(super) const SUPPORTED_LAYOUTS: [u64; 2] = [LAYOUT_VERSION, LAYOUT_WITH_MARKERS];
 
 /// Maximum number of unreadable deliveries that this node reports. Further reports would add nothing for an operator.
 const MAX_UNREADABLE_REPORTS: usize = 256;
@@ -110,6 +114,8 @@ pub struct RedisStore {
     reported_unreadable: Mutex<BTreeSet<DeliveryId>>,
     /// The installation's secret, cached on first use.
     pub(super) secret: OnceLock<[u8; 32]>,
+    /// The markers as last read, to restore them if Redis loses its data.
+    pub(super) known_markers: Mutex<Markers>,
     /// Whether this node has seen the installation initialized.
     pub(super) initialized: AtomicBool,
     /// Whether another installation has been initialized in place of this node's.
@@ -197,6 +203,7 @@ impl RedisStore {
             heartbeat_supervisor: Mutex::default(),
             reported_unreadable: Mutex::default(),
             secret: OnceLock::new(),
+            known_markers: Mutex::default(),
             initialized: AtomicBool::new(false),
             installation_replaced: AtomicBool::new(false),
             has_history: AtomicBool::new(false),
@@ -254,8 +261,8 @@ impl RedisStore {
         &self,
         (layout_version, shard_count): (u64, u16),
     ) -> std::result::Result<(), PrepareError> {
-        if layout_version != LAYOUT_VERSION {
-            return Err(PrepareError::LayoutMismatch { found: layout_version, supported: LAYOUT_VERSION });
+        if !SUPPORTED_LAYOUTS.contains(&layout_version) {
+            return Err(PrepareError::LayoutMismatch { found: layout_version, supported: LAYOUT_WITH_MARKERS });
         }
         if shard_count != self.key_names.shard_count() {
             return Err(PrepareError::ShardCountMismatch {

@@ -22,6 +22,7 @@ mod hold;
 mod inline;
 mod journal;
 mod keys;
+mod markers;
 mod outbox;
 mod pauses;
 mod preferences;
@@ -30,6 +31,7 @@ mod raw;
 mod read;
 mod reader;
 mod recipients;
+mod records;
 mod rows;
 mod schedules;
 mod schema;
@@ -46,7 +48,6 @@ mod threaded;
 mod topics;
 #[cfg(test)]
 mod upgrade_tests;
-mod workflows;
 mod write;
 mod writer;
 

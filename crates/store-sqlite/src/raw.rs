@@ -18,7 +18,7 @@ impl ReadQueries<'_> {
     pub(super) fn scan_raw(&self, collection: Collection, cursor: ScanCursor, limit: u16) -> Result<ScanPage> {
         let mut statement = self.conn.prepare_cached(match collection {
             Collection::Documents => sql::SCAN_DOCUMENTS,
-            Collection::WorkflowRecords => sql::SCAN_WORKFLOW_RECORDS,
+            Collection::Records => sql::SCAN_WORKFLOW_RECORDS,
             Collection::Snapshots => sql::SCAN_TEMPLATES,
         })?;
         let mut position = cursor.position.cast_signed();
@@ -37,7 +37,7 @@ impl SqliteCore {
     pub(super) fn rewrite_raw(&self, collection: Collection, entry: &RawEntry, value: &RawValue) -> Result<bool> {
         let (update, delete) = match collection {
             Collection::Documents => (sql::REWRITE_DOCUMENT, sql::DROP_DOCUMENT),
-            Collection::WorkflowRecords => (sql::REWRITE_WORKFLOW_RECORD, sql::DROP_WORKFLOW_RECORD),
+            Collection::Records => (sql::REWRITE_WORKFLOW_RECORD, sql::DROP_WORKFLOW_RECORD),
             Collection::Snapshots => return self.rewrite_snapshot(entry, value),
         };
         let row = params![entry.id, entry.stamp, version_stamp(&value.body), value.body];

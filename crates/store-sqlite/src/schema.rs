@@ -17,6 +17,8 @@ use crate::tables::{COMPATIBLE_INDEXES, COMPATIBLE_TABLES, FULL_SCHEMA, UPGRADES
 
 /// Version of the layout in [`super::tables`]. An older Belfry rejects a newer file.
 pub const VERSION: i64 = 15;
+/// The same tables, while a [marker](belfry_core::ports::markers) is set.
+pub const VERSION_WITH_MARKERS: i64 = 16;
 
 /// `BELF`: distinguishes Belfry's files from other programs' SQLite files.
 pub const APPLICATION_ID: i64 = 0x4245_4c46;
@@ -94,8 +96,8 @@ pub fn prepare_file(conn: &Connection, path: &str) -> Result<(), OpenError> {
     if application_id != APPLICATION_ID {
         return Err(OpenError::Foreign(path.into()));
     }
-    if stored_version > VERSION {
-        return Err(OpenError::Newer { path: path.into(), found: stored_version, supported: VERSION });
+    if stored_version > VERSION_WITH_MARKERS {
+        return Err(OpenError::Newer { path: path.into(), found: stored_version, supported: VERSION_WITH_MARKERS });
     }
     for step in UPGRADES.iter().filter(|step| stored_version < step.to) {
         let (changes, target_version) = (step.changes.concat(), step.to);
@@ -129,7 +131,7 @@ pub fn configure_writer(conn: &Connection) -> rusqlite::Result<()> {
 pub fn verify_identity_and_version(conn: &Connection) -> Result<(), DbError> {
     let application_id: i64 = conn.pragma_query_value(None, "application_id", |row| row.get(0))?;
     let version: i64 = conn.pragma_query_value(None, "user_version", |row| row.get(0))?;
-    if (application_id, version) != (APPLICATION_ID, VERSION) {
+    if application_id != APPLICATION_ID || !(VERSION..=VERSION_WITH_MARKERS).contains(&version) {
         return Err(DbError::Unavailable("the database file was replaced".into()));
     }
     Ok(())

@@ -216,6 +216,8 @@ statements! {
     ADD_META = "INSERT INTO meta (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO NOTHING";
     DROP_META = "DELETE FROM meta WHERE key = ?1 AND value = ?2";
     PUT_META = "INSERT INTO meta (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO UPDATE SET value = excluded.value";
+    MARKERS = "SELECT substr(key, 8), value FROM meta WHERE key > 'marker:' AND key < 'marker;'";
+    DROP_MARKER = "DELETE FROM meta WHERE key = ?1";
     PUT_PADDING = "INSERT OR REPLACE INTO meta (key, value) VALUES ('padding', randomblob(?1))";
     DROP_PADDING = "DELETE FROM meta WHERE key = 'padding'";
     PUT_TEMPLATE = "INSERT INTO templates (version, files, kept_at, session) VALUES (?1, ?2, ?3, ?4)
@@ -377,6 +379,8 @@ statements! {
     LEAVE_WORKFLOW_LIST = "DELETE FROM workflow_lists WHERE list = ?1 AND position = ?2 AND record = ?3";
     WORKFLOW_LIST = "SELECT position, record FROM workflow_lists WHERE list = ?1 AND (position, record) > (?2, ?3)
         ORDER BY position, record LIMIT ?4";
+    WORKFLOW_LIST_DESCENDING = "SELECT position, record FROM workflow_lists
+        WHERE list = ?1 AND (position, record) < (?2, ?3) ORDER BY position DESC, record DESC LIMIT ?4";
     ADD_TO_WORKFLOW_COUNTER = "INSERT INTO workflow_counters (grp, name, value) VALUES (?1, ?2, ?3)
         ON CONFLICT (grp, name) DO UPDATE SET value = value + excluded.value RETURNING value";
     DROP_WORKFLOW_COUNTER = "DELETE FROM workflow_counters WHERE grp = ?1 AND name = ?2";

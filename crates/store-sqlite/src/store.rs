@@ -19,6 +19,7 @@ use belfry_core::ports::deliveries::{
 };
 use belfry_core::ports::holds::{HeldPage, HoldStore};
 use belfry_core::ports::installation::InstallationStore;
+use belfry_core::ports::markers::{Marker, Markers};
 use belfry_core::ports::outbox::{OutboxMessage, OutboxStore, SeqRange};
 use belfry_core::ports::paces::{PaceStore, ShareRequest};
 use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore, PutPauseResult, WaitingPage};
@@ -314,6 +315,15 @@ impl ApiKeyStore for SqliteStore {
 impl InstallationStore for SqliteStore {
     async fn get_or_init_secret(&self, candidate: [u8; 32]) -> StoreResult<[u8; 32]> {
         self.executor.write(OnDisk, move |db, _| db.get_or_init_secret(&candidate)).await
+    }
+
+    async fn get_markers(&self) -> StoreResult<Markers> {
+        let rows = self.executor.read(|reads, _| reads.markers()).await?;
+        rows.into_iter().map(|(name, value)| Ok((Marker::from_name(&name)?, value))).collect()
+    }
+
+    async fn set_marker(&self, marker: Marker, value: Option<String>) -> StoreResult<()> {
+        self.executor.write(OnDisk, move |db, _| db.set_marker(marker, value.as_deref())).await
     }
 
     async fn put_raw_snapshot(&self, version: &str, template: RawValue) -> StoreResult<()> {

@@ -10,10 +10,10 @@ use belfry_core::ports::caps::{CapLimit, CapStore, ReserveRequest, ReserveResult
 use belfry_core::ports::deliveries::{DeliveryStore, NewNotification, Owner};
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::recipients::{Profile, Recipient, RecipientStore};
+use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::search::{NamedRecipient, SearchQuery};
 use belfry_core::ports::suppressions::{PutSuppressionResult, SuppressionEntry, SuppressionStore};
 use belfry_core::ports::topics::{SubscriberChanges, TopicStore};
-use belfry_core::ports::workflows::WorkflowStore;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::timeline::EntryPoint;

@@ -7,7 +7,6 @@ mod lists;
 mod pacing;
 mod ports;
 mod privacy;
-mod records;
 pub mod runs;
 pub mod scenario;
 mod service;

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::records::Result;
 use belfry_domain::Lane;
 use belfry_domain::workflow::TriggerId;
 use belfry_service::accept::urgent_traffic::UrgentTraffic;
 use belfry_service::broadcasts::fan_out::backpressure::{BacklogGoal, Backpressure};
 
 use crate::WorkflowService;
-use crate::records::Result;
 
 /// Number of runs in a large trigger's first step. Small, because only that step reveals the trigger's lanes.
 const FIRST_STEP_RUNS: u16 = 8;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::records::Result;
 use belfry_domain::workflow::TriggerId;
 use belfry_domain::{ChannelKind, Class, Key};
 use belfry_service::request::caller::Caller;
@@ -11,7 +12,6 @@ use belfry_service::workflows::{DerivedOutcome, DerivedTrigger, RunEventBatch, W
 
 use crate::WorkflowService;
 use crate::definitions::Definitions;
-use crate::records::Result;
 
 #[async_trait]
 impl Workflows for WorkflowService {

@@ -6,12 +6,12 @@ use async_trait::async_trait;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::ports::workflows::{ActorErasurePage, RunEraser};
+use belfry_core::records::Result;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
 
 use crate::WorkflowService;
 use crate::lists::{Cursor, List, Page};
-use crate::records::Result;
 use crate::runs::RunView;
 
 /// Items per export page. The number is small because each run comes with its trigger's data.
@@ -65,7 +65,7 @@ impl WorkflowService {
                 None
             }
         };
-        let page = self.records.list(List::triggers_of_person(owner, person), after, EXPORT_PAGE_SIZE).await?;
+        let page = self.list_keys(List::triggers_of_person(owner, person), after, EXPORT_PAGE_SIZE).await?;
         let ids = page.items.iter().map(|key| TriggerId(*key)).collect();
         for trigger in self.load_triggers(ids).await.into_values() {
             export.triggers.extend(trigger?.map(|trigger| ExportedTrigger {
@@ -89,7 +89,7 @@ impl WorkflowService {
         recipient: &str,
         after: Option<Cursor>,
     ) -> Result<Page<ExportedRun>> {
-        let page = self.records.list(List::runs_of_recipient(owner, recipient), after, EXPORT_PAGE_SIZE).await?;
+        let page = self.list_keys(List::runs_of_recipient(owner, recipient), after, EXPORT_PAGE_SIZE).await?;
         let runs = self.load_runs(owner, page.items).await?;
         let items =
             runs.iter().map(|run| ExportedRun { run: RunView::new(run), data: run.trigger.content.data.clone() });

@@ -6,14 +6,14 @@ use std::time::Duration;
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::holds::HoldStore;
+use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::topics::TopicStore;
-use belfry_core::ports::workflows::WorkflowStore;
+use belfry_core::records::Records;
 use belfry_domain::UnixMs;
 use belfry_service::accept::Intake;
 use tokio::sync::Notify;
 
 use crate::definitions::Definitions;
-use crate::records::Records;
 
 /// How long a worker's lease on a trigger, run or batch lasts. After that another worker repeats the work, which is
 /// safe.
@@ -24,7 +24,7 @@ pub const WORK_LEASE: Duration = Duration::from_secs(10);
 pub struct WorkflowDeps {
     pub intake: Arc<Intake>,
     pub definitions: Arc<Definitions>,
-    pub workflows: Arc<dyn WorkflowStore>,
+    pub workflows: Arc<dyn RecordStore>,
     pub topics: Arc<dyn TopicStore>,
     pub caps: Arc<dyn CapStore>,
     pub holds: Arc<dyn HoldStore>,

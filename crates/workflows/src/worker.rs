@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
-use belfry_core::ports::workflows::{StoredRecord, TakeDueRequest, WorkQueue};
+use belfry_core::ports::records::{StoredRecord, TakeDueRequest, WorkQueue};
+use belfry_core::records::{Result, Tracked};
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::workflow::TriggerId;
 use belfry_domain::{Lane, Priority, UnixMs};
@@ -20,7 +21,6 @@ use tokio::sync::Notify;
 
 use crate::batches::Batch;
 use crate::pacing::Pacer;
-use crate::records::{Result, Tracked};
 use crate::runs::events::RunEvent;
 use crate::runs::record::Run;
 use crate::triggers::MAX_SMALL_AUDIENCE;

@@ -141,7 +141,7 @@ fn a_sqlite_file_with_a_newer_schema_version_is_refused_and_unchanged() {
     let sink = SmtpSink::start();
     let server_dir = ServerDir::new(sink.address, "");
     stop_gracefully(server_dir.start());
-    bump_schema_version(&server_dir, 1);
+    bump_schema_version(&server_dir, 2);
     assert_newer_file_is_refused(&server_dir, Path::new(env!("CARGO_BIN_EXE_belfry")));
 }
 

@@ -7,11 +7,11 @@ use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::version_stamp;
+use belfry_core::ports::records::{
+    CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, TakeDueRequest, Transaction, WorkQueue,
+};
 use belfry_core::ports::topics::{
     RecipientTopic, Subscriber, SubscriberChangeCounts, SubscriberChanges, TopicPage, TopicStore, TopicSummary,
-};
-use belfry_core::ports::workflows::{
-    CommitResult, DueRecords, ListEntry, ListQuery, TakeDueRequest, Transaction, WorkQueue, WorkflowStore,
 };
 use belfry_domain::{Key, UnixMs};
 
@@ -144,7 +144,7 @@ impl FaultyStore {
 }
 
 #[async_trait]
-impl WorkflowStore for FaultyStore {
+impl RecordStore for FaultyStore {
     async fn commit_records(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>> {
         let all_done = vec![CommitResult::Done; transactions.len()];
         match self.bug {

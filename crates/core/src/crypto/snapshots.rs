@@ -11,6 +11,7 @@ use crate::message::attachments::AttachmentBlob;
 use crate::ports::StoreError;
 use crate::ports::documents::version_stamp;
 use crate::ports::installation::{InstallationStore, TemplateSnapshot};
+use crate::ports::markers::{Marker, Markers};
 use crate::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
 
 type Result<T> = std::result::Result<T, StoreError>;
@@ -95,6 +96,14 @@ impl InstallationStore for EncryptedSnapshots {
 
     async fn get_or_init_secret(&self, candidate: [u8; 32]) -> Result<[u8; 32]> {
         self.store.get_or_init_secret(candidate).await
+    }
+
+    async fn get_markers(&self) -> Result<Markers> {
+        self.store.get_markers().await
+    }
+
+    async fn set_marker(&self, marker: Marker, value: Option<String>) -> Result<()> {
+        self.store.set_marker(marker, value).await
     }
 
     async fn put_raw_snapshot(&self, version: &str, value: RawValue) -> Result<()> {

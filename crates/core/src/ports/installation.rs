@@ -4,6 +4,7 @@
 use async_trait::async_trait;
 
 use super::StoreError;
+use super::markers::{Marker, Markers};
 use super::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
 use crate::message::attachments::AttachmentBlob;
 
@@ -36,6 +37,11 @@ pub trait InstallationStore: Send + Sync + 'static {
     /// Returns the secret key for request fingerprints and address hashes. The first caller stores `candidate`; every
     /// caller gets the stored value.
     async fn get_or_init_secret(&self, candidate: [u8; 32]) -> Result<[u8; 32], StoreError>;
+
+    async fn get_markers(&self) -> Result<Markers, StoreError>;
+
+    /// Sets or, with `None`, removes a marker, and updates the layout version in the same write. Durable on return.
+    async fn set_marker(&self, marker: Marker, value: Option<String>) -> Result<(), StoreError>;
 
     /// Stores a snapshot's bytes, and renews its retention. The bytes of an existing version may be kept.
     async fn put_raw_snapshot(&self, version: &str, value: RawValue) -> Result<(), StoreError>;

@@ -6,12 +6,12 @@ use crate::message::attachments::AttachmentBlob;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Collection {
     Documents,
-    WorkflowRecords,
+    Records,
     Snapshots,
 }
 
 impl Collection {
-    pub const ALL: [Self; 3] = [Self::Documents, Self::WorkflowRecords, Self::Snapshots];
+    pub const ALL: [Self; 3] = [Self::Documents, Self::Records, Self::Snapshots];
 }
 
 /// Where a scan continues. The default is the start.

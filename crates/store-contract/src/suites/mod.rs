@@ -22,6 +22,7 @@ pub(crate) mod pauses;
 mod preferences;
 mod raw;
 pub(crate) mod recipients;
+mod records;
 mod retention;
 pub(crate) mod schedules;
 mod sqlite_file;
@@ -29,7 +30,6 @@ mod stored_templates;
 mod support;
 pub(crate) mod suppressions;
 mod topics;
-mod workflows;
 
 /// Runs each named test on a fresh instance of every store. To add a store, add a module here.
 macro_rules! on_every_store {

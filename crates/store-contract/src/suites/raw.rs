@@ -9,8 +9,9 @@ use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::ports::deliveries::PurgeRequest;
 use belfry_core::ports::documents::{DocumentKey, DocumentPart};
 use belfry_core::ports::installation::{InstallationStore, TemplateSnapshot};
+use belfry_core::ports::markers::{Marker, Markers};
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor};
-use belfry_core::ports::workflows::{Due, RecordWrite, TakeDueRequest, Transaction, WorkQueue};
+use belfry_core::ports::records::{Due, RecordWrite, TakeDueRequest, Transaction, WorkQueue};
 use belfry_domain::Key;
 
 use super::on_every_store;
@@ -21,6 +22,7 @@ on_every_store!(
     a_scan_finds_every_value_and_a_rewrite_needs_its_stamp,
     a_rewrite_keeps_the_expiry_and_the_due_time,
     snapshots_are_encrypted_unless_the_stored_ones_are_not,
+    markers_are_set_replaced_and_removed_independently,
 );
 
 fn key(number: u8) -> Key {
@@ -71,7 +73,7 @@ async fn a_rewrite_keeps_the_expiry_and_the_due_time(h: Harness) {
     let due = Due { queue: WorkQueue::Runs, at: h.now().plus(Duration::from_secs(60)) };
     put_record(&h, key(0), Some(due)).await;
     for (stamp_byte, body, next_due) in [(1, &[2; 20][..], Some(due.at)), (2, &[], None)] {
-        assert!(rewrite(&h, Collection::WorkflowRecords, key(0).as_bytes(), stamp_byte, body).await);
+        assert!(rewrite(&h, Collection::Records, key(0).as_bytes(), stamp_byte, body).await);
         let requests = vec![TakeDueRequest { queue: due.queue, limit: 1 }];
         assert_eq!(h.store.take_due_records(requests, h.now(), due.at).await.unwrap().next_due, next_due);
     }
@@ -116,4 +118,15 @@ async fn snapshots_are_encrypted_unless_the_stored_ones_are_not(h: Harness) {
     assert_eq!(h.store.get_template("v3").await, Ok(Some(snapshot.clone())));
     assert_eq!(new_node.get_template("v1").await, Ok(Some(snapshot)));
     assert!(h.stored_attachment_sizes().is_none_or(|sizes| sizes == [6_000]));
+}
+
+async fn markers_are_set_replaced_and_removed_independently(h: Harness) {
+    assert_eq!(h.store.get_markers().await, Ok(Markers::new()));
+    for (marker, value) in [(Marker::Retired, "1"), (Marker::InboxRecords, ""), (Marker::Retired, "2")] {
+        h.store.set_marker(marker, Some(value.into())).await.unwrap();
+    }
+    let inbox = (Marker::InboxRecords, String::new());
+    assert_eq!(h.store.get_markers().await, Ok([inbox.clone(), (Marker::Retired, "2".into())].into()));
+    h.store.set_marker(Marker::Retired, None).await.unwrap();
+    assert_eq!(h.store.get_markers().await, Ok([inbox].into()));
 }

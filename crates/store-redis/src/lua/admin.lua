@@ -19,11 +19,24 @@ local function read_layout()
   return call('HMGET', KEYS[1], 'layout', 'shards')
 end
 
+local function markers() return call('HGETALL', root .. 'markers') end
+
+-- ARGV[2], ARGV[3]: the layout versions without and with markers. ARGV[4]: name. ARGV[5]: value, or none to remove it.
+local function set_marker()
+  if ARGV[5] then call('HSET', root .. 'markers', ARGV[4], ARGV[5]) else call('HDEL', root .. 'markers', ARGV[4]) end
+  local all = markers()
+  -- A missing layout must stay missing, so that `restore_installation` notices the loss.
+  if call('HEXISTS', KEYS[1], 'layout') == 1 then call('HSET', KEYS[1], 'layout', all[1] and ARGV[3] or ARGV[2]) end
+  return all
+end
+
 -- Restores lost installation data from what a node remembers, and records that the API keys were lost with it. ARGV[4]:
--- the secret, or empty if the node does not need it. Returns whether any template is stored, then the stored values.
+-- the secret, or empty if the node does not need it. Then the names and values of the markers.
+-- Returns whether any template is stored, then the stored values.
 local function restore_installation()
   if call('HEXISTS', KEYS[1], 'layout') == 0 then
     call('HSET', KEYS[1], 'layout', ARGV[2], 'shards', ARGV[3], 'keyslost', 1)
+    if ARGV[5] then call('HSET', root .. 'markers', unpack(ARGV, 5)) end
   end
   if ARGV[4] ~= '' then call('HSETNX', KEYS[1], 'secret', ARGV[4]) end
   return { call('EXISTS', root .. 'templates'), unpack(call('HMGET', KEYS[1], 'layout', 'shards', 'secret')) }
@@ -244,6 +257,8 @@ end
 local verbs = {
   secret = secret,
   layout = layout,
+  markers = markers,
+  set_marker = set_marker,
   fixed = read_layout,
   stand = restore_installation,
   create_key = create_key,

@@ -48,7 +48,7 @@ local function append(lists, name, first, second)
   end
 end
 
--- Removes records from every queue but `kept`, until `count` were found. The last queue is the busiest.
+-- Removes records from every queue but `kept`, until `count` were found. The last queues are the busiest.
 local function dequeue(keys, count, kept)
   for number = queue_count - 1, 0, -1 do
     if count == 0 then return end

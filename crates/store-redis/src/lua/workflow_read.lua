@@ -8,13 +8,19 @@ function verbs.records()
   return bodies
 end
 
--- ARGV: list, the entry to start after (or empty), limit. Returns entries: each a position and a record key.
-function verbs.list()
-  local list = ARGV[2]
-  local first, last = '(' .. list .. ARGV[3], '[' .. list .. string.rep('\255', 4 + ${ID_LEN})
-  local entries = call('ZRANGEBYLEX', bucket_key(list), first, last, 'LIMIT', 0, ARGV[4])
+local function list_end() return '[' .. ARGV[2] .. string.rep('\255', 4 + ${ID_LEN}) end
+
+local function read_entries(command, from, to)
+  local entries = call(command, bucket_key(ARGV[2]), from, to, 'LIMIT', 0, ARGV[4])
   for at, member in ipairs(entries) do entries[at] = sub(member, ${ID_LEN} + 1) end
   return entries
+end
+
+-- ARGV: list, the entry to start after (or empty), limit. Returns entries: each a position and a record key.
+function verbs.list() return read_entries('ZRANGEBYLEX', '(' .. ARGV[2] .. ARGV[3], list_end()) end
+
+function verbs.list_descending()
+  return read_entries('ZREVRANGEBYLEX', ARGV[3] == '' and list_end() or '(' .. ARGV[2] .. ARGV[3], '(' .. ARGV[2])
 end
 
 -- ARGV: group. Returns names and values.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use belfry_core::observe::store_health::NoopHealthListener;
-use belfry_core::ports::topics::{SubscriberChanges, TopicStore as _};
-use belfry_core::ports::workflows::{
-    CommitResult, Due, ListMembership, RecordWrite, TakeDueRequest, Transaction, WorkQueue, WorkflowStore as _,
+use belfry_core::ports::records::{
+    CommitResult, Due, ListMembership, RecordStore as _, RecordWrite, TakeDueRequest, Transaction, WorkQueue,
 };
+use belfry_core::ports::topics::{SubscriberChanges, TopicStore as _};
 use belfry_domain::Key;
 use belfry_store_contract::fixture::acme;
 use belfry_store_contract::harness::{ManualClock, START};

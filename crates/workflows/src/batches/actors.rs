@@ -4,6 +4,7 @@
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::retention::{RecordVersion, RetentionStore};
 use belfry_core::ports::workflows::ActorErasurePage;
+use belfry_core::records::{Result, Tracked};
 use belfry_domain::workflow::{RunId, TriggerId, Workflow};
 use belfry_domain::{Key, NotificationId, State, UnixMs};
 use futures::future::try_join_all;
@@ -12,7 +13,6 @@ use serde_json::json;
 
 use crate::WorkflowService;
 use crate::lists::{Cursor, List};
-use crate::records::{Result, Tracked};
 use crate::runs::record::Run;
 use crate::triggers::record::TriggerState;
 
@@ -50,14 +50,14 @@ impl WorkflowService {
         let mut position: Position = after.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let mut page = ActorErasurePage::default();
         for _ in 0..MAX_TRIGGERS_PER_CALL {
-            let triggers = self.records.list(List::triggers_of_erased_actor(owner, actor), position.trigger, 1).await?;
+            let triggers = self.list_keys(List::triggers_of_erased_actor(owner, actor), position.trigger, 1).await?;
             let Some(&key) = triggers.items.first() else { return Ok(page) };
             let after_run = position.run.take().filter(|(trigger, _)| *trigger == key).map(|(_, cursor)| cursor);
             let trigger = self.load_trigger(owner, TriggerId(key)).await?;
             let batching_trigger =
                 trigger.filter(|trigger| trigger.workflow.sends().any(|(_, send)| send.follows_batch));
             if let Some(trigger) = &batching_trigger {
-                let runs = self.records.list(List::runs_of_trigger(trigger.id), after_run, PAGE_SIZE).await?;
+                let runs = self.list_keys(List::runs_of_trigger(trigger.id), after_run, PAGE_SIZE).await?;
                 let mut erasures = Vec::new();
                 for run in continuations(&self.records.get_all(runs.items).await?) {
                     erasures.push(self.erase_actor_from_run(owner, actor, &trigger.workflow, RunId(run), retention));

@@ -5,7 +5,8 @@
 //! Other tenants' work waits while `drop_if` is evaluated, so a large or slow batch takes several turns to get there.
 //! Each turn stores its decisions.
 
-use belfry_core::ports::workflows::Due;
+use belfry_core::ports::records::Due;
+use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
 use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, StepKind, decide_item};
 use belfry_domain::{Key, UnixMs};
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
@@ -14,7 +15,6 @@ use futures::future::try_join_all;
 
 use super::Batch;
 use crate::WorkflowService;
-use crate::records::{Change, Index, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
 use crate::runs::record::{ActiveRun, Run, run_queue};
 
 /// Maximum number of items whose `drop_if` is evaluated in one turn.

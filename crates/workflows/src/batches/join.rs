@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use belfry_core::ports::documents::version_stamp;
-use belfry_core::ports::workflows::CommitResult;
+use belfry_core::ports::records::CommitResult;
+use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::Key;
 use belfry_domain::workflow::{ActionResult, JoinBatch, RunStatus};
 
 use super::Batch;
 use crate::WorkflowService;
-use crate::records::{Change, Index, Result, Tracked};
 use crate::runs::record::{ActiveRun, Run};
 
 impl WorkflowService {

@@ -9,13 +9,13 @@ mod close;
 mod join;
 mod split;
 
-use belfry_core::ports::workflows::Due;
+use belfry_core::ports::records::Due;
+use belfry_core::records::{Change, Index, JsonRecord, Tracked};
 use belfry_domain::workflow::{BatchId, RunId};
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::WorkflowService;
-use crate::records::{Change, Index, JsonRecord, Tracked};
 use crate::runs::record::run_queue;
 
 /// A batch closes early once its items have this many bytes of data.

@@ -1,11 +1,11 @@
 //! Halves a closing batch whose message would be too large for a channel. Each half then closes, or is halved again,
 //! like any other batch.
 
+use belfry_core::records::{Change, Result, Tracked};
 use belfry_domain::workflow::{BatchId, StepKind};
 
 use super::Batch;
 use crate::WorkflowService;
-use crate::records::{Change, Result, Tracked};
 use crate::runs::record::ActiveRun;
 
 /// The variables whose values depend on a batch's items.

@@ -2,13 +2,13 @@
 //! deduplication window has passed since the failure.
 
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
 use belfry_domain::workflow::RunId;
 
 use super::RunView;
 use super::record::Run;
 use crate::WorkflowService;
 use crate::lists::{Cursor, List, Page};
-use crate::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
 
 /// The result of redriving or discarding a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

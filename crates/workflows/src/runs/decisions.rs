@@ -1,6 +1,7 @@
 //! Applies the workflow rules to a run, with its expressions evaluated where they belong.
 
 use belfry_core::ports::StoreError;
+use belfry_core::records::Result;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{Evaluator, NextAction, RunFacts, RunState, Workflow, next_action};
 use belfry_sandbox::{JobError, Purpose, Requester};
@@ -10,7 +11,6 @@ use serde_json::json;
 use super::record::ActiveRun;
 use super::sends::items_json;
 use crate::WorkflowService;
-use crate::records::Result;
 
 impl WorkflowService {
     /// Calls the pure function `decide` with an evaluator. Only the operator's own workflows are evaluated in this

@@ -1,11 +1,11 @@
 //! The stored form of a run. It is binary because millions of runs may be stored in Redis while they wait in a delay.
 
 use belfry_core::ports::StoreError;
+use belfry_core::records::{Record, Result};
 use belfry_domain::workflow::{RunState, TriggerId};
 use belfry_domain::{Key, UnixMs};
 
 use super::record::Run;
-use crate::records::{Record, Result};
 
 /// The format version, which is the first byte of a stored run.
 const FORMAT_VERSION: u8 = 1;

@@ -11,8 +11,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
+use belfry_core::ports::records::{Due, WorkQueue};
 use belfry_core::ports::retention::RetentionStore;
-use belfry_core::ports::workflows::{Due, WorkQueue};
+use belfry_core::records::{Change, Result, Tracked};
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
 use belfry_domain::workflow::{RunId, RunState, StepOutcome, TriggerId};
@@ -22,7 +23,6 @@ use futures::future::try_join_all;
 use super::record::{ActiveRun, Run};
 use crate::WorkflowService;
 use crate::lists::{List, MAX_PAGE_SIZE};
-use crate::records::{Change, Result, Tracked};
 
 /// The fingerprint in the tombstone of a notification that never existed. It matches no request.
 const NO_FINGERPRINT: &str = "00000000000000000000000000000000";
@@ -115,7 +115,7 @@ impl WorkflowService {
         retention: &dyn RetentionStore,
     ) -> Result<bool> {
         let list = List::runs_of_recipient(owner, recipient);
-        let page = self.records.first_page_to_erase(list).await?;
+        let page = self.first_page_to_erase(list).await?;
         if page.items.is_empty() {
             return Ok(true);
         }
@@ -138,7 +138,7 @@ impl WorkflowService {
             return Ok(false);
         }
         // Read the list again: a batch that closed in the meantime has created a new run.
-        let remaining = self.records.list(list, None, MAX_PAGE_SIZE).await?;
+        let remaining = self.list_keys(list, None, MAX_PAGE_SIZE).await?;
         Ok(remaining.items.iter().all(|key| page.items.contains(key)))
     }
 }

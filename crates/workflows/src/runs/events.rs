@@ -8,7 +8,8 @@ use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::{OutboundEvent, STRUCTURED_CONTENT_TYPE};
 use belfry_core::ports::journal::JOURNAL_LEASE;
-use belfry_core::ports::workflows::{Due, ListMembership, WorkQueue};
+use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
+use belfry_core::records::{Change, Index, JsonRecord, Result, Tracked};
 use belfry_domain::workflow::{RunEnd, RunId, TriggerId};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use belfry_service::request::instant::rfc3339;
@@ -19,7 +20,6 @@ use serde_json::json;
 use super::record::{ActiveRun, Run};
 use crate::WorkflowService;
 use crate::lists::{List, MAX_PAGE_SIZE};
-use crate::records::{Change, Index, JsonRecord, Result, Tracked};
 
 const EVENT_TYPE: &str = "belfry.run.ended";
 /// Counts the events that a sink has yet to confirm.
@@ -122,7 +122,7 @@ impl WorkflowService {
     /// another node holds the publisher lease.
     pub(crate) async fn oldest_run_events(&self, sink: &str, node: &str) -> Result<RunEventBatch> {
         let list = List::run_events(sink);
-        let page = self.records.list(list, None, MAX_PAGE_SIZE).await?;
+        let page = self.list_keys(list, None, MAX_PAGE_SIZE).await?;
         if page.items.is_empty() {
             return Ok(RunEventBatch::default());
         }

@@ -2,6 +2,7 @@
 //! why.
 
 use belfry_core::ports::StoreError;
+use belfry_core::records::Result;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
 use belfry_domain::workflow::SendStep;
@@ -20,7 +21,6 @@ use super::sends::{
     PendingSend, ROLLOUT_RETRY_PERIOD, SLOW_TEMPLATE_RETRY_PERIOD, StepRequest, items_json, parse_step_request,
 };
 use crate::WorkflowService;
-use crate::records::Result;
 
 pub(super) struct SendPreparer<'a> {
     pub intake: &'a Intake,

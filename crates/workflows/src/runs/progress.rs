@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
+use belfry_core::records::Result;
 use belfry_domain::delivery::StateName;
 use belfry_domain::inbox::MessageState;
 use belfry_domain::workflow::{SendFact, SendProgress};
@@ -16,7 +17,6 @@ use belfry_templates::inputs::INBOX_SLOT;
 
 use super::record::ActiveRun;
 use crate::WorkflowService;
-use crate::records::Result;
 
 /// Maximum time between copying a notification's progress and the expiry of its record.
 const MAX_EXPIRY_MARGIN: Duration = Duration::from_secs(600);

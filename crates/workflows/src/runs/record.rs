@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use belfry_core::observe::WorkflowEvent;
 use belfry_core::ports::recipients::Profile;
-use belfry_core::ports::workflows::{Due, ListMembership, WorkQueue};
+use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
+use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::workflow::{RunEnd, RunId, RunState, RunStatus, StepOutcome, TriggerId};
 use belfry_domain::{Key, UnixMs};
 
 use crate::WorkflowService;
 use crate::lists::{List, newest_first};
-use crate::records::{Change, Index, Result, Tracked};
 use crate::triggers::record::{Trigger, Triggers};
 
 /// Per-trigger counter of unfinished continuation runs whose batch contained one of the trigger's runs. A trigger

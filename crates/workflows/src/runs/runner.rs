@@ -2,7 +2,8 @@
 //! run is written by compare-and-set. After a crash, or on a second worker, the step is repeated under the same ids and
 //! has no further effect.
 
-use belfry_core::ports::workflows::{CommitResult, Due};
+use belfry_core::ports::records::{CommitResult, Due};
+use belfry_core::records::{Change, Index, Result};
 use belfry_domain::workflow::{ActionResult, NextAction, RunEnd, RunError, StepOutcome};
 use belfry_domain::{Lane, UnixMs};
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
@@ -12,7 +13,6 @@ use futures::{StreamExt as _, stream};
 
 use super::record::{ActiveRun, Run, run_queue};
 use super::sends::PendingSend;
-use crate::records::{Change, Index, Result};
 use crate::{WORK_LEASE, WorkflowService};
 
 /// Maximum number of rounds per call to `resume`. Each run takes one action per round. The limit is high because only

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::records::Result;
 use belfry_domain::notification::{ChannelSkipReason, SkippedChannels};
 use belfry_domain::workflow::{ActionResult, RunError, SendStep, StepKind};
 use belfry_domain::{Lane, NotificationId, UnixMs};
@@ -26,7 +27,6 @@ use serde_json::json;
 use super::preparation::SendPreparer;
 use super::record::ActiveRun;
 use crate::WorkflowService;
-use crate::records::Result;
 use crate::triggers::record::{Program, Trigger, TriggerContent};
 
 /// A step whose template keeps timing out is retried for this long, then fails.

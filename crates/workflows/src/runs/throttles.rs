@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use belfry_core::ports::caps::{CapLimit, ReserveRequest, ReserveResult};
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::records::Result;
 use belfry_domain::workflow::{ActionResult, ReserveThrottle};
 
 use super::record::ActiveRun;
 use crate::WorkflowService;
-use crate::records::Result;
 
 impl WorkflowService {
     /// Returns the runs whose reservation has a known result.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::records::Result;
 use belfry_domain::notification::SkippedChannels;
 use belfry_domain::workflow::{RunId, RunState, StepExplanation, StepOutcome, TriggerId, Workflow, explain_run};
 use belfry_domain::{Key, NotificationId, UnixMs};
@@ -11,7 +12,6 @@ use belfry_domain::{Key, NotificationId, UnixMs};
 use super::record::ActiveRun;
 use crate::WorkflowService;
 use crate::lists::{Cursor, List, Page, step_counter_group};
-use crate::records::Result;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunView {
@@ -161,7 +161,7 @@ impl WorkflowService {
         after: Option<Cursor>,
         limit: u16,
     ) -> Result<Page<RunView>> {
-        let page = self.records.list(list, after, limit).await?;
+        let page = self.list_keys(list, after, limit).await?;
         let runs = self.load_runs(owner, page.items).await?;
         Ok(Page { items: runs.iter().map(RunView::new).collect(), next_cursor: page.next_cursor })
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::StoreError;
+use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::workflow::{TriggerId, Workflow, check_trigger};
 use belfry_domain::{Key, UnixMs};
@@ -25,7 +26,6 @@ use super::record::{Phase, Program, TriggerContent, TriggerState, content_key};
 use super::request::TriggerRequest;
 use crate::WorkflowService;
 use crate::lists::List;
-use crate::records::{Change, Index, Result, Tracked};
 
 /// The parts of a trigger request other than its body.
 #[derive(Clone, Debug)]

@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::records::Result;
 use serde::{Deserialize, Serialize};
 
 use crate::WorkflowService;
-use crate::records::Result;
 
 /// The part of a trigger's audience that has no runs yet.
 #[derive(Clone, Default, Serialize, Deserialize)]

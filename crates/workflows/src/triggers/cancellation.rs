@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::workflows::CommitResult;
+use belfry_core::ports::records::CommitResult;
+use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
 use belfry_domain::workflow::{RunEnd, RunId, RunStatus, TriggerId};
 use belfry_domain::{Key, UnixMs};
 use belfry_service::request::fields::FieldProblem;
@@ -15,7 +16,6 @@ use belfry_service::request::fields::FieldProblem;
 use super::record::{Phase, TriggerState};
 use super::request::CancelRequest;
 use crate::lists::{Cursor, List, MAX_PAGE_SIZE, Page};
-use crate::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
 use crate::runs::record::{Run, count_open_runs};
 use crate::{WORK_LEASE, WorkflowService};
 
@@ -66,7 +66,7 @@ impl WorkflowService {
         let list = List::triggers_with_cancel_key(owner, workflow, &request.cancel_key);
         let (mut counts, mut pages_left, mut after) = (CancelCounts::default(), MAX_PAGES_PER_REQUEST, None);
         loop {
-            let page = self.records.list(list, after, MAX_PAGE_SIZE).await?;
+            let page = self.list_keys(list, after, MAX_PAGE_SIZE).await?;
             for key in page.items {
                 let id = TriggerId(key);
                 let runs: Option<Vec<RunId>> = request
@@ -115,7 +115,7 @@ impl WorkflowService {
         after: Option<Cursor>,
         dry_run: bool,
     ) -> Result<Page<TriggerId>> {
-        let page = self.records.list(List::triggers_of_workflow(owner, workflow), after, BULK_CANCEL_PAGE_SIZE).await?;
+        let page = self.list_keys(List::triggers_of_workflow(owner, workflow), after, BULK_CANCEL_PAGE_SIZE).await?;
         let mut cancellations = Vec::new();
         for record in self.records.get_all::<TriggerState>(page.items).await? {
             cancellations.push(async move {
@@ -162,7 +162,7 @@ impl WorkflowService {
     ) -> Result<()> {
         let (pending_before, mut after) = (counts.runs_pending, None);
         loop {
-            let page = self.records.list(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
+            let page = self.list_keys(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
             self.end_cancelled_runs(page.items, counts).await?;
             after = page.next_cursor;
             if after.is_none() {
@@ -184,7 +184,7 @@ impl WorkflowService {
         after: Option<Cursor>,
         needs_another_pass: bool,
     ) -> Result<(Phase, UnixMs)> {
-        let page = self.records.list(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
+        let page = self.list_keys(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
         let mut counts = CancelCounts::default();
         self.end_cancelled_runs(page.items, &mut counts).await?;
         let (needs_another_pass, now) = (needs_another_pass || counts.runs_pending > 0, self.now());

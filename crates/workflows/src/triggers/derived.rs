@@ -2,6 +2,7 @@
 //! is replayed after its trigger has expired must not start its runs again.
 
 use belfry_core::ports::StoreError;
+use belfry_core::records::Result;
 use belfry_domain::UnixMs;
 use belfry_service::accept::canonical::fingerprint;
 use belfry_service::request::caller::Caller;
@@ -11,7 +12,6 @@ use belfry_service::workflows::{DerivedOutcome, DerivedTrigger};
 
 use super::accept::{NewTrigger, TriggerArrival, TriggerOutcome};
 use crate::WorkflowService;
-use crate::records::Result;
 
 const TOO_OLD_MESSAGE: &str = "is older than the deduplication window and may be a duplicate";
 

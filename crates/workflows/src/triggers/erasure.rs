@@ -1,6 +1,7 @@
 //! Erases a person from triggers, and deletes the data of triggers that reached nobody else.
 
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::Key;
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_service::workflows::ERASED_ACTOR;
@@ -8,7 +9,6 @@ use belfry_service::workflows::ERASED_ACTOR;
 use super::record::{Phase, Program, TriggerContent, TriggerState, content_key};
 use crate::WorkflowService;
 use crate::lists::{List, MAX_PAGE_SIZE};
-use crate::records::{Change, Index, Result, Tracked};
 use crate::runs::record::Run;
 
 /// More runs than one person has for a trigger: their own, and the one that continues its batch.
@@ -36,7 +36,7 @@ impl WorkflowService {
     pub(crate) async fn erase_from_fan_outs(&self, owner: &Owner, person: &str) -> Result<bool> {
         let mut after = None;
         loop {
-            let page = self.records.list(List::unfinished_fan_outs(owner), after, MAX_PAGE_SIZE).await?;
+            let page = self.list_keys(List::unfinished_fan_outs(owner), after, MAX_PAGE_SIZE).await?;
             let mut tombstones = Vec::new();
             let mut changes = Vec::new();
             for mut record in self.records.get_all::<TriggerState>(page.items).await? {
@@ -70,7 +70,7 @@ impl WorkflowService {
     /// Removes a person from a page of the triggers that name them, and returns whether none is left.
     pub(crate) async fn erase_from_page_of_triggers(&self, owner: &Owner, person: &str) -> Result<bool> {
         let list = List::triggers_of_person(owner, person);
-        let page = self.records.first_page_to_erase(list).await?;
+        let page = self.first_page_to_erase(list).await?;
         let mut changes = Vec::new();
         for key in page.items {
             changes.extend(self.plan_trigger_erasure(key, person, list).await?);
@@ -106,7 +106,7 @@ impl WorkflowService {
         if matches!(state.value.phase, Phase::FanOut(_)) {
             return Ok(true);
         }
-        let page = self.records.list(List::runs_of_trigger(id), None, SAMPLED_RUN_COUNT).await?;
+        let page = self.list_keys(List::runs_of_trigger(id), None, SAMPLED_RUN_COUNT).await?;
         if page.next_cursor.is_some()
             || self.records.get_all::<Run>(page.items).await?.iter().any(|run| run.value.recipient != person)
         {
@@ -128,7 +128,7 @@ impl WorkflowService {
         let cancelled_runs = &state.value.cancelled_runs;
         if !cancelled_runs.is_empty()
             && cancelled_runs.contains(&erasure_mark(id))
-            && self.records.list(List::runs_of_trigger(id), None, 1).await?.items.is_empty()
+            && self.list_keys(List::runs_of_trigger(id), None, 1).await?.items.is_empty()
         {
             self.cancel_and_erase_data(change, state).await?;
         }

@@ -1,13 +1,13 @@
 //! Deletes a trigger and its runs one deduplication window after its last run has ended. Until then a repeated request
 //! is a duplicate, and every run can be inspected.
 
+use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
 
 use super::record::{Phase, TriggerContent, TriggerState, content_key};
 use crate::WorkflowService;
 use crate::lists::{Cursor, List, MAX_PAGE_SIZE};
-use crate::records::{Change, Index, Result, Tracked};
 use crate::runs::record::{Run, count_open_runs};
 
 impl WorkflowService {
@@ -46,7 +46,7 @@ impl WorkflowService {
         after: Option<Cursor>,
         last_end: UnixMs,
     ) -> Result<(Phase, UnixMs)> {
-        let page = self.records.list(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
+        let page = self.list_keys(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
         let runs = self.records.get_all::<Run>(page.items).await?;
         let last_end = runs.iter().filter_map(|run| run.value.ended_at()).fold(last_end, UnixMs::max);
         // An erasure finds the copies of the actor's id through the trigger, so the trigger must outlast them.
@@ -60,7 +60,7 @@ impl WorkflowService {
 
     /// Deletes the first page of a trigger's runs, and returns whether none is left.
     async fn delete_run_page(&self, id: TriggerId) -> Result<bool> {
-        let page = self.records.list(List::runs_of_trigger(id), None, MAX_PAGE_SIZE).await?;
+        let page = self.list_keys(List::runs_of_trigger(id), None, MAX_PAGE_SIZE).await?;
         let runs = self.attach_triggers(self.records.get_all(page.items).await?).await?;
         let changes: Vec<Change> = runs.iter().map(|run| run.deletion()).collect();
         Ok(self.records.commit_all(changes).await? && page.next_cursor.is_none())

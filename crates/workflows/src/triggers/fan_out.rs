@@ -6,7 +6,8 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use belfry_core::observe::WorkflowEvent;
-use belfry_core::ports::workflows::CommitResult;
+use belfry_core::ports::records::CommitResult;
+use belfry_core::records::{Change, Result, Tracked};
 use belfry_domain::workflow::{RunError, TriggerId};
 use belfry_domain::{Lane, UnixMs};
 use futures::StreamExt as _;
@@ -14,7 +15,6 @@ use futures::stream::FuturesUnordered;
 
 use super::audience::{Audience, AudiencePage, SkippedRecipients};
 use super::record::{Phase, Trigger, TriggerContent, TriggerState, content_key};
-use crate::records::{Change, Result, Tracked};
 use crate::runs::record::{ActiveRun, Run};
 use crate::{WORK_LEASE, WorkflowService};
 

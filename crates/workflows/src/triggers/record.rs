@@ -7,7 +7,8 @@ use std::time::Duration;
 use belfry_core::brand::Brand;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::workflows::{Due, WorkQueue};
+use belfry_core::ports::records::{Due, WorkQueue};
+use belfry_core::records::{Change, Index, JsonRecord, Result, Tracked};
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::time::duration_ms;
 use belfry_domain::workflow::{RunId, SendStep, TriggerId, Workflow};
@@ -18,7 +19,6 @@ use serde::{Deserialize, Serialize};
 
 use super::audience::{Audience, SkippedRecipients};
 use crate::lists::{Cursor, List, newest_first, step_counter_group};
-use crate::records::{Change, Index, JsonRecord, Result, Tracked};
 use crate::{WORK_LEASE, WorkflowService};
 
 /// What the worker does next for a trigger.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::records::Result;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
 
@@ -10,7 +11,6 @@ use super::record::{Phase, Trigger};
 use super::{SkippedRecipients, TriggerReceipt};
 use crate::WorkflowService;
 use crate::lists::{Cursor, List, Page};
-use crate::records::Result;
 use crate::runs::record::{NO_ADDRESS_COUNTER, OPEN_BATCH_RUNS_COUNTER, count_open_runs};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +95,7 @@ impl WorkflowService {
         after: Option<Cursor>,
         limit: u16,
     ) -> Result<Page<TriggerReceipt>> {
-        let page = self.records.list(List::triggers_of_workflow(owner, workflow), after, limit).await?;
+        let page = self.list_keys(List::triggers_of_workflow(owner, workflow), after, limit).await?;
         let ids: BTreeSet<TriggerId> = page.items.iter().copied().map(TriggerId).collect();
         let mut triggers = self.load_triggers(ids).await;
         let mut items = Vec::with_capacity(page.items.len());

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use belfry_core::ports::deliveries::DeliveryStore as _;
+use belfry_core::ports::records::RecordStore as _;
 use belfry_core::ports::topics::TopicStore as _;
-use belfry_core::ports::workflows::{RunEraser as _, WorkflowStore as _};
+use belfry_core::ports::workflows::RunEraser as _;
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{KeyKind, derive_key};
 use belfry_test_support::policy::DAY;

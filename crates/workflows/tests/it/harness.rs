@@ -13,10 +13,10 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, WriteResult};
 use belfry_core::ports::recipients::{Profile, RecipientStore as _};
-use belfry_core::ports::topics::{SubscriberChanges, TopicStore as _};
-use belfry_core::ports::workflows::{
-    CommitResult, DueRecords, ListEntry, ListQuery, TakeDueRequest, Transaction, WorkflowStore,
+use belfry_core::ports::records::{
+    CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, TakeDueRequest, Transaction,
 };
+use belfry_core::ports::topics::{SubscriberChanges, TopicStore as _};
 use belfry_core::system::SystemRng;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 use belfry_domain::workflow::{RunId, TriggerId};
@@ -133,7 +133,7 @@ pub struct FailingStore {
 }
 
 #[async_trait]
-impl WorkflowStore for FailingStore {
+impl RecordStore for FailingStore {
     async fn commit_records(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>, StoreError> {
         if self.is_slow.load(Ordering::SeqCst) {
             tokio::task::yield_now().await;

@@ -1,4 +1,5 @@
-use belfry_core::ports::workflows::{RunEraser as _, WorkflowStore as _};
+use belfry_core::ports::records::RecordStore as _;
+use belfry_core::ports::workflows::RunEraser as _;
 use belfry_test_support::policy::DAY;
 use serde_json::json;
 

@@ -3,7 +3,8 @@
 use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::installation::InstallationStore as _;
 use belfry_core::ports::raw::{Collection, ScanCursor};
-use belfry_core::ports::workflows::{RunEraser as _, WorkflowStore as _};
+use belfry_core::ports::records::RecordStore as _;
+use belfry_core::ports::workflows::RunEraser as _;
 use belfry_domain::Key;
 
 use crate::harness::{Harness, MINUTE, counts, delay, owner, send, to};
@@ -12,11 +13,11 @@ use crate::harness::{Harness, MINUTE, counts, delay, owner, send, to};
 async fn reencrypt(harness: &Harness, keys: &str) {
     let store = &harness.store;
     let vault = Vault::new(store.clone(), harness.clock.clone(), keys, &[7; 32]);
-    let page = store.scan(Collection::WorkflowRecords, ScanCursor::default(), 100).await.unwrap();
+    let page = store.scan(Collection::Records, ScanCursor::default(), 100).await.unwrap();
     for entry in page.entries.into_iter().filter(|entry| vault.is_from_other_key(&entry.stamp)) {
         let key = Key::from_bytes(entry.id.clone().try_into().unwrap());
         let body = vault.reencrypt(&store.get_records(vec![key]).await.remove(0).unwrap()).unwrap();
-        assert_eq!(store.rewrite(Collection::WorkflowRecords, entry, body.into()).await, Ok(true));
+        assert_eq!(store.rewrite(Collection::Records, entry, body.into()).await, Ok(true));
     }
 }
 
@@ -47,8 +48,8 @@ async fn an_erasure_gets_past_more_than_a_page_of_deleted_records() {
     }
     harness.advance_time(std::time::Duration::ZERO).await;
     let store = &harness.store;
-    for entry in store.scan(Collection::WorkflowRecords, ScanCursor::default(), 1_000).await.unwrap().entries {
-        store.rewrite(Collection::WorkflowRecords, entry, Vec::new().into()).await.unwrap();
+    for entry in store.scan(Collection::Records, ScanCursor::default(), 1_000).await.unwrap().entries {
+        store.rewrite(Collection::Records, entry, Vec::new().into()).await.unwrap();
     }
     for is_complete in [false, false, true] {
         assert_eq!(harness.service.erase_runs(&owner(), "ann", &**store).await, Ok(is_complete));

@@ -4,7 +4,7 @@ use belfry_core::brand::Brand;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, PurgeRequest};
 use belfry_core::ports::holds::HoldStore as _;
-use belfry_core::ports::workflows::WorkflowStore as _;
+use belfry_core::ports::records::RecordStore as _;
 use belfry_domain::workflow::{RunEnd, RunError, RunId};
 use belfry_test_support::policy::DAY;
 use belfry_workflows::runs::FailedRunOutcome;

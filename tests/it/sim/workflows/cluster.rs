@@ -9,8 +9,8 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::recipients::{Profile, RecipientStore as _};
+use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::topics::{SubscriberChanges, TopicStore};
-use belfry_core::ports::workflows::WorkflowStore;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
 use belfry_service::request::address::parse_stored_mailbox;
@@ -107,7 +107,7 @@ fn profile(person: &str) -> Profile {
 
 fn new_service<S>(accept_path: AcceptPath, store: Arc<S>, holds: &Arc<SqliteStore>) -> Arc<WorkflowService>
 where
-    S: DeliveryStore + WorkflowStore + TopicStore + CapStore,
+    S: DeliveryStore + RecordStore + TopicStore + CapStore,
 {
     let definitions =
         Definitions::new(accept_path.vault.clone(), accept_path.runtime.clone(), WorkflowFolder::default());

@@ -1,12 +1,12 @@
-//! Workflow records, one row each, with their lists and counters.
+//! Workflow and inbox records, one row each, with their lists and counters.
 
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use belfry_core::ports::documents::version_stamp;
-use belfry_core::ports::workflows::{
-    CommitResult, CounterChange, DueRecords, ListEntry, ListQuery, RecordWrite, StoredRecord, TakeDueRequest,
-    Transaction, WorkflowStore,
+use belfry_core::ports::records::{
+    CommitResult, CounterChange, DueRecords, ListEntry, ListOrder, ListQuery, RecordStore, RecordWrite, StoredRecord,
+    TakeDueRequest, Transaction,
 };
 use belfry_domain::{Key, UnixMs};
 use rusqlite::{OptionalExtension, params};
@@ -19,7 +19,7 @@ use crate::store::SqliteStore;
 use crate::writer::AckMode::{Committed, OnDisk};
 
 #[async_trait]
-impl WorkflowStore for SqliteStore {
+impl RecordStore for SqliteStore {
     async fn commit_records(&self, transactions: Vec<Transaction>) -> StoreResult<Vec<CommitResult>> {
         self.executor.write(OnDisk, move |db, _| db.commit_records(&transactions)).await
     }
@@ -49,9 +49,13 @@ impl WorkflowStore for SqliteStore {
 
     async fn list_records(&self, query: ListQuery) -> StoreResult<Vec<ListEntry>> {
         let read_page = move |reads: ReadQueries<'_>, _| {
-            let after_position = query.after.map_or(0, |after| after.position);
+            let (sql, start) = match query.order {
+                ListOrder::Ascending => (sql::WORKFLOW_LIST, 0),
+                ListOrder::Descending => (sql::WORKFLOW_LIST_DESCENDING, i64::MAX),
+            };
+            let after_position = query.after.map_or(start, |after| after.position.into());
             let after_key = query.after.as_ref().map_or(&[][..], |after| after.key.as_bytes());
-            let mut statement = reads.conn.prepare_cached(sql::WORKFLOW_LIST)?;
+            let mut statement = reads.conn.prepare_cached(sql)?;
             let rows = statement
                 .query_map(params![query.list.as_bytes(), after_position, after_key, query.limit], |row| {
                     Ok(ListEntry { position: row.get(0)?, key: Key::from_bytes(row.get(1)?) })

@@ -1,37 +1,38 @@
-//! Typed, encrypted access to the [`WorkflowStore`]. A record's list memberships and counters (its [`Index`]) are
+//! Typed, encrypted access to the [`RecordStore`]. A record's list memberships and counters (its [`Index`]) are
 //! computed from its value, and each write applies the difference between the old and new index, so the index cannot
 //! drift.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
-use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
-use belfry_core::ports::documents::version_stamp;
-use belfry_core::ports::workflows::{
-    CommitResult, CounterChange, Due, ListMembership, MAX_RECORDS_PER_CALL, RecordWrite, Transaction, WorkQueue,
-    WorkflowStore,
-};
-use belfry_core::stored;
 use belfry_domain::Key;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
 
-pub(crate) type Result<T> = std::result::Result<T, StoreError>;
+use crate::crypto::vault::Vault;
+use crate::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
+use crate::ports::StoreError;
+use crate::ports::clock::Clock;
+use crate::ports::documents::version_stamp;
+use crate::ports::records::{
+    CommitResult, CounterChange, Due, ListMembership, MAX_RECORDS_PER_CALL, RecordStore, RecordWrite, Transaction,
+    WorkQueue,
+};
+use crate::stored;
+
+pub type Result<T> = std::result::Result<T, StoreError>;
 
 /// Maximum number of attempts at a compare-and-set that keeps losing to other writers.
-pub(crate) const MAX_WRITE_ATTEMPTS: usize = 32;
+pub const MAX_WRITE_ATTEMPTS: usize = 32;
 
-pub(crate) trait Record: Clone + Send {
+pub trait Record: Clone + Send {
     fn encode(&self) -> Vec<u8>;
     fn decode(bytes: &[u8]) -> Result<Self>;
 }
 
 /// A record that is stored as JSON.
-pub(crate) trait JsonRecord: Clone + Send + Serialize + DeserializeOwned {}
+pub trait JsonRecord: Clone + Send + Serialize + DeserializeOwned {}
 
 impl<T: JsonRecord> Record for T {
     fn encode(&self) -> Vec<u8> {
@@ -45,7 +46,7 @@ impl<T: JsonRecord> Record for T {
 
 /// The lists that a record is in, and the counters that count it.
 #[derive(Default)]
-pub(crate) struct Index {
+pub struct Index {
     pub lists: BTreeSet<ListMembership>,
     /// (counter group, counter name) pairs. The record adds one to each.
     pub counters: Vec<(Key, String)>,
@@ -53,7 +54,7 @@ pub(crate) struct Index {
 
 /// A record's value, with the stored version that a compare-and-set write of it expects to replace.
 #[derive(Clone)]
-pub(crate) struct Tracked<T> {
+pub struct Tracked<T> {
     pub key: Key,
     pub value: T,
     /// The value as last read or written. `None` for a record that has never been written.
@@ -70,7 +71,7 @@ impl<T> Tracked<T> {
 
 /// A transaction, and the telemetry to record once it is durable.
 #[derive(Default)]
-pub(crate) struct Change {
+pub struct Change {
     transaction: Transaction,
     pub events: Vec<WorkflowEvent>,
 }
@@ -102,14 +103,14 @@ impl Change {
     }
 }
 
-pub(crate) struct Records {
-    pub store: Arc<dyn WorkflowStore>,
+pub struct Records {
+    pub store: Arc<dyn RecordStore>,
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub telemetry: Arc<dyn TelemetrySink>,
     /// Notified when this node commits work that is due now to the queues for small audiences.
     pub urgent_work: Notify,
-    /// Notified when this node commits work that is due now to the bulk queues.
+    /// Notified when this node commits work that is due now to any other queue.
     pub bulk_work: Notify,
 }
 
@@ -153,7 +154,7 @@ impl Records {
             for queue in due_queues {
                 match queue {
                     WorkQueue::Triggers | WorkQueue::Runs => self.urgent_work.notify_one(),
-                    WorkQueue::BulkTriggers | WorkQueue::BulkRuns => self.bulk_work.notify_one(),
+                    WorkQueue::BulkTriggers | WorkQueue::BulkRuns | WorkQueue::Inbox => self.bulk_work.notify_one(),
                 }
             }
             results.extend(chunk_results);
@@ -249,6 +250,7 @@ impl Records {
     }
 }
 
-pub(crate) fn contention_error() -> StoreError {
-    StoreError::Unavailable("too many concurrent updates to a workflow record".into())
+#[must_use]
+pub fn contention_error() -> StoreError {
+    StoreError::Unavailable("too many concurrent updates to a record".into())
 }

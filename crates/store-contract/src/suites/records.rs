@@ -1,11 +1,11 @@
-//! Contract tests for [`belfry_core::ports::workflows::WorkflowStore`].
+//! Contract tests for [`belfry_core::ports::records::RecordStore`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use belfry_core::ports::workflows::CommitResult::{Conflict, Done};
-use belfry_core::ports::workflows::{
-    CommitResult, CounterChange, Due, DueRecords, ListEntry, ListMembership, ListQuery, RecordWrite, StoredRecord,
-    TakeDueRequest, Transaction, WorkQueue,
+use belfry_core::ports::records::CommitResult::{Conflict, Done};
+use belfry_core::ports::records::{
+    CommitResult, CounterChange, Due, DueRecords, ListEntry, ListMembership, ListOrder, ListQuery, RecordWrite,
+    StoredRecord, TakeDueRequest, Transaction, WorkQueue,
 };
 use belfry_domain::{Key, UnixMs};
 use belfry_test_support::rng::SplitMix64;
@@ -67,12 +67,20 @@ impl Harness {
         self.store.take_due_records(requests, at(offset_ms), at(offset_ms + 1_000)).await.unwrap()
     }
 
+    /// Returns a list in ascending order, and checks that descending order is its reverse.
     async fn read_whole_list(&self, list: Key, is_in_one_partition: bool) -> Vec<ListEntry> {
+        let ascending = self.read_pages(list, is_in_one_partition, ListOrder::Ascending).await;
+        let descending = self.read_pages(list, is_in_one_partition, ListOrder::Descending).await;
+        assert!(ascending.is_sorted() && descending.iter().rev().eq(&ascending));
+        ascending
+    }
+
+    async fn read_pages(&self, list: Key, is_in_one_partition: bool, order: ListOrder) -> Vec<ListEntry> {
         let mut entries: Vec<ListEntry> = Vec::new();
         loop {
-            let query = ListQuery { list, is_in_one_partition, after: entries.last().copied(), limit: 5 };
+            let query = ListQuery { list, is_in_one_partition, order, after: entries.last().copied(), limit: 5 };
             let page = self.store.list_records(query).await.unwrap();
-            assert!(page.len() <= 5 && page.iter().all(|entry| Some(*entry) > query.after));
+            assert!(page.len() <= 5 && page.iter().all(|entry| !entries.contains(entry)));
             entries.extend(&page);
             if page.len() < 5 {
                 return entries;
@@ -141,10 +149,10 @@ async fn a_record_is_in_at_most_one_queue(h: Harness) {
         let records = vec![StoredRecord { key, body: workflow_body(version) }];
         assert_eq!(h.take_due(&[queue], 1, 500).await, DueRecords { records, next_due: Some(at(1_500)) });
     }
-    h.write_records(vec![workflow_write(key, 4, 5)]).await;
+    h.write_records(vec![workflow_write(key, 5, 6)]).await;
     assert_eq!(h.take_due(&WorkQueue::ALL, 1, 9_000).await, DueRecords::default());
-    h.write_records(vec![queued(workflow_write(key, 5, 6), WorkQueue::Runs, 0)]).await;
-    h.write_records(vec![workflow_write(key, 6, 0)]).await;
+    h.write_records(vec![queued(workflow_write(key, 6, 7), WorkQueue::Runs, 0)]).await;
+    h.write_records(vec![workflow_write(key, 7, 0)]).await;
     assert_eq!(h.take_due(&WorkQueue::ALL, 1, -1).await, DueRecords::default());
 }
 

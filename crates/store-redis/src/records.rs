@@ -1,12 +1,12 @@
-//! Workflow records. Each shard keeps its records in one hash, which takes less memory than a key per record, and has
-//! its own part of every queue, list and counter group. Reads merge those parts.
+//! Workflow and inbox records. Each shard keeps its records in one hash, which takes less memory than a key per record,
+//! and has its own part of every queue, list and counter group. Reads merge those parts.
 
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
-use belfry_core::ports::workflows::{
-    CommitResult, CounterChange, DueRecords, ListEntry, ListMembership, ListQuery, StoredRecord, TakeDueRequest,
-    Transaction, WorkQueue, WorkflowStore,
+use belfry_core::ports::records::{
+    CommitResult, CounterChange, DueRecords, ListEntry, ListMembership, ListOrder, ListQuery, RecordStore,
+    StoredRecord, TakeDueRequest, Transaction, WorkQueue,
 };
 use belfry_domain::{Key, UnixMs};
 use futures::future::join_all;
@@ -83,7 +83,7 @@ fn parse_commit_result(value: &Value) -> Result<CommitResult> {
 }
 
 #[async_trait]
-impl WorkflowStore for RedisStore {
+impl RecordStore for RedisStore {
     async fn commit_records(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>> {
         let mut results = vec![CommitResult::Unavailable; transactions.len()];
         let mut by_shard: BTreeMap<u16, Vec<CommitBatch>> = BTreeMap::new();
@@ -156,7 +156,9 @@ impl WorkflowStore for RedisStore {
 
     async fn list_records(&self, query: ListQuery) -> Result<Vec<ListEntry>> {
         let after = query.after.map(encode_list_entry).unwrap_or_default();
-        let args = vec![b"list".to_vec(), query.list.as_bytes().to_vec(), after, decimal_arg(query.limit)];
+        let is_descending = query.order == ListOrder::Descending;
+        let operation = if is_descending { "list_descending" } else { "list" };
+        let args = vec![operation.into(), query.list.as_bytes().to_vec(), after, decimal_arg(query.limit)];
         let list_shard = self.key_names.shard_of(&query.list);
         let shards =
             if query.is_in_one_partition { list_shard..list_shard + 1 } else { 0..self.key_names.shard_count() };
@@ -167,6 +169,9 @@ impl WorkflowStore for RedisStore {
             }
         }
         entries.sort_unstable();
+        if is_descending {
+            entries.reverse();
+        }
         entries.truncate(query.limit.into());
         Ok(entries)
     }

@@ -1,0 +1,41 @@
+//! Facts about a whole store that a node must understand before it uses the store. While a marker is set, the store has
+//! a layout version that releases before 0.3 refuse.
+
+use std::collections::BTreeMap;
+
+use super::StoreError;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Marker {
+    /// Inboxes are in the record store, apart from those that have not been converted yet.
+    InboxRecords,
+    /// The record store is the history database.
+    RecordsInHistory,
+    /// A copy from or to this store has not finished.
+    CopyInProgress,
+    /// The data was copied to another store, which replaces this one.
+    Retired,
+}
+
+/// The markers that are set, each with a text that its feature defines.
+pub type Markers = BTreeMap<Marker, String>;
+
+impl Marker {
+    const ALL: [Self; 4] = [Self::InboxRecords, Self::RecordsInHistory, Self::CopyInProgress, Self::Retired];
+
+    /// Returns the stored name, which must never change.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::InboxRecords => "inbox_records",
+            Self::RecordsInHistory => "records_in_history",
+            Self::CopyInProgress => "copy_in_progress",
+            Self::Retired => "retired",
+        }
+    }
+
+    /// Parses a stored name. An unknown one is [`StoreError::Newer`].
+    pub fn from_name(name: &str) -> Result<Self, StoreError> {
+        Self::ALL.into_iter().find(|marker| marker.name() == name).ok_or(StoreError::Newer("this store"))
+    }
+}
