@@ -42,9 +42,14 @@ impl Stores {
 
     /// Whether no node has completed a start. Each stores its templates before it first uses the history database.
     async fn is_empty(&self) -> Result<bool, StoreError> {
+        self.has_none(Collection::Snapshots).await
+    }
+
+    /// Whether the live store has nothing in this collection.
+    pub(super) async fn has_none(&self, collection: Collection) -> Result<bool, StoreError> {
         let mut next = Some(ScanCursor::default());
         while let Some(cursor) = next {
-            let page = self.installation.scan(Collection::Snapshots, cursor, 1).await?;
+            let page = self.live_installation.scan(collection, cursor, 1).await?;
             if !page.entries.is_empty() {
                 return Ok(false);
             }

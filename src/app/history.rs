@@ -20,7 +20,7 @@ use belfry_history::{
 };
 use belfry_service::accept::canonical::Secret;
 use belfry_service::request::address::recipient_hash;
-use belfry_store_postgres::PostgresHistory;
+use belfry_store_postgres::{PostgresHistory, PostgresRecords};
 
 use super::components::{AppComponents, generate_secret};
 use super::{Role, Stores};
@@ -45,7 +45,7 @@ impl Stores {
         let secret = self.installation.get_or_init_secret(generate_secret()).await?;
         let combined_store = CombinedStore::new(CombinedStoreDeps {
             live: self.live_records.clone(),
-            history,
+            history: history.clone(),
             pairing: Pairing::new(self.documents.clone(), clock.clone(), &secret, config.history.adopt.clone())
                 .after_restore(is_after_restore),
             hash_record: record_hasher(Secret::new(&secret)),
@@ -54,6 +54,9 @@ impl Stores {
             telemetry,
         });
         let mut stores = self;
+        if config.history.records {
+            stores.route_records(combined_store.clone(), PostgresRecords::new(history, &options).context("history")?);
+        }
         stores.deliveries = combined_store.clone();
         stores.retention = combined_store.clone();
         stores.support = combined_store.clone();

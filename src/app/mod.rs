@@ -17,6 +17,8 @@ pub mod monitoring;
 mod policy;
 pub mod probe;
 mod providers;
+mod record_location;
+mod records;
 pub mod render;
 mod replay;
 pub mod restore_hold;
@@ -146,6 +148,7 @@ pub async fn start_with_callback(
     };
     let stores = Stores::open(&config, options.ephemeral, store_options).await?;
     let stores = stores.with_history(&config, options.after_restore, clock.clone(), recorder.clone()).await?;
+    stores.check_record_location(&config).await?;
     // Must run before this node can claim any delivery.
     restore_hold::init_restore_hold(&stores, clock.as_ref(), startup_monitor.as_ref(), options.after_restore).await?;
     if options.after_restore {
@@ -153,6 +156,7 @@ pub async fn start_with_callback(
     } else {
         stores.refuse_lost_store(startup_monitor.as_ref()).await;
     }
+    stores.store_record_location(&config, startup_monitor.as_ref()).await?;
     let (stores, vault) = stores.with_encryption(&config, recorder.clone()).await?;
     let catalog = load_templates(&config)?;
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
@@ -193,6 +197,8 @@ pub async fn start_with_callback(
     components.join_cluster().await;
     let (api_deps, workflows) = components.build_api_deps(&config, &provider_factory, &frontend.drain).await?;
     let admin = components.start_admin(&config, &api_deps.intake).await;
+    // Until its first heartbeat, this node did not keep another from changing the location.
+    components.stores.check_record_location(&config).await?;
     if options.after_restore {
         components.replay_changes(&api_deps.privacy, startup_monitor.as_ref()).await?;
     }

@@ -58,7 +58,9 @@ pub async fn open_store(config: &Config) -> Result<Stores, OpenStoreError> {
     let error = match Stores::open(config, false, store_options).await {
         Ok(stores) => {
             let stores = stores.with_history(config, false, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await;
-            return stores.map_err(OpenStoreError::Other);
+            let stores = stores.map_err(OpenStoreError::Other)?;
+            stores.check_record_location(config).await.map_err(OpenStoreError::Other)?;
+            return Ok(stores);
         }
         Err(error) => error,
     };

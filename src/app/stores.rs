@@ -33,6 +33,7 @@ use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::system::SystemRng;
 use belfry_history::{ChangeLog, CombinedStore, LiveStore};
+use belfry_store_postgres::PostgresRecords;
 use belfry_store_redis::client::{
     Address, Durability, RedisClient, RedisClientSettings, RedisConfig, RedisConnectError, RedisTarget, ServerMemory,
     Topology,
@@ -71,6 +72,10 @@ pub struct Stores {
     /// `journal` then use it.
     pub history: Option<Arc<CombinedStore>>,
     pub change_log: Option<Arc<ChangeLog>>,
+    /// Set with `history.records`. `records`, and `installation` for that collection, then use it.
+    pub postgres_records: Option<Arc<PostgresRecords>>,
+    /// Like `installation`, but never reaches the history database.
+    pub live_installation: Arc<dyn InstallationStore>,
     pub(super) live_records: Arc<dyn LiveStore>,
     /// One sentence describing what a crash of the store can lose.
     pub durability: String,
@@ -178,6 +183,8 @@ impl Stores {
             topics: store.clone(),
             records: store.clone(),
             live_records: store.clone(),
+            live_installation: store.clone(),
+            postgres_records: None,
             history: None,
             change_log: None,
             broadcasts: store,
@@ -280,6 +287,12 @@ impl Stores {
         if let StoreBackend::Redis(store) = &self.backend {
             store.join(node_name, is_worker).await;
         }
+    }
+
+    /// Fails if this node's clock differs too much from those of the other nodes.
+    pub(super) fn ensure_clock_in_sync(&self) -> Result<(), StoreError> {
+        let StoreBackend::Redis(store) = &self.backend else { return Ok(()) };
+        store.ensure_clock_in_sync()
     }
 
     /// Deregisters the node on a best-effort basis, leaving its work to the others.

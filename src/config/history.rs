@@ -25,6 +25,7 @@ pub struct HistoryConfig {
     /// Contents of `ca_file`.
     #[serde(skip)]
     pub ca: Option<String>,
+    pub records: bool,
     pub move_after: ConfigDuration,
     pub move_records: bool,
     pub change_retention: ConfigDuration,
@@ -63,6 +64,7 @@ impl HistoryConfig {
             && expose_optional_secret(self.password.as_ref()) == expose_optional_secret(other.password.as_ref())
             && self.ca == other.ca
             && self.change_retention == other.change_retention
+            && self.records == other.records
             && self.adopt == other.adopt
             && plain_settings(self) == plain_settings(other)
     }
@@ -78,6 +80,7 @@ impl HistoryConfig {
             (has_url || self.password_file.is_none(), "password_file", "requires url"),
             (has_url || self.ca_file.is_none(), "ca_file", "requires url"),
             (!has_url || !self.abandoned, "abandoned", "cannot be combined with url"),
+            (has_url || !self.records, "records", "requires url"),
             (has_url || self.adopt.is_none(), "adopt", "requires url"),
             (is_valid_adoption_code, "adopt", "must be the code that `belfry doctor` shows for a wrong database"),
         ];

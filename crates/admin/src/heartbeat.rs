@@ -14,7 +14,7 @@ use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::logs::{LogKind, LogLine};
-use crate::rollout::{ConfigFingerprint, NodeConfiguration, running_configurations};
+use crate::rollout::{ConfigFingerprint, NodeConfiguration, SILENT_AFTER, running_configurations};
 use crate::{Admin, Result, document_key, lock, with_timeout};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
@@ -112,6 +112,12 @@ pub(crate) async fn heartbeat_keys(vault: &Vault) -> Result<Vec<Key>> {
             return Ok(keys);
         }
     }
+}
+
+/// Returns the names of the nodes whose heartbeat is recent. Only nodes that share their store have one.
+pub async fn running_nodes(vault: &Vault, now: UnixMs) -> Result<Vec<String>> {
+    let heartbeats = vault.get_all::<Heartbeat>(heartbeat_keys(vault).await?).await?.into_iter().flatten();
+    Ok(heartbeats.filter(|heartbeat| now.since(heartbeat.at) <= SILENT_AFTER).map(|heartbeat| heartbeat.node).collect())
 }
 
 impl Admin {

@@ -12,7 +12,7 @@ use crate::heartbeat::Heartbeat;
 use crate::{Admin, Result, lock, with_timeout};
 
 /// A node with no heartbeat for this long is not compared.
-const SILENT_AFTER: Duration = Duration::from_secs(15);
+pub(crate) const SILENT_AFTER: Duration = Duration::from_secs(15);
 /// Nodes that still differ this long after the last change are taken to differ on purpose.
 const MAX_ROLLOUT_DURATION: Duration = Duration::from_secs(3_600);
 /// How long work that began under the previous configuration may still be in progress.

@@ -20,7 +20,7 @@ async fn read_identity(transaction: &Transaction<'_>) -> Result<Option<HistoryId
 }
 
 impl PostgresHistory {
-    fn lock_bound_identity(&self) -> MutexGuard<'_, Option<HistoryIdentity>> {
+    pub(crate) fn lock_bound_identity(&self) -> MutexGuard<'_, Option<HistoryIdentity>> {
         self.bound_identity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,4 +1,4 @@
-//! The history store: finished records in Postgres 14 or later.
+//! The history store, for finished notifications, and the record store, in Postgres 14 or later.
 //!
 //! Every call is one transaction and leaves no session state, so PgBouncer in transaction mode works. The tables are
 //! described in `migrations/`, and the design in `docs/decisions/0053-postgres-history-store.md`.
@@ -15,6 +15,7 @@ mod partitions;
 mod pool;
 mod privileges;
 mod read;
+mod records;
 mod search;
 mod sql;
 mod store;
@@ -26,4 +27,5 @@ mod upsert;
 
 pub use options::{InvalidOption, PostgresOptions};
 pub use privileges::Grant;
+pub use records::PostgresRecords;
 pub use store::PostgresHistory;

@@ -40,6 +40,7 @@ pub(crate) enum Priority {
 }
 
 /// A transaction-level advisory lock; the value is the first of its two keys. Acquire locks in the order listed.
+/// `belfry_lock_items` uses `0x4245_4c05`.
 #[derive(Clone, Copy)]
 pub(crate) enum Lock {
     /// Migrations and the creation of partitions.
@@ -109,15 +110,35 @@ impl Pool {
                 return Ok(connection);
             }
         }
-        let (first_mode, fallback_mode) = self.ssl_mode.attempts();
-        let connection = match (self.connect(first_mode).await, fallback_mode) {
-            (Err(error), Some(mode)) if error.has_code(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) => {
-                self.connect(mode).await.map_err(|_| error)?
-            }
-            (result, _) => result?,
-        };
+        let connection = self.open_connection().await?;
         connection.client.batch_execute(&self.begin_statements).await?;
         Ok(connection)
+    }
+
+    /// Runs one statement in one round trip, without the settings of [`Self::begin`].
+    pub async fn query(&self, statement: &str, params: &[Param<'_>]) -> Result<Vec<Row>> {
+        let acquire = async {
+            let permit = self.permits.acquire().await.ok();
+            match std::iter::from_fn(|| self.take_idle()).find(|connection| !connection.client.is_closed()) {
+                Some(connection) => Ok::<_, Error>((permit, connection)),
+                None => Ok((permit, Box::pin(self.open_connection()).await?)),
+            }
+        };
+        let (_permit, connection) =
+            tokio::time::timeout(self.timeout, acquire).await.map_err(|_| Error::Timeout("a connection"))??;
+        let rows = self.with_timeout(connection.client.query_typed(statement, params)).await?;
+        self.idle_connections().push(connection);
+        Ok(rows)
+    }
+
+    async fn open_connection(&self) -> Result<Connection> {
+        let (first_mode, fallback_mode) = self.ssl_mode.attempts();
+        match (self.connect(first_mode).await, fallback_mode) {
+            (Err(error), Some(mode)) if error.has_code(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) => {
+                self.connect(mode).await.map_err(|_| error)
+            }
+            (result, _) => result,
+        }
     }
 
     async fn connect(&self, mode: DriverMode) -> Result<Connection> {
@@ -130,6 +151,23 @@ impl Pool {
             connection.await.ok();
         });
         Ok(Connection { client, _driver: driver })
+    }
+
+    async fn with_timeout<T>(
+        &self,
+        call: impl Future<Output = std::result::Result<T, tokio_postgres::Error>>,
+    ) -> Result<T> {
+        let Ok(result) = tokio::time::timeout(self.timeout, call).await else {
+            // Drop the idle connections: if the server is unreachable, each of them would time out too.
+            self.idle_connections().clear();
+            return Err(Error::Timeout("a statement"));
+        };
+        let is_standby = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::READ_ONLY_SQL_TRANSACTION);
+        if result.as_ref().is_err_and(is_standby) {
+            // After a failover, only new connections find the new primary.
+            self.idle_connections().clear();
+        }
+        Ok(result?)
     }
 
     fn take_idle(&self) -> Option<Connection> {
@@ -151,7 +189,7 @@ pub(crate) struct Transaction<'a> {
 
 impl Transaction<'_> {
     pub async fn query(&self, statement: &str, params: &[Param<'_>]) -> Result<Vec<Row>> {
-        self.with_timeout(self.connection.client.query_typed(statement, params)).await
+        self.pool.with_timeout(self.connection.client.query_typed(statement, params)).await
     }
 
     pub async fn query_one(&self, statement: &str, params: &[Param<'_>]) -> Result<Row> {
@@ -160,12 +198,12 @@ impl Transaction<'_> {
 
     /// Returns the number of rows affected.
     pub async fn execute(&self, statement: &str, params: &[Param<'_>]) -> Result<u64> {
-        self.with_timeout(self.connection.client.execute_typed(statement, params)).await
+        self.pool.with_timeout(self.connection.client.execute_typed(statement, params)).await
     }
 
     /// Runs several statements that have no parameters.
     pub async fn execute_script(&self, statements: &str) -> Result<()> {
-        self.with_timeout(self.connection.client.batch_execute(statements)).await
+        self.pool.with_timeout(self.connection.client.batch_execute(statements)).await
     }
 
     pub async fn table_exists(&self, name: &str) -> Result<bool> {
@@ -201,22 +239,5 @@ impl Transaction<'_> {
         self.execute_script("COMMIT").await?;
         self.pool.idle_connections().push(self.connection);
         Ok(())
-    }
-
-    async fn with_timeout<T>(
-        &self,
-        call: impl Future<Output = std::result::Result<T, tokio_postgres::Error>>,
-    ) -> Result<T> {
-        let Ok(result) = tokio::time::timeout(self.pool.timeout, call).await else {
-            // Drop the idle connections: if the server is unreachable, each of them would time out too.
-            self.pool.idle_connections().clear();
-            return Err(Error::Timeout("a statement"));
-        };
-        let is_standby = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::READ_ONLY_SQL_TRANSACTION);
-        if result.as_ref().is_err_and(is_standby) {
-            // After a failover, only new connections find the new primary.
-            self.pool.idle_connections().clear();
-        }
-        Ok(result?)
     }
 }

@@ -188,7 +188,7 @@ impl RedisStore {
     ///
     /// # Errors
     /// The clock is skewed or has not been compared yet. Other nodes do the work meanwhile.
-    pub(super) fn ensure_clock_in_sync(&self) -> Result<()> {
+    pub fn ensure_clock_in_sync(&self) -> Result<()> {
         let reason = match self.lock_clock_comparison().status {
             NodeClockStatus::Standalone | NodeClockStatus::InSync => return Ok(()),
             NodeClockStatus::NotCompared => {

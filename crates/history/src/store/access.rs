@@ -34,6 +34,14 @@ impl CombinedStore {
         self.breaker.call(call_kind, guarded_call).await
     }
 
+    /// Runs another store's call to the history database, with the pairing check, a timeout and the circuit breaker.
+    ///
+    /// # Errors
+    /// The call's error, or a [`HistoryFault`].
+    pub async fn guard<T>(&self, call: impl Future<Output = Result<T>>) -> Result<T> {
+        self.call_history(CallKind::Required, call).await
+    }
+
     async fn pair(&self, paired_database: Option<PairedDatabase>) -> Result<()> {
         let result = self.pairing.pair(paired_database, &*self.history).await;
         self.is_paired.store(result.is_ok(), Ordering::Release);

@@ -16,7 +16,10 @@ async fn identities() {
 
 async fn a_first_version_schema_is_upgraded_with_its_rows(server: &PostgresServer) {
     put(&open(&server.url()), &[entry(1)]).await;
-    server.sql("DROP TABLE belfry_identity, belfry_changes; DELETE FROM belfry_migrations WHERE version > 1");
+    server.sql(
+        "DROP TABLE belfry_identity, belfry_changes, belfry_items, belfry_list_entries, belfry_counters;
+         DELETE FROM belfry_migrations WHERE version > 1",
+    );
     let store = open(&server.url());
     assert_eq!(store.probe().await.unwrap().installation, None);
     assert_eq!(load(&store, 1).await, Some(entry(1)));

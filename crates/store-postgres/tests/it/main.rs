@@ -11,5 +11,6 @@ mod fixture;
 mod identity;
 mod outages;
 mod privileges;
+mod records;
 mod storage;
 mod tls;
