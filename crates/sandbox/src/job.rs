@@ -20,6 +20,17 @@ pub trait Job: Serialize + DeserializeOwned + Send {
     fn cpu_limit(configured: Duration) -> Duration;
 
     fn run(self, io: &mut dyn JobIo) -> Self::Output;
+
+    /// Returns everything that a successful output depends on, if a delivery may reuse the output that was computed
+    /// when its message was accepted.
+    fn reuse_key(&self) -> Option<impl Serialize> {
+        None::<()>
+    }
+
+    /// Whether an output counts as successful for [`Self::reuse_key`].
+    fn is_success(_output: &Self::Output) -> bool {
+        false
+    }
 }
 
 /// Produces a large input that is sent to the child only if the job asks for it, such as a template that the child has
@@ -127,7 +138,7 @@ impl EncodedJob {
 }
 
 // The errors of serde are dropped, because they can quote a value.
-fn encode(value: &impl Serialize) -> Result<Vec<u8>, JobError> {
+pub(crate) fn encode(value: &impl Serialize) -> Result<Vec<u8>, JobError> {
     let mut json = Vec::with_capacity(1024);
     serde_json::to_writer(&mut json, value).map(|()| json).map_err(|_| protocol_error())
 }

@@ -4,7 +4,7 @@ use belfry_test_support::wait::wait_until;
 use rustix::process::{Signal, kill_process};
 use serde_json::json;
 
-use super::{Node, SLOW_TEXT, TIMEOUT, email, endless_data, stat_of_live_process};
+use super::{Node, SLOW_TEXT, TIMEOUT, email, endless_data, send, stat_of_live_process};
 
 #[test]
 fn a_child_starts_on_first_use_inherits_nothing_and_is_replaced_when_killed() {
@@ -58,4 +58,22 @@ fn a_busy_child_ends_with_the_server() {
     wait_until("the children have ended", TIMEOUT / 6, || {
         children.iter().all(|child| stat_of_live_process(*child).is_none()).then_some(())
     });
+}
+
+#[test]
+fn a_delivery_reuses_the_message_that_was_rendered_at_accept() {
+    let node = Node::start("60s");
+    let tenant = node.operator();
+    tenant.publish("note", "Hello {{ name }}");
+    let pause = tenant.expect("POST", "/v1/pauses", &json!({"what": "class", "name": "transactional"}));
+    for name in ["Ann", "Bob"] {
+        tenant.expect("POST", "/v1/notifications", &email("note", &json!({"name": name})));
+    }
+    node.children().into_iter().for_each(|child| kill_process(child, Signal::KILL).unwrap());
+    wait_until("the children have ended", TIMEOUT, || node.children().is_empty().then_some(()));
+
+    assert!(send(&tenant.request("DELETE", &format!("/v1/pauses/{}", pause["id"].as_str().unwrap()))).0 < 300);
+    tenant.wait_for("/v1/outbox", "Hello Ann");
+    tenant.wait_for("/v1/outbox", "Hello Bob");
+    assert_eq!(node.children(), []);
 }
