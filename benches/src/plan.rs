@@ -9,7 +9,7 @@ use crate::program::Program;
 use crate::stores::StoreKind;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 19] = [
+const BENCHMARKS: [&str; 23] = [
     "bullmq",
     "history",
     "nodes",
@@ -24,10 +24,14 @@ const BENCHMARKS: [&str; 19] = [
     "code",
     "broadcast",
     "workflows",
+    "records",
+    "streams",
     "idle",
     "growth",
     "memory",
     "history-memory",
+    "records-memory",
+    "records-growth",
     "search",
 ];
 

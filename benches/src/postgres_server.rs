@@ -53,6 +53,11 @@ impl PostgresServer {
         format!("[history]\nurl = \"{}\"\nmove_after = \"1s\"\n", self.url())
     }
 
+    /// Like [`Self::history_config`], and also keeps triggers, runs and inboxes on this server.
+    pub(crate) fn records_config(&self) -> String {
+        self.history_config() + "records = true\n"
+    }
+
     /// Runs SQL statements in one transaction, and returns their rows as lines.
     pub(crate) async fn query(&self, sql: &str) -> Result<String> {
         run_command(Command::new(find_program("psql")).args(["-qAtX", "-v", "ON_ERROR_STOP=1", "-c", sql, &self.url()]))

@@ -36,6 +36,9 @@ impl Program {
             "history" | "history-memory" | "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
             "templates" => self.accepts_config("[templates]\nstored = []\n").await,
             "workflows" => self.accepts_config("[workflows]\n").await,
+            "records" | "records-growth" | "records-memory" | "streams" => {
+                self.accepts_config("[history]\nrecords = false\n").await
+            }
             "email-api" => {
                 let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
                 self.accepts_config(&sink.config()).await

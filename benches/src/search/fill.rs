@@ -1,6 +1,6 @@
 //! Fills Postgres with history. Belfry writes a sample of real records to the partition of each day of the retention
 //! period. Sending millions would take hours, so the rest are copies of those rows, with other ids and search keys and
-//! earlier positions. This is the only benchmark code that knows the history's schema.
+//! earlier positions.
 
 use std::ops::Range;
 use std::time::Instant;

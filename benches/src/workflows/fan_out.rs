@@ -8,7 +8,7 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use super::node::{INBOX_WORKFLOW, WorkflowNode, comment_data, recipient_id};
+use super::node::{INBOX_WORKFLOW, WorkflowNode, inbox_notification, recipient_id};
 use crate::api_client::accept_in_batches;
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
@@ -22,10 +22,6 @@ const DELIVERED_RECIPIENTS: usize = 20_000;
 pub(super) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     measure_scheduled(plan, report).await?;
     measure_delivered(plan, report).await
-}
-
-fn inbox_notification() -> Value {
-    json!({"class": "transactional", "channels": ["inbox"], "template": "comment", "data": comment_data()})
 }
 
 /// Sends `notification` to `count` recipients in batches, and returns accepts per second.

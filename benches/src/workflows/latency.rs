@@ -6,12 +6,12 @@ use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::node::{EMAIL_WORKFLOW, INBOX_WORKFLOW, WorkflowNode, recipient_id};
+use super::node::{EMAIL_WORKFLOW, INBOX_WORKFLOW, WorkflowNode, recipient_id, store_recipients};
 use crate::api_client::ApiClient;
 use crate::email_api_sink::{EmailApiSink, RESEND, SLOW_RESPONSE_DELAY, WATCHED_MARKER};
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
-use crate::sampling::{per_second, percentile_ms, run_concurrently};
+use crate::sampling::{per_second, percentile_ms};
 
 const REQUESTS_PER_SAMPLE: usize = 300;
 const CODES_PER_SAMPLE: usize = 1_000;
@@ -125,24 +125,6 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
     }
     report.add(loads.into_iter().flat_map(|(_, p99_row, slowest_row, rate_row)| [p99_row, slowest_row, rate_row]));
     node.stop().await
-}
-
-/// Stores an email address for each of `count` recipients.
-async fn store_recipients(address: &str, count: usize) -> Result<()> {
-    const CONNECTIONS: usize = 16;
-    let address = address.to_owned();
-    let store_partition = move |first_number: usize| {
-        let address = address.clone();
-        async move {
-            let mut client = ApiClient::connect(&address).await?;
-            for number in (first_number..count).step_by(CONNECTIONS) {
-                let recipient = json!({"email": format!("customer{number}@example.com")});
-                client.put(&format!("/v1/recipients/{}", recipient_id(number)), &recipient).await?;
-            }
-            Ok(())
-        }
-    };
-    run_concurrently((0..CONNECTIONS).collect(), CONNECTIONS, store_partition).await
 }
 
 /// Sends codes one at a time. Returns the time from each request to the arrival of its email at the sink.

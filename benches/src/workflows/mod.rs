@@ -1,9 +1,14 @@
-//! Benchmarks workflows on the real server with Redis: fan-out, latency, and the cost of sleeping runs.
+//! Benchmarks workflows and inboxes on the real server with Redis.
 
 mod fan_out;
+mod fill;
 mod latency;
 mod node;
+mod record_node;
+pub(crate) mod record_sizes;
+pub(crate) mod records;
 mod sleeping;
+pub(crate) mod streams;
 
 use anyhow::Result;
 

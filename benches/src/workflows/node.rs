@@ -9,7 +9,7 @@ use crate::api_client::ApiClient;
 use crate::installation::Installation;
 use crate::metrics::{ENDED, PLANNED};
 use crate::plan::BenchPlan;
-use crate::sampling::wait_for_count;
+use crate::sampling::{run_concurrently, wait_for_count};
 use crate::stores::StoreKind;
 
 const INBOX_CONFIG: &str = "[channels.inbox]\nproviders = [\"bell\"]\n[providers.bell]\nkind = \"inbox\"\n";
@@ -17,6 +17,8 @@ const SUBSCRIBERS_PER_REQUEST: usize = 1_000;
 
 pub(super) const INBOX_WORKFLOW: &str = "inbox";
 pub(super) const EMAIL_WORKFLOW: &str = "email";
+/// Has one step for each channel.
+pub(super) const INBOX_AND_EMAIL_WORKFLOW: &str = "both";
 /// Sends to the inbox after 30 days.
 pub(super) const DELAYED_WORKFLOW: &str = "delayed";
 
@@ -35,15 +37,27 @@ pub(super) fn comment_data() -> Value {
     json!({"author": "Bob", "title": "Budget", "text": "Looks good", "url": "https://app.example/docs/7"})
 }
 
+pub(super) fn inbox_notification() -> Value {
+    json!({"class": "transactional", "channels": ["inbox"], "template": "comment", "data": comment_data()})
+}
+
+pub(super) fn inbox_request(recipient: usize) -> Value {
+    let mut request = inbox_notification();
+    request["to"] = json!({"recipient": recipient_id(recipient)});
+    request
+}
+
 impl WorkflowNode {
+    /// Keys at the start of `config` belong to the inbox provider.
     pub(super) async fn start(plan: &BenchPlan, config: &str) -> Result<Self> {
         let installation =
             Installation::start(&plan.program, StoreKind::Redis, &format!("{INBOX_CONFIG}{config}"), &[]).await?;
         let mut client = installation.connect().await?;
-        let send_step = |channel| json!({"name": "notify", "send": {"channels": [channel], "template": "comment"}});
+        let send_step = |channel| json!({"name": channel, "send": {"channels": [channel], "template": "comment"}});
         for (name, steps) in [
             (INBOX_WORKFLOW, json!([send_step("inbox")])),
             (EMAIL_WORKFLOW, json!([send_step("email")])),
+            (INBOX_AND_EMAIL_WORKFLOW, json!([send_step("inbox"), send_step("email")])),
             (DELAYED_WORKFLOW, json!([{"name": "wait", "delay": "30d"}, send_step("inbox")])),
         ] {
             client.put(&format!("/v1/workflows/{name}"), &json!({"class": "transactional", "steps": steps})).await?;
@@ -96,4 +110,22 @@ impl WorkflowNode {
     pub(super) async fn stop(self) -> Result<()> {
         self.installation.stop().await
     }
+}
+
+/// Stores an email address for each of `count` recipients.
+pub(super) async fn store_recipients(address: &str, count: usize) -> Result<()> {
+    const CONNECTIONS: usize = 16;
+    let address = address.to_owned();
+    let store_partition = move |first_number: usize| {
+        let address = address.clone();
+        async move {
+            let mut client = ApiClient::connect(&address).await?;
+            for number in (first_number..count).step_by(CONNECTIONS) {
+                let recipient = json!({"email": format!("customer{number}@example.com")});
+                client.put(&format!("/v1/recipients/{}", recipient_id(number)), &recipient).await?;
+            }
+            Ok(())
+        }
+    };
+    run_concurrently((0..CONNECTIONS).collect(), CONNECTIONS, store_partition).await
 }
