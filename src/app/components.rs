@@ -15,6 +15,7 @@ use belfry_core::system::{SystemClock, SystemRng, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::{Engine, EngineRoles};
+use belfry_inbox::Inboxes;
 use belfry_service::accept::canonical::Secret;
 use belfry_service::accept::{Intake, IntakeDeps, PolicySource};
 use belfry_service::broadcasts::BroadcastService;
@@ -54,6 +55,7 @@ pub(super) struct AppComponents {
     pub(super) recorder: Arc<Recorder>,
     pub(super) stores: Stores,
     pub(super) vault: Arc<Vault>,
+    pub(super) inboxes: Arc<Inboxes>,
     /// The cache of active pauses, shared by all modules.
     pub(super) pauses: Arc<PauseCache>,
     pub(super) policy_manager: Arc<PolicyManager>,
@@ -97,7 +99,8 @@ impl AppComponents {
             SuppressionService::new(self.stores.suppressions.clone(), self.clock.clone(), policy.clone(), &secret);
         let pause_service = PauseService::new(self.pauses.clone(), clock.clone(), telemetry.clone(), policy.clone());
         let current_policy = self.policy_manager.effective.subscribe();
-        let intake = Arc::new(Intake::new(intake_deps, &secret).with_stored_templates(self.stored_templates.clone()));
+        let intake = Intake::new(intake_deps, &secret).with_stored_templates(self.stored_templates.clone());
+        let intake = Arc::new(intake.with_inboxes(self.inboxes.clone()));
         let workflows = self.workflow_service(&intake, config);
         workflows.set_run_event_sinks(config.run_event_sinks());
         let deps = Deps {
@@ -105,6 +108,7 @@ impl AppComponents {
             broadcasts: self.broadcast_service(intake.clone()),
             schedules: Arc::new(ScheduleService::new(self.stores.schedules.clone(), intake.clone(), clock, telemetry)),
             intake,
+            inboxes: self.inboxes.clone(),
             workflow_definitions: self.workflow_definitions.clone(),
             workflows: workflows.clone(),
             deliveries: self.stores.deliveries.clone(),
@@ -175,6 +179,7 @@ impl AppComponents {
         intake: &Arc<Intake>,
     ) -> Result<Engine, StoreError> {
         self.register_sinks(config).await;
+        self.start_inbox_workers(intake);
         let engine = self.start_engine(config, receipt_receiver, intake).await?;
         intake.attach_worker(engine.local_worker());
         self.start_history(config);

@@ -139,6 +139,7 @@ impl AppComponents {
         });
         let catalog = self.template_catalog.borrow().clone();
         admin.announce_configuration(super::fingerprint(config, &catalog, &self.workflow_definitions.folder())).await;
+        self.inboxes.attach_rollout_monitor(Arc::<Admin>::downgrade(&admin));
         intake.attach_rollout_monitor(Arc::<Admin>::downgrade(&admin));
         self.supervisor.spawn("heartbeat", admin.clone(), Admin::run_heartbeats);
         admin

@@ -212,8 +212,10 @@ pub async fn dry_run(
     let definitions = Arc::new(Definitions::new(vault.clone(), clock.clone(), load_workflows(config, false)?));
     let (workflows, topics) = (stores.records.clone(), stores.topics.clone());
     let (caps, holds) = (stores.caps.clone(), stores.holds.clone());
+    let telemetry = Arc::new(Recorder::new(label_names(config), clock.clone()));
+    let inboxes = stores.inboxes(config, vault.clone(), telemetry.clone());
     let Stores { deliveries, recipients, suppressions, preferences, digests, installation, outbox, .. } = stores;
-    let providers = ProviderFactory::new(config, outbox, vault.clone(), clock.clone(), mpsc::channel(1).0);
+    let providers = ProviderFactory::new(config, outbox, inboxes, vault.clone(), clock.clone(), mpsc::channel(1).0);
     let policy = Arc::new(providers.build_policy(config, config.http.listen)?);
     let catalog = watch::channel(Arc::new(load_templates(config)?)).1;
     let stored_templates = StoredTemplates::new(
@@ -224,7 +226,6 @@ pub async fn dry_run(
         Sandbox::in_process(),
     );
     let templates = Arc::new(Templates::new(catalog, installation, deliveries.clone()));
-    let telemetry = Arc::new(Recorder::new(label_names(config), clock.clone()));
     let intake_deps = IntakeDeps {
         deliveries,
         content_check: templates,

@@ -10,6 +10,7 @@ mod file_limit;
 mod fingerprint;
 mod frontend;
 mod history;
+mod inboxes;
 mod keys;
 mod listener;
 mod maintenance;
@@ -161,8 +162,15 @@ pub async fn start_with_callback(
     let catalog = load_templates(&config)?;
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
-    let provider_factory =
-        ProviderFactory::new(&config, stores.outbox.clone(), vault.clone(), clock.clone(), receipt_sender);
+    let inboxes = stores.inboxes(&config, vault.clone(), recorder.clone());
+    let provider_factory = ProviderFactory::new(
+        &config,
+        stores.outbox.clone(),
+        inboxes.clone(),
+        vault.clone(),
+        clock.clone(),
+        receipt_sender,
+    );
     let template_catalog = watch::Sender::new(Arc::new(catalog));
     let tasks = Arc::new(SystemTasks::default());
     let supervisor = Supervisor::new(tasks.clone(), clock.clone(), recorder.clone());
@@ -184,6 +192,7 @@ pub async fn start_with_callback(
         supervisor,
         tasks,
         queue_signals: events::QueueSignals::new(&config),
+        inboxes,
         vault,
         clock,
         recorder,

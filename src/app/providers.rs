@@ -11,6 +11,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::provider::Receipt;
 use belfry_core::simulated_failures::FailureInjector;
+use belfry_inbox::Inboxes;
 use belfry_provider_kit::kind::{BuildContext, BuiltProvider, RetainedState};
 use belfry_provider_kit::setting::ConfigError;
 use belfry_providers::outbox::OutboxProvider;
@@ -21,6 +22,7 @@ use crate::config::{Config, ConfigErrors, ConfigProblem, ProviderConfig};
 /// Builds the runtime [`Policy`], including its providers. Holds the provider state that must survive a reload.
 pub struct ProviderFactory {
     outbox: Arc<OutboxProvider>,
+    inboxes: Arc<Inboxes>,
     vault: Arc<Vault>,
     clock: Arc<dyn Clock>,
     retained_state: RetainedState,
@@ -30,12 +32,13 @@ impl ProviderFactory {
     pub fn new(
         config: &Config,
         outbox_store: Arc<dyn OutboxStore>,
+        inboxes: Arc<Inboxes>,
         vault: Arc<Vault>,
         clock: Arc<dyn Clock>,
         receipt_sender: mpsc::Sender<Receipt>,
     ) -> Self {
         let outbox = OutboxProvider::new(outbox_store, clock.clone(), receipt_sender, config.outbox.max_messages);
-        Self { outbox, vault, clock, retained_state: RetainedState::default() }
+        Self { outbox, inboxes, vault, clock, retained_state: RetainedState::default() }
     }
 
     pub fn failure_switches(&self) -> Arc<FailureInjector> {
@@ -75,6 +78,7 @@ impl ProviderFactory {
             links: config.link_policy(listen_address),
             login_code_rules: config.codes.rules(),
             inbox_origins: config.inbox_origins(),
+            inbox_environments: config.inbox_environments(),
             cors_origins: config.http.cors_origins.clone(),
             integrations: config.integrations.to_settings(config.engine.legacy_email_format),
             regions: config.region.clone(),
@@ -97,6 +101,7 @@ impl ProviderFactory {
             clock: self.clock.clone(),
             retained_state: &self.retained_state,
             callback_url: config.callback_url(name),
+            inboxes: Some(self.inboxes.clone()),
             vault: Some(self.vault.clone()),
             outbox: Some(self.outbox_provider(config)),
             brand_senders: config.brand_senders(),

@@ -8,6 +8,7 @@ use anyhow::Context;
 use belfry_api::WorkerCounter;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::ports::StoreError;
+use belfry_core::ports::announcements::Announcer;
 use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::broadcasts::BroadcastStore;
 use belfry_core::ports::caps::CapStore;
@@ -293,6 +294,12 @@ impl Stores {
     pub(super) fn ensure_clock_in_sync(&self) -> Result<(), StoreError> {
         let StoreBackend::Redis(store) = &self.backend else { return Ok(()) };
         store.ensure_clock_in_sync()
+    }
+
+    /// Returns `None` for a single-node store.
+    pub(super) fn announcer(&self) -> Option<Arc<dyn Announcer>> {
+        let StoreBackend::Redis(store) = &self.backend else { return None };
+        Some(store.clone())
     }
 
     /// Deregisters the node on a best-effort basis, leaving its work to the others.

@@ -2,7 +2,7 @@
 //! whole before anything starts. No other part of Belfry reads the environment or a secret file, or validates a setting
 //! again. Secrets are held as [`SecretString`] and are never printed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use belfry_brokers::TransportConfig;
@@ -343,6 +343,12 @@ impl Config {
     #[must_use]
     pub fn inbox_origins(&self) -> Vec<String> {
         self.providers.values().flat_map(|provider| provider.settings.browser_origins()).cloned().collect()
+    }
+
+    /// The environments with `inbox = true`.
+    #[must_use]
+    pub fn inbox_environments(&self) -> BTreeSet<String> {
+        self.environments.iter().filter(|(_, environment)| environment.inbox).map(|(name, _)| name.clone()).collect()
     }
 
     /// The URL for a provider's callbacks; `None` if no public URL is configured.

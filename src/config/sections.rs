@@ -74,6 +74,8 @@ pub enum StoreKind {
 #[serde(deny_unknown_fields)]
 pub struct StoreConfig {
     pub kind: StoreKind,
+    /// Whether inboxes stay in the format that version 0.2 can read.
+    pub keep_rollback: bool,
     pub sqlite: SqliteConfig,
     pub redis: RedisConfig,
 }
@@ -229,6 +231,9 @@ pub struct EnvironmentConfig {
     /// Whether all messages go to the outbox instead of being sent.
     #[serde(default)]
     pub outbox: bool,
+    /// Whether inbox messages reach the environment's own inboxes, whatever the other keys say.
+    #[serde(default)]
+    pub inbox: bool,
 }
 
 /// A provider's send rate limit, shared by all nodes. See [`Pace`] for the semantics.

@@ -19,6 +19,7 @@ use belfry_core::ports::topics::TopicStore;
 use belfry_core::simulated_failures::FailureInjector;
 use belfry_core::store_deadline;
 use belfry_domain::plural;
+use belfry_inbox::Inboxes;
 use belfry_service::Services;
 use belfry_service::accept::{Intake, PolicySource};
 use belfry_service::broadcasts::BroadcastService;
@@ -52,6 +53,7 @@ pub type WorkerCounter = Arc<dyn Fn() -> BoxFuture<'static, Result<Option<usize>
 #[derive(Clone)]
 pub struct Deps {
     pub intake: Arc<Intake>,
+    pub inboxes: Arc<Inboxes>,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub api_keys: Arc<dyn ApiKeyStore>,
     /// Manages deliveries that are on hold after a restore from backup.
@@ -137,7 +139,6 @@ pub struct Api {
     pub key_cache: KeyCache,
     pub hold_cache: HoldCache,
     pub rate_limiter: ApiRateLimiter,
-    pub(super) inbox_watchers: crate::inbox::InboxWatchers,
     pub(super) stream_budget: Arc<StreamBudget>,
 }
 
@@ -155,7 +156,6 @@ impl Api {
             key_cache,
             hold_cache: HoldCache::default(),
             rate_limiter: limiter,
-            inbox_watchers: Default::default(),
         }))
     }
 

@@ -1,5 +1,4 @@
-//! Inbox storage, shared by the provider that writes inboxes and the API that shows them: one document per recipient
-//! and one per message content.
+//! Inboxes as releases before 0.3 store them: one document per recipient and one per message content.
 
 use belfry_domain::inbox::Inbox;
 use belfry_domain::{Key, NotificationId, UnixMs};

@@ -82,6 +82,13 @@ impl Change {
         self.push(record, Vec::new(), None, old_index, Index::default());
     }
 
+    /// Makes the last write also leave `lists`, for a record whose stored value cannot be read.
+    pub fn leave_lists(&mut self, lists: impl IntoIterator<Item = ListMembership>) {
+        if let Some(write) = self.transaction.writes.last_mut() {
+            write.leave_lists.extend(lists);
+        }
+    }
+
     /// Adds a write, with the list and counter changes between the two indexes. An empty `body` deletes the record.
     fn push<T>(&mut self, record: &Tracked<T>, body: Vec<u8>, due: Option<Due>, old_index: Index, new_index: Index) {
         self.transaction.writes.push(RecordWrite {

@@ -1,5 +1,5 @@
-//! One recipient's in-app inbox, without message contents. Operations are idempotent: states are set, never toggled,
-//! and there are no counters to adjust.
+//! One recipient's in-app inbox as a document, without message contents, which is how releases before 0.3 store it.
+//! Operations are idempotent: states are set, never toggled, and there are no counters to adjust.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,7 @@ use crate::key::{DeliveryId, Key};
 use crate::lane::named_enum;
 use crate::time::UnixMs;
 
-/// Maximum number of messages in one inbox.
+/// Maximum number of messages in an inbox document.
 pub const MAX_INBOX_MESSAGES: usize = 200;
 
 named_enum!(
@@ -17,6 +17,15 @@ named_enum!(
         Archived = "archived",
     }
 );
+
+/// What a sender can name to withdraw an inbox message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageSources {
+    /// The notification's id, or the trigger's id and the hash of its cancel key.
+    pub keys: Vec<Key>,
+    /// When the sender's request was accepted.
+    pub at: UnixMs,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InboxEntry {
@@ -77,6 +86,11 @@ impl Inbox {
                     InboxEntry { state, changed_version: self.advance_version(now), ..self.entries[index] };
             }
         }
+    }
+
+    pub fn remove(&mut self, id: Key, now: UnixMs) {
+        self.entries.retain(|entry| entry.id != id);
+        self.advance_version(now);
     }
 
     /// Returns the unexpired messages, newest first.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::delivery::{Delivery, StateName};
 use crate::device::SkippedDevice;
+use crate::inbox::MessageSources;
 use crate::key::{NotificationId, RunId};
 use crate::lane::{ChannelKind, named_enum};
 use crate::message_id::MessageIdVersion;
@@ -101,6 +102,9 @@ pub struct WorkflowOrigin {
     /// Releases before 0.3 ignore this field.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub skipped_channels: SkippedChannels,
+    /// Set if the notification goes to an inbox. Releases before 0.3 ignore this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sources: Option<MessageSources>,
 }
 
 /// The channels of a `send` step that got no delivery, by their names in the step.

@@ -447,6 +447,7 @@ impl<'a> Attempt<'a> {
                 tracer.and_then(|tracer| tracer.call_traceparent(self.claim)).or_else(caller_traceparent);
             endpoint.iter().for_each(|endpoint| endpoint.add_credentials(&mut call));
         }
+        call.notification = (outgoing.channel == ChannelKind::Inbox).then(|| self.claim.notification.clone().into());
         let mut abort_calls = self.engine.abort_calls.subscribe();
         let send_future = AssertUnwindSafe(self.send_with_deadline(outgoing, &call, reservations)).catch_unwind();
         let outcome = tokio::select! {
@@ -462,8 +463,8 @@ impl<'a> Attempt<'a> {
                 Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::ShutDown) }
             }
         };
-        if let Some(error) = call.newer_record.get() {
-            return self.engine.defer_for_newer_version(self.claim, error.clone());
+        if let Some(event) = self.defer_for_store_error(&call, &outcome, &claimed.delivery) {
+            return event;
         }
         let duration = clock.monotonic().saturating_sub(started_at);
         tracer.inspect(|tracer| tracer.record_call(self.claim, duration, &outcome));
@@ -483,6 +484,23 @@ impl<'a> Attempt<'a> {
         }
         let claim = ClaimRef { worker: self.engine.settings.worker_name.clone(), fence: claimed.token.fence };
         DeliveryEvent::Called { claim, outcome, duration }
+    }
+
+    /// Makes the delivery wait if its provider could not use Belfry's own store.
+    fn defer_for_store_error(
+        &self,
+        call: &CallContext,
+        outcome: &Outcome,
+        delivery: &Delivery,
+    ) -> Option<DeliveryEvent> {
+        let error = call.store_error.get()?.clone();
+        if matches!(error, StoreError::Newer(_)) {
+            return Some(self.engine.defer_for_newer_version(self.claim, error));
+        }
+        self.engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "inbox", error });
+        let is_first_unknown = matches!(outcome, Outcome::Unknown { .. }) && !delivery.this_send_may_have_arrived();
+        (!is_first_unknown)
+            .then(|| self.engine.defer_for(newer_retry_delay(self.claim.token.fence), DeferReason::Retry))
     }
 
     /// Whether this attempt's provider instance is still the configured one. The result of a call that began before a

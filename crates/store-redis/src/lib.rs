@@ -7,6 +7,7 @@
 mod accept;
 mod accept_claims;
 mod admin;
+mod announcements;
 mod api_keys;
 mod broadcasts;
 mod caps;

@@ -50,6 +50,7 @@ macro_rules! scripts {
 scripts! {
     accept new retry_flag 6: COMMON INDEX RECORD ATTACHMENTS PHONE_INDEX;
     claim allow_oom retry_flag 6: COMMON INDEX;
+    announce allow_oom: ;
     renew allow_oom: COMMON INDEX;
     mark_attempted allow_oom: COMMON INDEX;
     settle allow_oom: COMMON INDEX RECORD PUT;

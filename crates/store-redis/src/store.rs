@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::ports::StoreError;
+use belfry_core::ports::announcements::{Announcement, AnnouncementListener};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DueUrgency;
 use belfry_core::ports::markers::Markers;
@@ -124,6 +125,7 @@ pub struct RedisStore {
     pub(super) has_history: AtomicBool,
     /// Whether Redis lost all its data while a history store was in use. Only a restart clears it.
     pub(super) was_emptied: AtomicBool,
+    pub(super) announcement_listener: OnceLock<AnnouncementListener>,
 }
 
 /// The sequence number and era that this node has seen for a shard. Scripts compare them to detect a rollback.
@@ -208,6 +210,7 @@ impl RedisStore {
             installation_replaced: AtomicBool::new(false),
             has_history: AtomicBool::new(false),
             was_emptied: AtomicBool::new(false),
+            announcement_listener: OnceLock::new(),
         });
         for (shard, receiver) in (0..).zip(accept_receivers) {
             let receiver = Arc::new(tokio::sync::Mutex::new(receiver));
@@ -225,9 +228,13 @@ impl RedisStore {
             let Some(store) = weak_store.upgrade() else { return };
             match wake {
                 // This node already knows about its own writes; polling again would find nothing.
-                Wake::Shard { origin, .. } if origin == store.instance_id => {}
+                Wake::Shard { origin, .. } | Wake::Inbox { origin, .. } if origin == store.instance_id => {}
                 Wake::Shard { shard, urgency, .. } => store.wake_shard_with_urgency(shard, urgency),
-                Wake::Missed => (0..store.key_names.shard_count()).for_each(|shard| store.wake_shard(shard)),
+                Wake::Inbox { inbox, .. } => store.receive_announcement(Announcement::Changed(inbox)),
+                Wake::Missed => {
+                    (0..store.key_names.shard_count()).for_each(|shard| store.wake_shard(shard));
+                    store.receive_announcement(Announcement::Missed);
+                }
             }
         }));
     }

@@ -1,8 +1,11 @@
 //! In-app inbox endpoints, accessible with an API key or with a recipient's own token.
 
 mod access;
+mod actions;
 pub(crate) mod budget;
+mod filters;
 mod stream;
+mod withdrawal;
 
 use std::time::Duration;
 
@@ -10,10 +13,10 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use belfry_core::inbox::InboxMessageContent;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_domain::Key;
-use belfry_domain::inbox::{InboxEntry, MAX_INBOX_MESSAGES, MessageState};
+use belfry_domain::inbox::MessageState;
+use belfry_inbox::{Filter, Folder, MAX_PAGE_SIZE, Message, PageQuery, RecordInboxes};
 use belfry_service::recipients::tokens::DEFAULT_TOKEN_LIFETIME;
 use belfry_service::request::instant::rfc3339;
 use belfry_service::request::object::request;
@@ -25,23 +28,39 @@ use self::access::InboxAccess;
 use crate::notifications::Id;
 use crate::openapi::{InboxProblems, closed_sets};
 use crate::paging::{NOT_FROM_PAGE, NextPage};
-use crate::problem::Problem;
+use crate::problem::{Code, Problem};
 use crate::recipients::token::token_lifetime;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::query::{self, QueryParams};
 use crate::routes::{Routes, routes};
-use crate::state::SharedApi;
-
-pub(super) use self::stream::InboxWatchers;
+use crate::state::{Api, SharedApi};
 
 pub(super) const LIST_ROUTE: &str = "/v1/inbox/{recipient}";
 pub(super) const STATE_ROUTE: &str = "/v1/inbox/{recipient}/state";
 pub(super) const STREAM_ROUTE: &str = "/v1/inbox/{recipient}/stream";
-pub(super) const FILTERS: &[&str] = &["state", "limit", "cursor"];
+pub(super) const COUNTS_ROUTE: &str = "/v1/inbox/{recipient}/counts";
+pub(super) const ACTION_ROUTES: [&str; 4] = [
+    "/v1/inbox/{recipient}/mark-all",
+    "/v1/inbox/{recipient}/delete",
+    "/v1/inbox/{recipient}/snooze",
+    "/v1/inbox/{recipient}/complete",
+];
+pub(super) const FILTERS: &[&str] = &["state", "limit", "cursor", "snoozed", "brand", "class", "category"];
+pub(super) const GROUP_FILTERS: &[&str] = &["brand", "class", "category"];
 const INVALID_STATE_MESSAGE: &str = "must be unread, read or archived";
 
 pub(super) fn routes() -> Routes {
-    routes![list, clear, mark_messages, token, stream::stream_events]
+    routes![list, clear, mark_messages, token, stream::stream_events, filters::counts, withdrawal::withdraw]
+        .merge(actions::routes())
+}
+
+/// Returns the operations that version 0.2 lacks, or why they are not available yet.
+async fn record_inboxes(api: &Api) -> Result<&RecordInboxes, Problem> {
+    let detail = "Inboxes are still in the format of version 0.2, which does not support this request. Upgrade every \
+        node and turn off store.keep_rollback.";
+    api.call_store("inbox", api.deps.inboxes.as_records())
+        .await?
+        .ok_or_else(|| Problem::new(Code::InvalidState, detail))
 }
 
 /// Serves the notification bell widget's script, which any page may load.
@@ -59,6 +78,13 @@ pub struct InboxMessage {
     pub id: String,
     pub notification: String,
     pub class: String,
+    /// The same as `class`.
+    #[schema(required = false)]
+    pub category: String,
+    /// `default` for a message without a brand. Absent if the brand is unknown, as for messages from version 0.2.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub brand: Option<String>,
     #[schema(value_type = closed_sets::InboxState)]
     pub state: MessageState,
     /// When the message arrived in the inbox.
@@ -67,15 +93,27 @@ pub struct InboxMessage {
     /// The same fields as a push notification: `title`, `body`, `link`, `data` and so on.
     #[schema(value_type = Object)]
     pub content: Box<RawValue>,
+    /// When a snoozed message returns.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime, nullable = false)]
+    pub snoozed_until: Option<String>,
+    /// The ids of the completed `content.actions`. Absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub completed_actions: Vec<String>,
 }
 
-impl From<(InboxEntry, InboxMessageContent)> for InboxMessage {
-    fn from((entry, message): (InboxEntry, InboxMessageContent)) -> Self {
+impl From<Message> for InboxMessage {
+    fn from(message: Message) -> Self {
         Self {
-            id: entry.id.to_string(),
+            id: message.id.to_string(),
             notification: message.notification.to_string(),
-            class: message.class,
-            state: entry.state,
+            category: message.group.category().to_owned(),
+            class: message.group.class,
+            brand: message.group.brand,
+            state: message.state,
+            snoozed_until: message.snoozed_until.map(rfc3339),
+            completed_actions: Vec::from_iter(message.completed_actions),
             created_at: rfc3339(message.created_at),
             content: RawValue::from_string(message.payload).unwrap_or_default(),
         }
@@ -88,7 +126,7 @@ pub struct InboxPage {
     #[serde(flatten)]
     #[schema(inline)]
     pub next: NextPage,
-    /// Number of unread messages in the whole inbox.
+    /// Number of unread messages that match `brand`, `class` and `category`, without snoozed ones.
     pub unread: usize,
     /// Pass this as `Last-Event-ID` to the stream to receive every change after this page.
     pub last_event_id: String,
@@ -99,9 +137,15 @@ pub struct Unread {
     pub unread: usize,
 }
 
+impl From<u32> for Unread {
+    fn from(count: u32) -> Self {
+        Self { unread: count as usize }
+    }
+}
+
 request! {
     struct InboxMark {
-        ids: Vec<Key> = list(MAX_INBOX_MESSAGES, identifier(parse_message_id)).required(),
+        ids: Vec<Key> = list(MAX_PAGE_SIZE.into(), identifier(parse_message_id)).required(),
         state: Option<MessageState> = line()
             .parse(one_of(MessageState::ALL, MessageState::name, INVALID_STATE_MESSAGE))
             .required()
@@ -129,7 +173,7 @@ pub struct InboxToken {
 
 /// List inbox messages
 ///
-/// Newest first. Without `state`, lists all messages that are not archived.
+/// Newest first. Without `state`, lists all messages that are neither archived nor snoozed.
 #[utoipa::path(
     get,
     path = "/v1/inbox/{recipient}",
@@ -139,7 +183,11 @@ pub struct InboxToken {
         ("recipient" = String, Path, description = "Your ID for the recipient."),
         ("state" = Option<closed_sets::InboxState>, Query),
         ("limit" = Option<u16>, Query, minimum = 1, maximum = 200, description = "Page size. Defaults to 50."),
-        ("cursor" = Option<String>, Query)
+        ("cursor" = Option<String>, Query),
+        ("snoozed" = Option<bool>, Query, description = "Lists the snoozed messages instead. Not with `state`."),
+        ("brand" = Option<String>, Query, description = "A brand's id, or `default` for messages without a brand."),
+        ("class" = Option<String>, Query),
+        ("category" = Option<String>, Query)
     ),
     responses((status = 200, description = "A page of inbox messages.", body = InboxPage), InboxProblems),
     security(("key" = []))
@@ -152,32 +200,30 @@ async fn list(
     let mut params = QueryParams::from_uri(&uri, FILTERS);
     let state = params.parsed("state", INVALID_STATE_MESSAGE, |text| text.parse::<MessageState>().ok());
     let limit = params.parsed("limit", "must be from 1 to 200", |text| {
-        text.parse().ok().filter(|count| (1..=MAX_INBOX_MESSAGES).contains(count))
+        text.parse().ok().filter(|count| (1..=MAX_PAGE_SIZE).contains(count))
     });
-    let before_version = params.parsed("cursor", NOT_FROM_PAGE, query::decode_cursor);
+    let cursor = params.parsed("cursor", NOT_FROM_PAGE, query::decode_cursor);
+    let is_snoozed = params.parsed("snoozed", "must be true or false", |text| text.parse().ok()).unwrap_or(false);
+    if is_snoozed && state.is_some() {
+        params.add_problem("state", "cannot be combined with snoozed=true");
+    }
+    let filter = filters::read(&mut params);
     params.finish()?;
-    let (inbox, now) =
-        (api.call_store("inbox", api.services.inbox.load(&access.recipient_ref)).await?, api.deps.clock.now());
-    let matches_state =
-        |entry: &InboxEntry| state.map_or(entry.state != MessageState::Archived, |state| entry.state == state);
-    let mut entries: Vec<_> = inbox
-        .entries(now)
-        .filter(|entry| {
-            matches_state(entry) && before_version.is_none_or(|before_version| entry.added_version < before_version)
-        })
-        .collect();
-    let limit = limit.unwrap_or(50);
-    let has_more = entries.len() > limit;
-    entries.truncate(limit);
-    let next_cursor =
-        entries.last().filter(|_| has_more).map(|last_entry| query::encode_cursor(last_entry.added_version));
-    let data =
-        api.call_store("inbox", api.services.inbox.load_messages(entries)).await?.into_iter().map(Into::into).collect();
+    if filter != Filter::default() {
+        record_inboxes(&api).await?;
+    }
+    let folders = match state {
+        Some(state) => vec![state.into()],
+        None if is_snoozed => vec![Folder::Snoozed],
+        None => vec![Folder::Unread, Folder::Read],
+    };
+    let page_query = PageQuery { filter, folders, cursor, limit: limit.unwrap_or(50) };
+    let page = api.call_store("inbox", api.deps.inboxes.page(&access.recipient_ref, &page_query)).await?;
     Ok(Json(InboxPage {
-        data,
-        next: NextPage::new(next_cursor),
-        unread: inbox.unread_count(now),
-        last_event_id: inbox.version.to_string(),
+        data: page.messages.into_iter().map(Into::into).collect(),
+        next: NextPage::new(page.next_cursor.map(query::encode_cursor)),
+        unread: page.unread as usize,
+        last_event_id: page.version.to_string(),
     }))
 }
 
@@ -201,9 +247,8 @@ async fn mark_messages(
     request: Request,
 ) -> Result<Json<Unread>, Problem> {
     let (ids, state) = api.parse_fields(request, |InboxMark { ids, state }, _| Some((ids, state?))).await?;
-    Ok(Json(Unread {
-        unread: api.call_store("inbox", api.services.inbox.mark_messages(&access.recipient_ref, &ids, state)).await?,
-    }))
+    let update = api.deps.inboxes.set_state(&access.recipient_ref, &ids, state, &api.services.inbox);
+    Ok(Json(api.call_store("inbox", update).await?.into()))
 }
 
 /// Empty an inbox
@@ -223,13 +268,13 @@ async fn clear(
     auth: Authorized<CanSend>,
     Id(recipient): Id<String>,
 ) -> Result<StatusCode, Problem> {
-    api.call_store("inbox", api.services.inbox.clear(&RecipientRef { owner: auth.caller.owner(), recipient })).await?;
+    api.call_store("inbox", api.deps.inboxes.clear(&RecipientRef { owner: auth.caller.owner(), recipient })).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Create an inbox token
 ///
-/// For API keys only. With the token, a browser or app can read, stream and mark this one inbox until the token
+/// For API keys only. With the token, a browser or app can read, stream and change this one inbox until the token
 /// expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 #[utoipa::path(
     post,

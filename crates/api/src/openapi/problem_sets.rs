@@ -189,7 +189,7 @@ problem_set!(
 );
 problem_set!(
     /// Problems of the inbox endpoints.
-    InboxProblems = COMMON_CODES, BODY_CODES, [Code::NotFound]
+    InboxProblems = COMMON_CODES, BODY_CODES, [Code::NotFound, Code::InvalidState]
 );
 problem_set!(
     /// Problems of actions on a redrive or a dead letter.

@@ -1,4 +1,4 @@
-//! The cursor of an export, which pages through the person's records, topics and workflow runs in parallel.
+//! The cursor of an export, which pages through the person's records, topics, workflow runs and inbox in parallel.
 
 use belfry_service::privacy::ExportCursor;
 use belfry_workflows::ExportPosition as WorkflowPosition;
@@ -14,6 +14,8 @@ pub(super) struct ExportPosition {
     /// The last topic exported; empty before the first.
     pub topics_after: Option<String>,
     pub workflows: Option<WorkflowPosition>,
+    /// The cursor, which the first page lacks.
+    pub inbox: Option<Option<u64>>,
 }
 
 impl ExportPosition {
@@ -21,10 +23,12 @@ impl ExportPosition {
         records: Some(ExportCursor(0, None)),
         topics_after: Some(String::new()),
         workflows: Some(WorkflowPosition::Runs(None)),
+        inbox: Some(None),
     };
 
-    /// Encodes the cursor by concatenating `QUERY_INDEX.AFTER` if records remain, `~TOPIC` if topics remain and
-    /// `!POSITION` if runs or triggers remain. Returns `None` if nothing remains.
+    /// Encodes the cursor by concatenating `QUERY_INDEX.AFTER` if records remain, `~TOPIC` if topics remain,
+    /// `!POSITION` if runs or triggers remain and `*AFTER` if inbox messages remain.
+    /// Returns `None` if nothing remains.
     pub(super) fn to_cursor(&self) -> Option<String> {
         let mut cursor = String::new();
         if let Some(ExportCursor(query_index, after)) = self.records {
@@ -36,6 +40,9 @@ impl ExportPosition {
         if let Some(position) = self.workflows {
             cursor = format!("{cursor}!{}", encode_position(position));
         }
+        if let Some(Some(after)) = self.inbox {
+            cursor = format!("{cursor}*{}", encode_cursor(after));
+        }
         (!cursor.is_empty()).then_some(cursor)
     }
 
@@ -44,16 +51,20 @@ impl ExportPosition {
     }
 
     fn parse_parts(cursor: &str) -> Option<Self> {
-        let (rest, workflows) = match cursor.split_once('!') {
-            Some((rest, position)) => (rest, Some(decode_position(position)?)),
+        let (rest, inbox) = match cursor.split_once('*') {
+            Some((rest, after)) => (rest, Some(Some(decode_cursor(after)?))),
             None => (cursor, None),
+        };
+        let (rest, workflows) = match rest.split_once('!') {
+            Some((rest, position)) => (rest, Some(decode_position(position)?)),
+            None => (rest, None),
         };
         let (records, topics_after) = match rest.split_once('~') {
             Some((records, topic)) => (records, Some(decode_name_cursor(topic)?)),
             None => (rest, None),
         };
         let records = if records.is_empty() { None } else { Some(parse_records_cursor(records)?) };
-        (!cursor.is_empty()).then_some(Self { records, topics_after, workflows })
+        (!cursor.is_empty()).then_some(Self { records, topics_after, workflows, inbox })
     }
 }
 
@@ -76,10 +87,13 @@ mod tests {
                 (None, Some(WorkflowPosition::Runs(Some(after)))),
                 (Some("doc".to_owned()), Some(WorkflowPosition::Triggers(after))),
             ] {
-                let position = ExportPosition { records, topics_after, workflows };
+                let position = ExportPosition { records, topics_after, workflows, inbox: workflows.map(|_| Some(9)) };
                 match position.to_cursor() {
                     Some(cursor) => assert_eq!(ExportPosition::parse(&cursor), Ok(position)),
-                    None => assert_eq!(position, ExportPosition { records: None, topics_after: None, workflows: None }),
+                    None => assert_eq!(
+                        position,
+                        ExportPosition { records: None, topics_after: None, workflows: None, inbox: None }
+                    ),
                 }
             }
         }

@@ -172,7 +172,7 @@ request! {
 
 #[derive(Serialize, ToSchema)]
 pub struct ExportPage {
-    /// The stored recipient, with unmasked addresses. `recipient`, `preferences` and `inbox` appear only on the first
+    /// The stored recipient, with unmasked addresses. `recipient` and `preferences` appear only on the first
     /// page, if they exist.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -180,6 +180,7 @@ pub struct ExportPage {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Object, required = false)]
     pub preferences: Option<serde_json::Value>,
+    /// Newest first, up to 200 per page.
     pub inbox: Vec<InboxMessage>,
     /// The topics that the person subscribes to or has muted, up to 1,000 per page. Absent if this page has none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -255,9 +256,17 @@ async fn export(
         }
         None => WorkflowExport::default(),
     };
-    let next_cursor =
-        ExportPosition { records: records_page.next, topics_after: topics.next_cursor, workflows: workflows.next }
-            .to_cursor();
+    let inbox = match position.inbox {
+        Some(cursor) => api.call_store("export", privacy.export_inbox(&owner, &subject, cursor)).await?,
+        None => belfry_inbox::Page::default(),
+    };
+    let next_cursor = ExportPosition {
+        records: records_page.next,
+        topics_after: topics.next_cursor,
+        workflows: workflows.next,
+        inbox: inbox.next_cursor.map(Some),
+    }
+    .to_cursor();
     let to_view = |ExportedRecord { record, content }| ExportedNotification {
         notification: NotificationView::new(&record, DetailLevel::Full, &view_context),
         to: content.as_ref().and_then(|(to, _)| to_raw_value(to).ok()),
@@ -273,7 +282,7 @@ async fn export(
             ..RecipientView::new(name, &stored)
         }),
         preferences: records_page.preferences.map(|stored| json!(stored.preferences)),
-        inbox: records_page.inbox.into_iter().map(Into::into).collect(),
+        inbox: inbox.messages.into_iter().map(Into::into).collect(),
         topics: topics.items.into_iter().map(Into::into).collect(),
         runs: workflows.runs.into_iter().map(Into::into).collect(),
         triggers: workflows.triggers.into_iter().map(Into::into).collect(),

@@ -17,7 +17,7 @@ use crate::state::Api;
 const RECIPIENT_ROUTES: [&str; 3] = ["/v1/recipients/", "/v1/preferences/", "/v1/inbox/"];
 /// Route prefixes for data that belongs to a tenant. Keys, pauses, sources, dead letters and restore holds are per
 /// region.
-const TENANT_ROUTES: [&str; 13] = [
+const TENANT_ROUTES: [&str; 14] = [
     "/v1/notifications",
     "/v1/deliveries",
     "/v1/cancellations",
@@ -31,6 +31,7 @@ const TENANT_ROUTES: [&str; 13] = [
     "/v1/workflows/{name}/",
     "/v1/triggers",
     "/v1/runs",
+    "/v1/withdrawals",
 ];
 /// Routes whose region check is left to the accept path, which recognises duplicates of requests accepted before the
 /// tenant changed region, and checks each item of a batch separately.

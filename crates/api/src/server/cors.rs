@@ -4,7 +4,7 @@
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderValue, header};
 
-use crate::inbox::{LIST_ROUTE, STATE_ROUTE, STREAM_ROUTE};
+use crate::inbox::{ACTION_ROUTES, COUNTS_ROUTE, LIST_ROUTE, STATE_ROUTE, STREAM_ROUTE};
 use crate::state::Api;
 
 /// The CORS response headers for a request from an allowed origin.
@@ -17,8 +17,10 @@ impl Cors {
     /// Returns `None` unless the request has an origin that is allowed on this route.
     pub fn from_request(api: &Api, route: &str, request: &Request) -> Option<Self> {
         let origin = request.headers().get(header::ORIGIN)?;
-        let is_inbox_route = [LIST_ROUTE, STATE_ROUTE, STREAM_ROUTE].contains(&route);
+        let is_inbox_action = ACTION_ROUTES.contains(&route);
+        let is_inbox_route = is_inbox_action || [LIST_ROUTE, COUNTS_ROUTE, STATE_ROUTE, STREAM_ROUTE].contains(&route);
         let methods = match route {
+            _ if is_inbox_action => "POST",
             _ if is_inbox_route => "GET, PUT",
             "/v1/preferences/{id}" => "GET, PUT, PATCH",
             "/v1/recipients/{id}/topics" => "GET",

@@ -24,6 +24,7 @@ use belfry_core::system::SystemRng;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{Delivery, DeliveryEvent, Lane, Outcome, Priority, Reason, ReasonCode, StepContext, UnixMs, step};
+use belfry_inbox::{InboxDeps, Inboxes};
 use belfry_sandbox::Sandbox;
 use belfry_service::accept::{Intake, IntakeDeps, PolicySource};
 use belfry_service::broadcasts::BroadcastService;
@@ -184,6 +185,18 @@ fn reencryptor(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<Reencryptor> 
     })
 }
 
+fn inboxes(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
+    let IntakeDeps { vault, clock, telemetry, .. } = deps.clone();
+    Inboxes::new(InboxDeps {
+        records: store.clone(),
+        installation: store.clone(),
+        vault,
+        clock,
+        telemetry,
+        keep_rollback: false,
+    })
+}
+
 fn api_deps(
     options: TestAppOptions,
     store: &Arc<SqliteStore>,
@@ -193,11 +206,17 @@ fn api_deps(
     let shared_deps = intake_deps(&options, store, clock, telemetry);
     let preferences = Arc::new(PreferenceService::new(store.clone(), clock.clone(), shared_deps.policy.clone()));
     let templates = stored_templates(&shared_deps, store);
-    let intake = Arc::new(Intake::new(shared_deps.clone(), &[7; 32]).with_stored_templates(templates.clone()));
+    let inboxes = inboxes(&shared_deps, store);
+    let intake = Arc::new(
+        Intake::new(shared_deps.clone(), &[7; 32])
+            .with_inboxes(inboxes.clone())
+            .with_stored_templates(templates.clone()),
+    );
     let workflows = workflow_service(&intake, store);
     let restore_holds = RestoreHoldService::new(store.clone(), store.clone(), clock.clone(), telemetry.clone());
     let suppressions = SuppressionService::new(store.clone(), clock.clone(), shared_deps.policy.clone(), &[7; 32]);
     Deps {
+        inboxes,
         intake: intake.clone(),
         schedules: Arc::new(ScheduleService::new(store.clone(), intake.clone(), clock.clone(), telemetry.clone())),
         broadcasts: Arc::new(BroadcastService::new(intake.clone(), store.clone(), store.clone())),

@@ -325,7 +325,8 @@ impl Vault {
         Err(contention_error())
     }
 
-    fn update_lock(&self, key: Key) -> Arc<Semaphore> {
+    /// Returns the lock with which this node's writers of `key` take turns.
+    pub fn update_lock(&self, key: Key) -> Arc<Semaphore> {
         let mut locks = self.update_locks.lock().unwrap_or_else(PoisonError::into_inner);
         locks.retain(|_, weak| weak.strong_count() > 0);
         let semaphore = locks.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Semaphore::new(1)));

@@ -58,6 +58,8 @@ pub struct Policy {
     pub sources: BTreeMap<String, event_routes::SourceRules>,
     /// Origins that may read inboxes (CORS); `*` allows any.
     pub inbox_origins: Vec<String>,
+    /// The environments whose inbox messages are delivered, whatever their rule says.
+    pub inbox_environments: BTreeSet<String>,
     /// Origins that may call every route that accepts a recipient's token (CORS); `*` allows any.
     pub cors_origins: Vec<String>,
     pub integrations: integrations::IntegrationSettings,
@@ -148,7 +150,7 @@ impl Policy {
     /// Returns the first default provider for a message to `address` on `channel` from `environment`. For a device, it
     /// is the first provider that serves the device.
     ///
-    /// The `test` environment always goes to the outbox.
+    /// The `test` environment goes to the outbox, unless its inbox is turned on.
     ///
     /// # Errors
     /// [`UnservedDeviceError`] if no provider serves the device. This never falls back to the outbox, where a real
@@ -170,6 +172,7 @@ impl Policy {
     #[must_use]
     pub fn may_send(&self, channel: ChannelKind, environment: &str, address: &str) -> bool {
         match self.environments.get(environment) {
+            _ if channel == ChannelKind::Inbox && self.inbox_environments.contains(environment) => true,
             _ if environment == "test" => false,
             Some(EnvironmentRule::Outbox) => false,
             Some(EnvironmentRule::Allow(patterns)) => is_allowed_address(patterns, channel, address),

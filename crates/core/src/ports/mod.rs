@@ -1,6 +1,7 @@
 //! The traits that stores, providers and brokers implement, and the types in their signatures. Every store trait has
 //! a contract suite in `belfry-store-contract`.
 
+pub mod announcements;
 pub mod api_keys;
 pub mod broadcasts;
 pub mod callback;

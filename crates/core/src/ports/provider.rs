@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_domain::Notification;
 use belfry_domain::endpoint::EndpointRules;
 use belfry_domain::outcome::{DuplicateProtection, ProviderLookup};
 use belfry_domain::report::DeliveryReport;
@@ -38,9 +39,11 @@ pub struct CallContext {
     /// The body of a webhook receiver's error response, for the endpoint's owner. It may quote the message, so it never
     /// goes into a timeline.
     pub response_body: OnceLock<String>,
-    /// Set to a [`StoreError::Newer`] by a provider that delivers to Belfry's own store and therefore delivered nothing.
-    /// The delivery then waits, and the call is not counted as an attempt.
-    pub newer_record: OnceLock<StoreError>,
+    /// Set by a provider that delivers to Belfry's own store, if that failed. The delivery then waits, and the call
+    /// counts as an attempt only if it is the first with an unknown outcome.
+    pub store_error: OnceLock<StoreError>,
+    /// The notification of an inbox message.
+    pub notification: Option<Box<Notification>>,
     /// Sent to a webhook's receiver: this call's trace context if it is traced, otherwise the caller's.
     pub traceparent: Option<String>,
     /// The authentication and custom headers of the registered endpoint that a webhook is sent to.
@@ -54,7 +57,8 @@ impl CallContext {
             gate,
             committed: Arc::new(AtomicBool::new(false)),
             response_body: OnceLock::new(),
-            newer_record: OnceLock::new(),
+            store_error: OnceLock::new(),
+            notification: None,
             traceparent: None,
             endpoint_headers: HeaderMap::new(),
         }

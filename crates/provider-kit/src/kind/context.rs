@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::Provider;
+use belfry_inbox::Inboxes;
 use secrecy::SecretString;
 
 /// The dependencies available to a provider when it is built, besides its own settings.
@@ -16,6 +17,8 @@ pub struct BuildContext<'a> {
     pub callback_url: Option<String>,
     /// Encrypted storage and signing keys; `None` in a [standalone](Self::standalone) context.
     pub vault: Option<Arc<Vault>>,
+    /// `None` in a [standalone](Self::standalone) context.
+    pub inboxes: Option<Arc<Inboxes>>,
     /// The node's outbox; `None` in a [standalone](Self::standalone) context.
     pub outbox: Option<BuiltProvider>,
     /// Empty in a [standalone](Self::standalone) context.
@@ -49,6 +52,7 @@ impl<'a> BuildContext<'a> {
             retained_state,
             callback_url: None,
             vault: None,
+            inboxes: None,
             outbox: None,
             brand_senders: BrandSenders::default(),
         }

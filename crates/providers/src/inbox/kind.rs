@@ -16,9 +16,14 @@ impl ProviderKind for InboxConfig {
     }
 
     fn build(&self, context: &BuildContext<'_>) -> Result<BuiltProvider, ConfigError> {
-        let vault =
-            context.vault.clone().ok_or_else(|| config_error("kind", "an inbox provider requires the store"))?;
-        let provider = InboxProvider { vault, retention: self.retention.0, clock: context.clock.clone() };
+        let inboxes =
+            context.inboxes.clone().ok_or_else(|| config_error("kind", "an inbox provider requires the store"))?;
+        let provider = InboxProvider {
+            inboxes,
+            max_messages: self.max_messages,
+            retention: self.retention.0,
+            clock: context.clock.clone(),
+        };
         Ok(BuiltProvider::new(provider, CONCURRENCY))
     }
 

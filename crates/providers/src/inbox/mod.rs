@@ -7,24 +7,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use belfry_core::crypto::vault::Vault;
-use belfry_core::inbox::InboxMessageContent;
+use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::message::{OutgoingMessage, RenderedContent};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::provider::{CallContext, Provider};
+use belfry_core::records::contention_error;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_core::text::origin::{INVALID_ORIGINS_MESSAGE, is_origin_or_wildcard};
-use belfry_domain::inbox::Inbox;
+use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::outcome::DuplicateProtection;
-use belfry_domain::{Outcome, Reason, ReasonCode};
+use belfry_domain::{Notification, Outcome, Reason, ReasonCode};
+use belfry_inbox::{Group, Inboxes, MAX_CAPACITY, Message, NewMessage};
 use belfry_provider_kit::setting::{ConfigError, config_error};
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of messages written concurrently.
 pub const CONCURRENCY: u16 = 64;
+/// Longer than the stores' own deadlines, whose errors name the cause.
+const TIMEOUT: Duration = Duration::from_secs(15);
+const TIMED_OUT: &str = "an inbox was not written in time";
 const SECS_PER_DAY: u64 = 24 * 3_600;
 
 /// `[providers.<name>]` with `kind = "inbox"`.
@@ -33,13 +37,15 @@ const SECS_PER_DAY: u64 = 24 * 3_600;
 pub struct InboxConfig {
     /// How long a message is retained.
     pub retention: ConfigDuration,
+    /// How many messages one inbox holds.
+    pub max_messages: u32,
     /// Origins of the web pages that may read inboxes (CORS); `*` allows any.
     pub origins: Vec<String>,
 }
 
 impl Default for InboxConfig {
     fn default() -> Self {
-        Self { retention: ConfigDuration::from_secs(90 * SECS_PER_DAY), origins: Vec::new() }
+        Self { retention: ConfigDuration::from_secs(90 * SECS_PER_DAY), max_messages: 200, origins: Vec::new() }
     }
 }
 
@@ -53,14 +59,44 @@ impl InboxConfig {
         if !(ConfigDuration::from_secs(1)..=ConfigDuration::from_secs(3_650 * SECS_PER_DAY)).contains(&self.retention) {
             errors.push(config_error("retention", "must be from 1s to 3650d"));
         }
+        if !(1..=MAX_CAPACITY).contains(&self.max_messages) {
+            errors.push(config_error("max_messages", "must be from 1 to 10000"));
+        }
         errors
     }
 }
 
 pub struct InboxProvider {
-    pub vault: Arc<Vault>,
+    pub inboxes: Arc<Inboxes>,
+    pub max_messages: u32,
     pub retention: Duration,
     pub clock: Arc<dyn Clock>,
+}
+
+impl InboxProvider {
+    fn new_message(&self, outgoing: &OutgoingMessage, notification: &Notification, payload: &str) -> NewMessage {
+        let now = self.clock.now();
+        let brand = notification.brand.as_deref().unwrap_or(DEFAULT_BRAND).to_owned();
+        let message = Message {
+            id: outgoing.send_key,
+            notification: notification.id,
+            delivery: outgoing.delivery,
+            group: Group { brand: Some(brand), class: outgoing.class.clone() },
+            payload: payload.to_owned(),
+            created_at: now,
+            expires_at: now.plus(self.retention),
+            state: MessageState::Unread,
+            snoozed_until: None,
+            completed_actions: [].into(),
+            version: 0,
+        };
+        let trigger_sources = notification.workflow.as_ref().and_then(|origin| origin.sources.clone());
+        let sources = trigger_sources
+            .unwrap_or_else(|| MessageSources { keys: vec![notification.id.0], at: notification.created_at });
+        // A redrive can repeat the delivery after its expiry.
+        let retry_until = outgoing.expires_at.plus(notification.dedup_until.since(notification.created_at));
+        NewMessage { message, sources, retry_until }
+    }
 }
 
 #[async_trait]
@@ -74,51 +110,29 @@ impl Provider for InboxProvider {
     }
 
     async fn send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Outcome {
-        let RenderedContent::Inbox { payload } = &outgoing.message else {
+        let (RenderedContent::Inbox { payload }, Some(notification)) = (&outgoing.message, &call.notification) else {
             return Outcome::Refused {
                 reason: Reason::with_detail(ReasonCode::RenderFailed, "the message is not an inbox message"),
             };
         };
-        let not_accepted = |code| Outcome::NotAccepted { retry_after: None, reason: Reason::new(code) };
-        let (message_id, now) = (outgoing.send_key, self.clock.now());
-        let message = InboxMessageContent {
-            notification: outgoing.notification,
-            class: outgoing.class.clone(),
-            payload: payload.clone(),
-            created_at: now,
-            expires_at: now.plus(self.retention),
-        };
-        let note_newer_record = |error: &StoreError| {
-            if matches!(error, StoreError::Newer(_)) {
-                call.newer_record.get_or_init(|| error.clone());
-            }
-        };
-        // Store the content first. The recipient cannot see it until their inbox references it.
-        let Ok(expires_at) = self
-            .vault
-            .update(message_id.into(), |stored| stored.get_or_insert_with(|| message.clone()).expires_at)
-            .await
-            .inspect_err(note_newer_record)
-        else {
-            return not_accepted(ReasonCode::Unreachable);
-        };
-        if call.commit().is_err() {
-            return not_accepted(ReasonCode::LeaseLost);
-        }
         let owner = Owner { tenant: outgoing.tenant.clone(), environment: outgoing.environment.clone() };
         let recipient = RecipientRef { owner, recipient: outgoing.address.0.clone() };
-        let add_to_inbox = |inbox: &mut Option<Inbox>| {
-            inbox.get_or_insert_default().add(message_id, outgoing.delivery, expires_at, now)
+        let new_message = self.new_message(outgoing, notification, payload);
+        let may_commit = || call.commit().is_ok();
+        let result = tokio::select! {
+            biased;
+            result = self.inboxes.add(&recipient, &new_message, self.max_messages, &may_commit) => result,
+            () = self.clock.sleep_until(self.clock.monotonic() + TIMEOUT) => Err(StoreError::Unavailable(TIMED_OUT.into())),
         };
-        let Ok(evicted) =
-            self.vault.update(recipient.inbox_key().into(), add_to_inbox).await.inspect_err(note_newer_record)
-        else {
-            return Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::CutAfter) };
-        };
-        if let Some(evicted_id) = evicted {
-            // A failure is ignored, because the evicted message is also deleted when it expires.
-            self.vault.remove(evicted_id.into()).await.ok();
+        let not_accepted = |code| Outcome::NotAccepted { retry_after: None, reason: Reason::new(code) };
+        match result.map_err(|error| call.store_error.get_or_init(|| error)) {
+            Ok(true) => Outcome::Accepted {
+                provider_ref: Some(outgoing.send_key.to_string()),
+                reason: Reason::new(ReasonCode::Ok),
+            },
+            Ok(false) => not_accepted(ReasonCode::LeaseLost),
+            Err(error) if !call.is_committed() || *error == contention_error() => not_accepted(ReasonCode::Unreachable),
+            Err(_) => Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::CutAfter) },
         }
-        Outcome::Accepted { provider_ref: Some(message_id.to_string()), reason: Reason::new(ReasonCode::Ok) }
     }
 }

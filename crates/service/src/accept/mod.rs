@@ -44,6 +44,7 @@ use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::suppressions::SuppressionStore;
+use belfry_inbox::Inboxes;
 use belfry_templates::stored::StoredTemplates;
 
 use crate::workflows::Workflows;
@@ -79,6 +80,7 @@ pub struct Intake {
     link_sealer: LinkSealer,
     brands: BrandStore,
     stored_templates: Option<Arc<StoredTemplates>>,
+    inboxes: Option<Arc<Inboxes>>,
     /// Weak, because the workflow service holds this intake.
     workflows: OnceLock<Weak<dyn Workflows>>,
     /// Weak, because the worker's dependencies hold this intake.
@@ -98,11 +100,23 @@ impl Intake {
             link_sealer,
             brands,
             stored_templates: None,
+            inboxes: None,
             workflows: OnceLock::new(),
             worker: OnceLock::new(),
             rollout: rollout::RolloutHandle::default(),
             urgent_traffic: UrgentTraffic::default(),
         }
+    }
+
+    #[must_use]
+    pub fn with_inboxes(self, inboxes: Arc<Inboxes>) -> Self {
+        Self { inboxes: Some(inboxes), ..self }
+    }
+
+    /// Returns `None` in an application without inboxes.
+    #[must_use]
+    pub fn inboxes(&self) -> Option<&Inboxes> {
+        self.inboxes.as_deref()
     }
 
     /// Lets event routes and schedules trigger workflows. Only the first call has an effect.

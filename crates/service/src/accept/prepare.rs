@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use belfry_core::policy::Policy;
+use belfry_domain::ChannelKind;
 use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Notification, NotificationId, UnixMs};
@@ -75,7 +76,11 @@ impl Intake {
         let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
         let mut candidate = self.prepare_with_id((id, via), context, &arrival, node, None).await;
         if let Ok(Some(planned)) = &mut candidate.plan {
-            planned.notification.workflow = Some(Box::new(origin.clone()));
+            let mut origin = origin.clone();
+            if planned.deliveries.iter().all(|delivery| delivery.channel != ChannelKind::Inbox) {
+                origin.sources = None;
+            }
+            planned.notification.workflow = Some(Box::new(origin));
         }
         candidate
     }

@@ -190,10 +190,9 @@ impl ErasureStep<'_> {
         }
         let deps = &self.privacy.intake.deps;
         if let Some(recipient_id) = &self.subject.recipient {
-            self.privacy
-                .inbox
-                .clear(&RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() })
-                .await?;
+            if let Some(inboxes) = self.privacy.intake.inboxes() {
+                inboxes.clear(&RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() }).await?;
+            }
             let preferences = PreferenceService::new(deps.preferences.clone(), deps.clock.clone(), deps.policy.clone());
             // This deletion has its own entry in the change log, which yields to newer preferences.
             if self.erased_at.is_none() {

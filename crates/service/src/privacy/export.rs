@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use belfry_core::inbox::InboxMessageContent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
@@ -10,8 +9,8 @@ use belfry_core::ports::recipients::Recipient;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, RecipientTopic, TopicPage};
-use belfry_domain::inbox::InboxEntry;
 use belfry_domain::notification::NotificationRecord;
+use belfry_inbox::Page;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 
 use super::{DataSubject, PrivacyService, Result};
@@ -31,10 +30,9 @@ pub struct ExportedRecord {
 
 #[derive(Default)]
 pub struct SubjectExport {
-    /// The recipient, preferences and inbox appear on the first page only.
+    /// The recipient and preferences appear on the first page only.
     pub recipient: Option<Recipient>,
     pub preferences: Option<PreferenceRecord>,
-    pub inbox: Vec<(InboxEntry, InboxMessageContent)>,
     /// Suppressions of the addresses found on this page. An entry may appear on several pages.
     pub suppressions: Vec<SuppressionEntry>,
     pub notifications: Vec<ExportedRecord>,
@@ -53,6 +51,14 @@ impl PrivacyService {
         self.topics.list_recipient_topics(owner, recipient_id, Some(after), MAX_TOPIC_PAGE_SIZE).await
     }
 
+    /// Returns a page of the person's inbox messages.
+    pub async fn export_inbox(&self, owner: &Owner, subject: &DataSubject, cursor: Option<u64>) -> Result<Page> {
+        let Some((inboxes, recipient)) = self.intake.inboxes().zip(subject.recipient.clone()) else {
+            return Ok(Page::default());
+        };
+        inboxes.export(&RecipientRef { owner: owner.clone(), recipient }, cursor).await
+    }
+
     pub async fn export(&self, owner: &Owner, subject: &DataSubject, cursor: ExportCursor) -> Result<SubjectExport> {
         self.ensure_all_records_are_visible().await?;
         let (intake, stored_recipient) = (&self.intake, self.load_recipient(owner, subject).await?);
@@ -62,8 +68,6 @@ impl PrivacyService {
             suppression_hashes.extend(address_hashes.all().cloned());
             if let Some(recipient_id) = &subject.recipient {
                 let recipient_ref = RecipientRef { owner: owner.clone(), recipient: recipient_id.clone() };
-                let entries = self.inbox.load(&recipient_ref).await?.entries(intake.deps.clock.now()).collect();
-                page.inbox = self.inbox.load_messages(entries).await?;
                 page.preferences =
                     intake.deps.preferences.get_preferences(vec![recipient_ref]).await.pop().transpose()?.flatten();
             }

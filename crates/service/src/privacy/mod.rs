@@ -27,7 +27,6 @@ use serde::{Deserialize, Serialize};
 use crate::accept::Intake;
 use crate::dead_letters::DeadLetterService;
 use crate::deliveries::DeliveryService;
-use crate::inbox::InboxService;
 use crate::request::fields::Problems;
 use crate::request::object::Field;
 use crate::request::rules::{Reader, Rule};
@@ -120,7 +119,6 @@ pub struct PrivacyService {
     intake: Arc<Intake>,
     delivery_service: DeliveryService,
     dead_letters: DeadLetterService,
-    inbox: InboxService,
     retention: Arc<dyn RetentionStore>,
     outbox: Arc<dyn OutboxStore>,
     schedules: Arc<dyn ScheduleStore>,
@@ -142,7 +140,6 @@ impl PrivacyService {
         Arc::new(Self {
             delivery_service: DeliveryService::new(&intake),
             dead_letters: DeadLetterService::new(&intake),
-            inbox: InboxService::new(&intake),
             intake,
             retention,
             outbox,

@@ -41,6 +41,7 @@ fn distinctive_entry(number: u64, tenant: &str) -> HistoryEntry {
             run: RunId(id(0).0),
             step: "mail".into(),
             skipped_channels: [].into(),
+            sources: None,
         };
         notification.workflow = Some(Box::new(origin));
         let mut push = delivery(notification, ChannelKind::Apns, "new token");

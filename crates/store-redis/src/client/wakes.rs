@@ -1,10 +1,11 @@
-//! Wake-ups: pub/sub messages that signal that a delivery may have become due. Scripts publish them, and a dedicated
-//! connection receives them. A lost wake-up only costs one poll interval.
+//! Wake-ups: pub/sub messages that signal that a delivery may have become due, or that inboxes have changed. Scripts
+//! publish them, and a dedicated connection receives them. A lost wake-up only costs one poll interval.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::deliveries::DueUrgency;
+use belfry_domain::Key;
 use futures::StreamExt as _;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -26,6 +27,8 @@ pub enum Wake {
         origin: u64,
         urgency: DueUrgency,
     },
+    /// An inbox has changed.
+    Inbox { inbox: Key, origin: u64 },
     /// Wake-ups may have been missed, so all shards must be polled.
     Missed,
 }
@@ -69,7 +72,11 @@ async fn subscribe(servers: &ServerMap, on_wake: &Arc<dyn Fn(Wake) + Send + Sync
             }
             message = messages.next() => {
                 let message = message.ok_or(RedisErrorKind::Disconnected)?;
-                on_wake(std::str::from_utf8(message.get_payload_bytes()).ok().and_then(parse_wake).unwrap_or(Wake::Missed));
+                let text = std::str::from_utf8(message.get_payload_bytes()).unwrap_or_default();
+                match parse_inboxes(text) {
+                    Some(wakes) => wakes.into_iter().for_each(|wake| on_wake(wake)),
+                    None => on_wake(parse_wake(text).unwrap_or(Wake::Missed)),
+                }
             }
         }
     }
@@ -79,6 +86,19 @@ async fn subscribe(servers: &ServerMap, on_wake: &Arc<dyn Fn(Wake) + Send + Sync
 #[must_use]
 pub fn encode_wake(shard: u16, origin: u64) -> Vec<u8> {
     format!("{shard} {origin}").into_bytes()
+}
+
+/// Encodes the announcement of changed inboxes. Releases before 0.3 would take it for [`Wake::Missed`].
+#[must_use]
+pub fn encode_inboxes(inboxes: &[Key], origin: u64) -> Vec<u8> {
+    let keys: Vec<String> = inboxes.iter().map(Key::to_string).collect();
+    format!("inbox {origin} {}", keys.join(" ")).into_bytes()
+}
+
+fn parse_inboxes(text: &str) -> Option<Vec<Wake>> {
+    let mut words = text.strip_prefix("inbox ")?.split(' ');
+    let origin = words.next()?.parse().ok()?;
+    words.map(|key| Some(Wake::Inbox { inbox: key.parse().ok()?, origin })).collect()
 }
 
 fn parse_wake(text: &str) -> Option<Wake> {

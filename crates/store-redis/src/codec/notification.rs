@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use belfry_domain::device::SkippedDevice;
+use belfry_domain::inbox::MessageSources;
 use belfry_domain::message_id::MessageIdVersion;
 use belfry_domain::notification::{Collapse, Fingerprint, Notification, TemplateRef, WorkflowOrigin};
 use belfry_domain::workflow::RunId;
@@ -88,6 +89,8 @@ struct StoredWorkflowOrigin<'a> {
     /// Each channel with its reason.
     #[b(3)]
     skipped_channels: Option<Vec<(&'a str, &'a str)>>,
+    #[n(4)]
+    sources: Option<(Vec<ByteArray<12>>, i64)>,
 }
 
 #[derive(Encode, Decode)]
@@ -227,7 +230,15 @@ impl<'a> StoredWorkflowOrigin<'a> {
         let skipped: Vec<_> =
             origin.skipped_channels.iter().map(|(channel, reason)| (channel.as_str(), reason.name())).collect();
         let skipped_channels = (!skipped.is_empty()).then_some(skipped);
-        Self { name: &origin.name, run: (*origin.run.0.as_bytes()).into(), step: &origin.step, skipped_channels }
+        let sources = (origin.sources.as_ref())
+            .map(|sources| (sources.keys.iter().map(|key| (*key.as_bytes()).into()).collect(), sources.at.0));
+        Self {
+            name: &origin.name,
+            run: (*origin.run.0.as_bytes()).into(),
+            step: &origin.step,
+            skipped_channels,
+            sources,
+        }
     }
 
     fn decode(self) -> Result<Box<WorkflowOrigin>> {
@@ -235,7 +246,17 @@ impl<'a> StoredWorkflowOrigin<'a> {
         let skipped = self.skipped_channels.into_iter().flatten();
         let skipped_channels =
             skipped.map(|(channel, reason)| Ok((channel.to_owned(), parse_name(reason)?))).collect::<Result<_>>()?;
-        Ok(Box::new(WorkflowOrigin { name: self.name.to_owned(), run, step: self.step.to_owned(), skipped_channels }))
+        let sources = self.sources.map(|(keys, at)| MessageSources {
+            keys: keys.into_iter().map(|key| Key::from_bytes(key.into())).collect(),
+            at: UnixMs(at),
+        });
+        Ok(Box::new(WorkflowOrigin {
+            name: self.name.to_owned(),
+            run,
+            step: self.step.to_owned(),
+            skipped_channels,
+            sources,
+        }))
     }
 }
 

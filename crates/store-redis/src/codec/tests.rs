@@ -39,6 +39,7 @@ fn a_notification_keeps_its_workflow_origin() {
         run,
         step: "mail".into(),
         skipped_channels,
+        sources: Some(belfry_domain::inbox::MessageSources { keys: vec![run.0], at: notification.created_at }),
     };
     notification.workflow = Some(Box::new(origin));
     let body = super::notification::encode_notification_body(&notification);

@@ -1,7 +1,9 @@
 //! Erases an actor from other people's notifications. The content of a notification that follows a batch has each item's
 //! actor. Every copy of a message must be the same, so that content is never edited: it is deleted once it was sent.
+//! So is an inbox message that shows the actor's id.
 
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::retention::{RecordVersion, RetentionStore};
 use belfry_core::ports::workflows::ActorErasurePage;
 use belfry_core::records::{Result, Tracked};
@@ -59,8 +61,10 @@ impl WorkflowService {
             if let Some(trigger) = &batching_trigger {
                 let runs = self.list_keys(List::runs_of_trigger(trigger.id), after_run, PAGE_SIZE).await?;
                 let mut erasures = Vec::new();
-                for run in continuations(&self.records.get_all(runs.items).await?) {
-                    erasures.push(self.erase_actor_from_run(owner, actor, &trigger.workflow, RunId(run), retention));
+                for item in self.records.get_all::<Run>(runs.items).await? {
+                    let Some(run) = item.value.merged_into() else { continue };
+                    let recipient = RecipientRef { owner: owner.clone(), recipient: item.value.recipient };
+                    erasures.push(self.erase_actor_from_run(recipient, actor, &trigger.workflow, run, retention));
                 }
                 page.retained_ids = try_join_all(erasures).await?.concat();
                 position.run = runs.next_cursor.map(|cursor| (key, cursor));
@@ -79,7 +83,7 @@ impl WorkflowService {
     /// Erases the actor from the notifications of a run that continues a batch. Returns the ids of what is retained.
     async fn erase_actor_from_run(
         &self,
-        owner: &Owner,
+        recipient: RecipientRef,
         actor: &str,
         workflow: &Workflow,
         id: RunId,
@@ -95,10 +99,11 @@ impl WorkflowService {
         for notification in notifications_after_batch(workflow, id) {
             let inputs = self.deps.intake.deps().deliveries.get_inputs(notification).await?;
             if inputs.is_some_and(|inputs| inputs.contains(&member))
-                && !self.delete_sent_content(owner, notification, retention).await?
+                && !self.delete_sent_content(&recipient.owner, notification, retention).await?
             {
                 retained_ids.push(notification.to_string());
             }
+            self.deps.intake.erase_actor_from_inbox(&recipient, notification, actor).await?;
         }
         Ok(retained_ids)
     }

@@ -91,7 +91,8 @@ impl SendPreparer<'_> {
         let prepare = |json: String, mut skipped_channels: SkippedChannels| async move {
             skipped_channels.extend(skipped.clone());
             let name = run.trigger.state.workflow.clone();
-            let origin = WorkflowOrigin { name, run: run.id(), step: step_name.to_owned(), skipped_channels };
+            let sources = Some(run.message_sources());
+            let origin = WorkflowOrigin { name, run: run.id(), step: step_name.to_owned(), skipped_channels, sources };
             self.intake.prepare_step(pending.id, &origin, context, traceparent, &parse_step_request(&json)).await
         };
         Some(request.validate_with(prepare, Candidate::problems).await)

@@ -11,9 +11,7 @@ use belfry_core::records::Result;
 use belfry_domain::delivery::StateName;
 use belfry_domain::inbox::MessageState;
 use belfry_domain::workflow::{SendFact, SendProgress};
-use belfry_domain::{ChannelKind, DeliveryId, NotificationId, UnixMs};
-use belfry_service::inbox::InboxService;
-use belfry_templates::inputs::INBOX_SLOT;
+use belfry_domain::{NotificationId, UnixMs};
 
 use super::record::ActiveRun;
 use crate::WorkflowService;
@@ -65,13 +63,13 @@ impl WorkflowService {
         id: NotificationId,
     ) -> Result<SendProgress> {
         let recipient = RecipientRef { owner: owner.clone(), recipient: run.recipient().to_owned() };
-        let inbox = InboxService::new(&self.deps.intake).load(&recipient).await?;
-        let (delivery, now) = (DeliveryId::new(id, ChannelKind::Inbox.name(), INBOX_SLOT), self.now());
-        let read_entry =
-            inbox.entries(now).find(|entry| entry.delivery == delivery && entry.state != MessageState::Unread);
-        if let Some(entry) = read_entry {
-            // An inbox's version is the time of its last change.
-            let seen_at = i64::try_from(entry.changed_version).map_or(now, UnixMs);
+        let messages = self.deps.intake.inbox_messages(&recipient, id).await?;
+        let now = self.now();
+        let seen =
+            messages.iter().find(|message| message.state != MessageState::Unread || message.snoozed_until.is_some());
+        if let Some(message) = seen {
+            // A message's version is the time of its last change.
+            let seen_at = i64::try_from(message.version).map_or(now, UnixMs);
             return Ok(SendProgress::from_fact(SendFact::Seen, seen_at));
         }
         let tombstone = self.deps.intake.deps().deliveries.get_tombstone(id).await?;

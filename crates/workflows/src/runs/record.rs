@@ -7,6 +7,7 @@ use belfry_core::observe::WorkflowEvent;
 use belfry_core::ports::recipients::Profile;
 use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
 use belfry_core::records::{Change, Index, Result, Tracked};
+use belfry_domain::inbox::MessageSources;
 use belfry_domain::workflow::{RunEnd, RunId, RunState, RunStatus, StepOutcome, TriggerId};
 use belfry_domain::{Key, UnixMs};
 
@@ -179,6 +180,15 @@ impl ActiveRun {
     /// Returns the triggers whose data the run sends: those of its batch's items, or else its own.
     pub fn sources(&self) -> &[Arc<Trigger>] {
         if self.items.is_empty() { std::slice::from_ref(&self.trigger) } else { &self.items }
+    }
+
+    /// Returns what withdraws the run's inbox messages. For a batch, that is what all of its items have in common.
+    pub fn message_sources(&self) -> MessageSources {
+        let mut key_sets = self.sources().iter().map(|trigger| [Some(trigger.id.0), trigger.cancel_key_list()]);
+        let mut keys: Vec<Key> = key_sets.next().into_iter().flatten().flatten().collect();
+        key_sets.for_each(|others| keys.retain(|key| others.contains(&Some(*key))));
+        let latest = self.sources().iter().map(|trigger| trigger.state.created_at).max();
+        MessageSources { keys, at: latest.unwrap_or(self.trigger.state.created_at) }
     }
 
     /// Whether the run is cancelled. A closed batch's items are frozen, so the run that continues it is cancelled only

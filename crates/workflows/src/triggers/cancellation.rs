@@ -99,6 +99,20 @@ impl WorkflowService {
         }
     }
 
+    /// Cancels all runs of a trigger, if the owner has it.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn cancel_trigger(&self, owner: &Owner, id: TriggerId) -> Result<()> {
+        if self.load_trigger(owner, id).await?.is_some() { self.cancel_all_runs(id).await } else { Ok(()) }
+    }
+
+    /// Returns the source under which inboxes list the messages of triggers with this cancel key.
+    #[must_use]
+    pub fn cancel_key_source(owner: &Owner, workflow: &str, cancel_key: &str) -> Key {
+        List::triggers_with_cancel_key(owner, workflow, cancel_key).key
+    }
+
     pub(crate) async fn cancel_all_runs(&self, id: TriggerId) -> Result<()> {
         self.mark_cancelled(id, None).await.map(drop)
     }

@@ -46,7 +46,7 @@ pub(crate) struct TriggerState {
     /// The longest deduplication window of the workflow's classes.
     #[serde(with = "duration_ms")]
     pub window: Duration,
-    /// The lists that the trigger is in.
+    /// The lists that the trigger is in: those of its people, its cancel key, its workflow and an erased actor, in order.
     pub lists: Vec<Key>,
     pub phase: Phase,
     pub due_at: UnixMs,
@@ -163,6 +163,15 @@ pub(crate) struct Trigger {
 }
 
 impl Trigger {
+    /// Returns the list of the triggers with this one's cancel key. The key itself is not stored.
+    pub fn cancel_key_list(&self) -> Option<Key> {
+        let owner = self.state.owner();
+        let workflow_list = List::triggers_of_workflow(&owner, &self.state.workflow).key;
+        let candidate = *self.state.lists.iter().take_while(|list| **list != workflow_list).last()?;
+        let mut people = self.content.actor.iter().chain(&self.content.only_recipient);
+        people.all(|person| List::triggers_of_person(&owner, person).key != candidate).then_some(candidate)
+    }
+
     pub fn caller(&self) -> Caller {
         Caller {
             tenant: self.state.tenant.clone(),

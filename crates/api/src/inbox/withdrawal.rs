@@ -1,0 +1,108 @@
+//! Withdrawal of inbox messages by their sender.
+
+use axum::Json;
+use axum::extract::{Request, State};
+use belfry_core::ports::StoreError;
+use belfry_domain::NotificationId;
+use belfry_domain::workflow::TriggerId;
+use belfry_inbox::{RecordInboxes, WithdrawalScope};
+use belfry_service::request::caller::Caller;
+use belfry_service::request::fields::Problems;
+use belfry_service::request::object::request;
+use belfry_workflows::WorkflowService;
+use belfry_workflows::triggers::CancelRequest;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::filters::MAX_NAME_CHARS;
+use super::record_inboxes;
+use crate::openapi::InboxProblems;
+use crate::problem::Problem;
+use crate::request::auth::{Authorized, CanSend};
+use crate::state::{Api, SharedApi};
+
+request! {
+    /// Needs exactly one of `notification`, `trigger`, `idempotency_key`, and `workflow` with `cancel_key`.
+    struct NewWithdrawal {
+        notification: Option<NotificationId> = identifier(str::parse::<NotificationId>),
+        /// The id of a workflow's trigger or of a topic notification.
+        trigger: Option<TriggerId> = identifier(str::parse::<TriggerId>),
+        /// The `Idempotency-Key` of a trigger, or of a notification without `unique`, in this API key's namespace.
+        idempotency_key: Option<String> = text(MAX_NAME_CHARS),
+        workflow: Option<String> = text(MAX_NAME_CHARS),
+        /// Selects the workflow's triggers that were accepted with this key before the withdrawal.
+        cancel_key: Option<String> = text(MAX_NAME_CHARS),
+    }
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct Withdrawal {
+    /// `false` if messages remain, which Belfry removes in the background.
+    pub done: bool,
+}
+
+impl NewWithdrawal {
+    fn validate(self, problems: &mut Problems) -> Option<Self> {
+        let selectors = [
+            self.notification.is_some(),
+            self.trigger.is_some(),
+            self.idempotency_key.is_some(),
+            self.cancel_key.is_some(),
+        ];
+        if problems.is_empty() && self.workflow.is_some() != self.cancel_key.is_some() {
+            problems.add("", "must have both workflow and cancel_key, or neither");
+        }
+        if problems.is_empty() && selectors.into_iter().filter(|is_set| *is_set).count() != 1 {
+            problems.add("", "must have exactly one of notification, trigger, idempotency_key and cancel_key");
+        }
+        Some(self)
+    }
+
+    async fn apply(mut self, api: &Api, inboxes: &RecordInboxes, caller: &Caller) -> Result<bool, StoreError> {
+        let owner = caller.owner();
+        if let Some(key) = &self.idempotency_key {
+            let Caller { tenant, environment, namespace, .. } = caller;
+            self.notification = Some(NotificationId::from_idempotency_key(tenant, environment, namespace, key));
+            self.trigger = Some(TriggerId::from_idempotency_key(tenant, environment, namespace, key));
+        }
+        let mut is_done = true;
+        if let Some(id) = self.notification {
+            is_done &= api.services.inbox.withdraw(inboxes, caller, id).await?;
+        }
+        if let Some(id) = self.trigger {
+            api.deps.workflows.cancel_trigger(&owner, id).await?;
+            is_done &= inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;
+        }
+        if let Some((workflow, cancel_key)) = self.workflow.zip(self.cancel_key) {
+            let source = WorkflowService::cancel_key_source(&owner, &workflow, &cancel_key);
+            api.deps.workflows.cancel(&owner, &workflow, &CancelRequest { cancel_key, recipients: None }).await?;
+            is_done &= inboxes.withdraw(&owner, source, WithdrawalScope::EarlierRequests).await?;
+        }
+        Ok(is_done)
+    }
+}
+
+/// Withdraw messages
+///
+/// For API keys only. Removes a request's messages from every inbox, and keeps out those that have not arrived. Also
+/// cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed only if the
+/// withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is accepted within
+/// the next hour. Safe to repeat.
+#[utoipa::path(
+    post,
+    path = "/v1/withdrawals",
+    tag = "inbox",
+    operation_id = "withdraw_messages",
+    request_body = NewWithdrawal,
+    responses((status = 200, description = "The withdrawal is stored.", body = Withdrawal), InboxProblems),
+    security(("key" = []))
+)]
+pub(super) async fn withdraw(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanSend>,
+    request: Request,
+) -> Result<Json<Withdrawal>, Problem> {
+    let withdrawal = api.parse_fields(request, NewWithdrawal::validate).await?;
+    let inboxes = record_inboxes(&api).await?;
+    Ok(Json(Withdrawal { done: api.call_store("inbox", withdrawal.apply(&api, inboxes, &auth.caller)).await? }))
+}

@@ -1,0 +1,175 @@
+//! The operations that work on both formats.
+
+use std::sync::{Arc, Weak};
+
+use async_trait::async_trait;
+use belfry_core::crypto::vault::Vault;
+use belfry_core::observe::TelemetrySink;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::installation::InstallationStore;
+use belfry_core::ports::preferences::RecipientRef;
+use belfry_core::ports::records::RecordStore;
+use belfry_core::ports::rollout::RolloutMonitor;
+use belfry_core::records::{Records, Result};
+use belfry_domain::inbox::MessageState;
+use belfry_domain::{DeliveryId, Key};
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use tokio::sync::Notify;
+
+use crate::documents::DocumentInboxes;
+use crate::format::FormatSwitch;
+use crate::{
+    Changes, Filter, Folder, MAX_PAGE_SIZE, Message, NewMessage, Page, PageQuery, RecordInboxes, Removal,
+    StreamPosition,
+};
+
+/// Records that a recipient has seen deliveries. It is called before their messages change, because a message that
+/// shows as read must not be escalated to another channel.
+#[async_trait]
+pub trait SeenRecorder: Send + Sync + 'static {
+    async fn record_seen(&self, deliveries: Vec<DeliveryId>) -> Result<()>;
+}
+
+pub struct InboxDeps {
+    pub records: Arc<dyn RecordStore>,
+    pub installation: Arc<dyn InstallationStore>,
+    pub vault: Arc<Vault>,
+    pub clock: Arc<dyn Clock>,
+    pub telemetry: Arc<dyn TelemetrySink>,
+    /// Whether this node leaves the switch to records to others.
+    pub keep_rollback: bool,
+}
+
+/// All inboxes of an installation, as one node sees them.
+pub struct Inboxes {
+    pub(crate) format: FormatSwitch,
+    pub(crate) documents: DocumentInboxes,
+    pub(crate) records: RecordInboxes,
+}
+
+impl Inboxes {
+    #[must_use]
+    pub fn new(deps: InboxDeps) -> Arc<Self> {
+        let InboxDeps { records: store, installation, vault, clock, telemetry, keep_rollback } = deps;
+        let documents = DocumentInboxes { vault: vault.clone(), clock: clock.clone() };
+        let records = Records { store, vault, clock, telemetry, urgent_work: Notify::new(), bulk_work: Notify::new() };
+        Arc::new(Self {
+            format: FormatSwitch::new(installation, keep_rollback),
+            records: RecordInboxes { records, documents: documents.clone(), watchers: Arc::default() },
+            documents,
+        })
+    }
+
+    /// Must be called before the first use on a shared store. Only the first call has an effect.
+    pub fn attach_rollout_monitor(&self, monitor: Weak<dyn RolloutMonitor>) {
+        self.format.monitor.get_or_init(|| monitor);
+    }
+
+    /// Returns the operations that documents lack, or `None` while inboxes must stay documents.
+    pub async fn as_records(&self) -> Result<Option<&RecordInboxes>> {
+        Ok(self.format.try_switch().await?.then_some(&self.records))
+    }
+
+    /// Runs an operation on the current format. If another node switches while it runs on a document, that document
+    /// may already be converted, so the operation is repeated on records.
+    async fn run<T>(&self, on_document: BoxFuture<'_, Result<T>>, on_records: BoxFuture<'_, Result<T>>) -> Result<T> {
+        if !self.format.has_switched().await? {
+            let result = on_document.await?;
+            if !self.format.has_switched().await? {
+                return Ok(result);
+            }
+        }
+        on_records.await
+    }
+
+    async fn then_wake<T>(&self, recipient: &RecipientRef, write: impl Future<Output = T>) -> T {
+        let result = write.await;
+        self.records.watchers.wake(recipient.inbox_key());
+        result
+    }
+
+    /// Adds a message, unless it was added or withdrawn before. Calls `may_commit` right before the write that shows
+    /// the message, and returns `false` if that refuses. A document holds 200 messages, whatever the `capacity`.
+    pub async fn add(
+        &self,
+        recipient: &RecipientRef,
+        new: &NewMessage,
+        capacity: u32,
+        may_commit: &(dyn Fn() -> bool + Sync),
+    ) -> Result<bool> {
+        if self.format.try_switch().await? {
+            return self.records.add(recipient, new, capacity, may_commit).await;
+        }
+        let on_document =
+            self.then_wake(recipient, self.documents.add(recipient.inbox_key(), &new.message, may_commit));
+        let on_records = async {
+            self.records.convert(recipient).await?;
+            self.records.add(recipient, new, capacity, may_commit).await
+        };
+        self.run(on_document.boxed(), on_records.boxed()).await
+    }
+
+    pub async fn page(&self, recipient: &RecipientRef, query: &PageQuery) -> Result<Page> {
+        self.format.try_switch().await?;
+        self.read_page(recipient, query).await
+    }
+
+    /// Returns a page of all messages. Like [`Self::find`], [`Self::erase`] and [`Self::clear`], it never causes the
+    /// switch to records, because installations that use no inbox call it too.
+    pub async fn export(&self, recipient: &RecipientRef, cursor: Option<u64>) -> Result<Page> {
+        let query = PageQuery { filter: Filter::default(), folders: Folder::ALL.into(), cursor, limit: MAX_PAGE_SIZE };
+        self.read_page(recipient, &query).await
+    }
+
+    async fn read_page(&self, recipient: &RecipientRef, query: &PageQuery) -> Result<Page> {
+        self.run(self.documents.page(recipient.inbox_key(), query).boxed(), self.records.page(recipient, query).boxed())
+            .await
+    }
+
+    /// Returns what has changed after `since`, or only the current position if that is `None`.
+    pub async fn changes(&self, recipient: &RecipientRef, since: Option<StreamPosition>) -> Result<Changes> {
+        self.format.try_switch().await?;
+        let on_document = self.documents.changes(recipient.inbox_key(), since.map(|position| position.version));
+        self.run(on_document.boxed(), self.records.changes(recipient, since).boxed()).await
+    }
+
+    /// Returns those of the messages that are in the inbox.
+    pub async fn find(&self, recipient: &RecipientRef, ids: &[Key]) -> Result<Vec<Message>> {
+        self.run(self.documents.find(recipient.inbox_key(), ids).boxed(), self.records.find(recipient, ids).boxed())
+            .await
+    }
+
+    /// Sets the state of messages, ignoring unknown ids. Returns the unread count.
+    pub async fn set_state(
+        &self,
+        recipient: &RecipientRef,
+        ids: &[Key],
+        state: MessageState,
+        seen: &dyn SeenRecorder,
+    ) -> Result<u32> {
+        self.format.try_switch().await?;
+        if state != MessageState::Unread {
+            let deliveries = self.find(recipient, ids).await?.iter().map(|message| message.delivery).collect();
+            seen.record_seen(deliveries).await?;
+        }
+        let on_document = self.then_wake(recipient, self.documents.set_state(recipient.inbox_key(), ids, state));
+        self.run(on_document.boxed(), self.records.set_state(recipient, ids, state).boxed()).await
+    }
+
+    /// Deletes a message that [`Self::find`] has returned.
+    pub async fn erase(&self, recipient: &RecipientRef, message: &Message) -> Result<()> {
+        let ids = [message.id];
+        let on_document = self.then_wake(recipient, self.documents.remove(recipient.inbox_key(), message.id));
+        self.run(on_document.boxed(), self.records.remove(recipient, &ids, Removal::Deleted).boxed()).await.map(drop)
+    }
+
+    /// Deletes all messages, including those that cannot be decrypted.
+    pub async fn clear(&self, recipient: &RecipientRef) -> Result<()> {
+        self.run(
+            self.then_wake(recipient, self.documents.clear(recipient.inbox_key())).boxed(),
+            self.records.clear(recipient).boxed(),
+        )
+        .await
+    }
+}

@@ -1,0 +1,114 @@
+//! Withdrawal by the sender. It is stored first, so that later deliveries add nothing, and then removes its source's
+//! messages from every inbox. A delivery in progress can miss it, so the removal is repeated at growing intervals.
+
+use std::time::Duration;
+
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::preferences::RecipientRef;
+use belfry_core::ports::records::{ListEntry, ListOrder, ListQuery};
+use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
+use belfry_domain::inbox::MessageSources;
+use belfry_domain::{Key, UnixMs};
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+
+use super::RecordInboxes;
+use super::layout::{Entry, withdrawal_key};
+use super::read::keys_of;
+use crate::Removal;
+
+const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3_600);
+/// How much later than its withdrawal a request may be accepted, as when a queue reorders the two.
+const REORDERING_WINDOW: Duration = Duration::from_secs(3_600);
+const FIRST_REPEAT_DELAY: Duration = Duration::from_secs(1);
+const REPEAT_BACKOFF: u32 = 16;
+const PAGE_SIZE: u16 = 64;
+
+/// Which requests of a source are withdrawn.
+#[derive(Clone, Copy, Debug)]
+pub enum WithdrawalScope {
+    /// The source is one request's id, which need not be accepted yet.
+    OneRequest,
+    /// The source is a key that later requests may use again.
+    EarlierRequests,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Withdrawal {
+    at: UnixMs,
+    /// Requests that are accepted later are not affected.
+    through: UnixMs,
+    /// The last message of an unfinished pass.
+    after: Option<Key>,
+}
+
+impl Withdrawal {
+    pub fn covers(&self, sources: &MessageSources) -> bool {
+        sources.at <= self.through
+    }
+
+    pub fn due_at(&self, now: UnixMs) -> UnixMs {
+        let delay = (now.since(self.at) * REPEAT_BACKOFF).max(FIRST_REPEAT_DELAY);
+        if self.after.is_some() { now } else { now.plus(delay).min(self.at.plus(LIFETIME)) }
+    }
+}
+
+impl RecordInboxes {
+    /// Withdraws an owner's messages of `source`. Returns whether all are removed; the worker removes the rest.
+    pub async fn withdraw(&self, owner: &Owner, source: Key, scope: WithdrawalScope) -> Result<bool> {
+        let key = withdrawal_key(owner, source);
+        let at = self.now();
+        let through = match scope {
+            WithdrawalScope::OneRequest => at.plus(REORDERING_WINDOW),
+            WithdrawalScope::EarlierRequests => at,
+        };
+        let withdrawal = Withdrawal { at, through, after: None };
+        for _ in 0..MAX_WRITE_ATTEMPTS {
+            let value = Entry::Withdrawal(withdrawal.clone());
+            let record = self.records.get(key).await?.unwrap_or_else(|| Tracked::new(key, value.clone()));
+            if self.replace(record, Some(value)).await? {
+                return Ok(self.withdraw_page(key, withdrawal).await?.is_none_or(|rest| rest.after.is_none()));
+            }
+        }
+        Err(contention_error())
+    }
+
+    /// Withdraws messages from one inbox, whether or not they have arrived.
+    pub async fn withdraw_messages(&self, recipient: &RecipientRef, ids: &[Key]) -> Result<()> {
+        let update = self.update_by_id(recipient, ids, |transaction, key| {
+            transaction.remove(key, Removal::Withdrawn);
+            transaction.block(key, transaction.now.plus(LIFETIME));
+        });
+        update.await.map(drop)
+    }
+
+    /// Removes one page of messages, and returns the withdrawal's next state, or `None` once it has expired.
+    pub(super) async fn withdraw_page(&self, list: Key, withdrawal: Withdrawal) -> Result<Option<Withdrawal>> {
+        let after = withdrawal.after.map(|key| ListEntry { position: 0, key });
+        let query =
+            ListQuery { list, is_in_one_partition: false, order: ListOrder::Ascending, after, limit: PAGE_SIZE };
+        let keys = keys_of(&self.records.store.list_records(query).await?);
+        let after = keys.get(usize::from(PAGE_SIZE) - 1).copied();
+        let mut removals = Vec::new();
+        for record in self.records.get_each::<Entry>(keys).await {
+            let withdrawal = &withdrawal;
+            removals.push(async move {
+                if let Some(Tracked { key, value: Entry::Item(item), .. }) = record?
+                    && withdrawal.covers(&item.sources)
+                {
+                    self.update(item.inbox, &[key], |transaction| transaction.remove(key, Removal::Withdrawn)).await?;
+                }
+                Ok(())
+            });
+        }
+        for result in join_all(removals).await {
+            // An inbox that cannot be read shows nothing, and is left to the next pass.
+            if let Err(error @ StoreError::Unavailable(_)) = result {
+                return Err(error);
+            }
+        }
+        let is_needed = after.is_some() || self.now().since(withdrawal.at) < LIFETIME;
+        Ok(is_needed.then_some(Withdrawal { after, ..withdrawal }))
+    }
+}

@@ -1,0 +1,41 @@
+//! Builds the inboxes and starts their workers.
+
+use std::sync::Arc;
+
+use belfry_core::crypto::vault::Vault;
+use belfry_core::observe::TelemetrySink;
+use belfry_core::system::SystemClock;
+use belfry_inbox::{InboxDeps, Inboxes};
+use belfry_service::accept::Intake;
+use belfry_service::inbox::InboxService;
+
+use super::components::AppComponents;
+use super::{Role, Stores};
+use crate::config::Config;
+
+impl Stores {
+    pub(super) fn inboxes(
+        &self,
+        config: &Config,
+        vault: Arc<Vault>,
+        telemetry: Arc<dyn TelemetrySink>,
+    ) -> Arc<Inboxes> {
+        Inboxes::new(InboxDeps {
+            records: self.records.clone(),
+            installation: self.installation.clone(),
+            vault,
+            clock: Arc::new(SystemClock),
+            telemetry,
+            keep_rollback: config.store.keep_rollback,
+        })
+    }
+}
+
+impl AppComponents {
+    pub(super) fn start_inbox_workers(&self, intake: &Intake) {
+        self.inboxes.start_watching(&self.supervisor, self.stores.announcer());
+        if self.roles.has(Role::Worker) {
+            self.inboxes.start_worker(&self.supervisor, Arc::new(InboxService::new(intake)));
+        }
+    }
+}
