@@ -210,6 +210,7 @@ pub async fn start_with_callback(
     components.stores.check_record_location(&config).await?;
     if options.after_restore {
         components.replay_changes(&api_deps.privacy, startup_monitor.as_ref()).await?;
+        workflows::recover_steps(&workflows, startup_monitor.as_ref()).await?;
     }
     let engine = components.start_workers(&config, receipt_receiver, &api_deps.intake).await?;
     components.start_workflow_worker(workflows);

@@ -302,6 +302,12 @@ impl Stores {
         Some(store.clone())
     }
 
+    /// Returns the era of each Redis shard, or `None` for another store.
+    pub(super) async fn redis_eras(&self) -> Option<Result<Vec<String>, StoreError>> {
+        let StoreBackend::Redis(store) = &self.backend else { return None };
+        Some(store.eras().await)
+    }
+
     /// Deregisters the node on a best-effort basis, leaving its work to the others.
     pub async fn leave_cluster(&self, node_name: &str) {
         if let StoreBackend::Redis(store) = &self.backend {

@@ -16,6 +16,7 @@ use crate::outcome::{Reason, ReasonCode};
 use crate::time::{UnixMs, duration_ms};
 use crate::timeline::{EntryPoint, Timeline, TimelineEvent};
 
+mod replacement;
 mod state;
 
 pub use state::{DeferReason, ParkReason, State, StateName};

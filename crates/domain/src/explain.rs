@@ -376,6 +376,7 @@ const UNKNOWN_OUTCOME_CODES: &[ReasonCode] = &[
     ReasonCode::ShutDown,
     ReasonCode::Panicked,
     ReasonCode::WorkerDied,
+    ReasonCode::RecordLost,
     ReasonCode::ProviderFailed,
     ReasonCode::Unrecognised,
 ];

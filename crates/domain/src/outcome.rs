@@ -117,6 +117,8 @@ named_enum!(
         AccountRefused = "account_refused",
         /// The provider does not send from this address or number: it is unverified, unregistered or someone else's.
         SenderRefused = "sender_refused",
+        /// The store lost the original record of a workflow step's notification; whether it was sent is unknown.
+        RecordLost = "record_lost",
     }
 );
 

@@ -193,6 +193,15 @@ impl RedisStore {
         Ok(())
     }
 
+    /// Returns each shard's era. It changes once a node has noticed that the shard may have lost writes.
+    ///
+    /// # Errors
+    /// A shard is unavailable.
+    pub async fn eras(&self) -> Result<Vec<String>> {
+        let inspections = (0..self.key_names.shard_count()).map(|shard| self.inspect_shard(shard));
+        Ok(futures::future::try_join_all(inspections).await?.into_iter().map(|inspection| inspection.era).collect())
+    }
+
     /// Reads a shard's sequence number, era, past losses and server run ids.
     pub(super) async fn inspect_shard(&self, shard: u16) -> Result<ShardInspection> {
         let reply = self.run_recovery_script(shard, &self.scripts.inspect_shard, Vec::new(), Vec::new()).await?;

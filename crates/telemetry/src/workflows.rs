@@ -15,6 +15,7 @@ pub(super) struct WorkflowMetrics {
     triggers: LabelledCounter,
     empty_topics: Counter,
     throttled_steps: Counter,
+    lost_sends: LabelledCounter,
     runs_started: Counter,
     runs_ended: LabelledCounter,
 }
@@ -27,6 +28,8 @@ impl WorkflowMetrics {
         registry.register("workflow_empty_topics", help, metrics.empty_topics.clone());
         let help = "Steps of large triggers that were throttled to give way to urgent messages";
         registry.register("workflow_throttled_steps", help, metrics.throttled_steps.clone());
+        let help = "Workflow steps whose notification the live store lost, by outcome";
+        registry.register("workflow_lost_sends", help, metrics.lost_sends.clone());
         registry.register("workflow_runs_started", "Workflow runs started", metrics.runs_started.clone());
         registry.register("workflow_runs_ended", "Workflow runs that ended, by outcome", metrics.runs_ended.clone());
         metrics
@@ -45,6 +48,10 @@ impl WorkflowMetrics {
             }
             WorkflowEvent::StepThrottled => {
                 self.throttled_steps.inc();
+            }
+            WorkflowEvent::SendLost { run, notification, outcome } => {
+                self.lost_sends.get_or_create(&[("outcome", *outcome)]).inc();
+                warn!(target: LOG_TARGET, fact = "workflow_send_lost", %run, %notification, outcome, "the store lost a workflow step's notification");
             }
             WorkflowEvent::RunStarted => {
                 self.runs_started.inc();

@@ -7,6 +7,7 @@ mod lists;
 mod pacing;
 mod ports;
 mod privacy;
+pub mod recovery;
 pub mod runs;
 pub mod scenario;
 mod service;

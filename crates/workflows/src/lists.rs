@@ -20,6 +20,13 @@ pub const MAX_PAGE_SIZE: u16 = 128;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor(u32, Key);
 
+impl Cursor {
+    /// Starts a list of [`oldest_first`] entries at this time.
+    pub(crate) fn oldest_first_from(at: UnixMs) -> Self {
+        Self(unix_seconds(at), Key::from_bytes([0; 12]))
+    }
+}
+
 impl fmt::Display for Cursor {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{}-{}", self.0, self.1)
@@ -63,6 +70,11 @@ impl List {
         Self { key, is_in_one_partition: true }
     }
 
+    /// Every owner's runs, by the time of their last notification. Kept only in a separate record store.
+    pub fn runs_by_last_send() -> Self {
+        Self::across_partitions(derive_key(KeyKind::Document, &[b"runs by last send"]))
+    }
+
     pub fn failed_runs(owner: &Owner) -> Self {
         Self::across_partitions(owner.document_key("failed runs", &[]))
     }
@@ -99,7 +111,15 @@ impl List {
 /// Returns the entry in `list` for a record with timestamp `at`. The entries sort newest first, with a resolution of
 /// one second.
 pub(crate) fn newest_first(list: Key, at: UnixMs) -> ListMembership {
-    ListMembership { list, position: u32::MAX - u32::try_from(at.0 / 1000).unwrap_or(0) }
+    ListMembership { list, position: u32::MAX - unix_seconds(at) }
+}
+
+pub(crate) fn oldest_first(list: Key, at: UnixMs) -> ListMembership {
+    ListMembership { list, position: unix_seconds(at) }
+}
+
+fn unix_seconds(at: UnixMs) -> u32 {
+    u32::try_from(at.0 / 1000).unwrap_or(0)
 }
 
 /// Returns the key of the group that holds a workflow's per-step counters. All versions of the workflow share it.

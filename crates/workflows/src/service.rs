@@ -14,6 +14,7 @@ use belfry_service::accept::Intake;
 use tokio::sync::Notify;
 
 use crate::definitions::Definitions;
+use crate::recovery::Recovery;
 
 /// How long a worker's lease on a trigger, run or batch lasts. After that another worker repeats the work, which is
 /// safe.
@@ -39,6 +40,8 @@ pub struct WorkflowService {
     pub(crate) records: Records,
     /// The name and owner of each sink that receives an event when a run ends.
     pub(crate) run_event_sinks: OnceLock<Vec<(String, Owner)>>,
+    /// Set if the record store is separate from the live store.
+    pub(crate) recovery: OnceLock<Recovery>,
 }
 
 impl WorkflowService {
@@ -53,7 +56,7 @@ impl WorkflowService {
             urgent_work: Notify::new(),
             bulk_work: Notify::new(),
         };
-        let service = Arc::new(Self { deps, records, run_event_sinks: OnceLock::new() });
+        let service = Arc::new(Self { deps, records, run_event_sinks: OnceLock::new(), recovery: OnceLock::new() });
         let weak_service = Arc::downgrade(&service);
         service.deps.intake.attach_workflows(weak_service);
         service

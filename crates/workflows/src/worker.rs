@@ -44,6 +44,9 @@ const MAX_CONCURRENT_BATCHES: usize = 16;
 /// Starts both loops. At shutdown, each first finishes its current work, which no other node could take over until its
 /// lease expired.
 pub fn start(service: Arc<WorkflowService>, supervisor: &Supervisor) {
+    if service.recovery.get().is_some() {
+        supervisor.spawn("workflow recovery", service.clone(), crate::recovery::run);
+    }
     supervisor.spawn_graceful("workflows", service.clone(), run_urgent);
     supervisor.spawn_graceful("workflows", service, run_bulk);
 }

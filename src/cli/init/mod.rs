@@ -46,6 +46,9 @@ pub struct InitArgs {
     /// The sender of email
     #[arg(long, value_name = "ADDRESS", default_value = EXAMPLE_SENDER)]
     from: String,
+    /// Keep finished notifications, workflow runs and inboxes in this Postgres database; omit the password
+    #[arg(long, value_name = "URL")]
+    history: Option<String>,
 }
 
 pub fn run(context: &CommandContext, args: &InitArgs) -> anyhow::Result<Exit> {
@@ -59,7 +62,7 @@ pub fn run(context: &CommandContext, args: &InitArgs) -> anyhow::Result<Exit> {
         CommandError::new(Exit::Failed, format!("{} {problem}", path.display()))
     })?;
     let is_provider_enabled = args.smtp.is_some() || args.provider.is_some();
-    let template_files = write_config(context, &path, &section, is_provider_enabled)
+    let template_files = write_config(context, &path, &section, is_provider_enabled, args.history.as_deref())
         .and_then(|templates_path| create_starter_template(&templates_path))
         .inspect_err(|_| {
             // Remove the new configuration file, so that the command can be run again with corrected flags.
@@ -76,10 +79,14 @@ fn write_config(
     path: &Path,
     section: &ProviderSection,
     is_provider_enabled: bool,
+    history_url: Option<&str>,
 ) -> anyhow::Result<PathBuf> {
     let sources = ConfigSources { file: Some(path.to_owned()), ..context.sources.clone() };
+    let history_section = history_url
+        .map(|url| format!("\n[history]\nurl = {}\nrecords = true\n", toml::Value::from(url)))
+        .unwrap_or_default();
     let write = |provider_text: &str| {
-        fs::write(path, STARTER_CONFIG.replacen("{provider}", provider_text, 1))
+        fs::write(path, STARTER_CONFIG.replacen("{provider}", provider_text, 1) + &history_section)
             .with_context(|| format!("cannot write {}", path.display()))
     };
     let provider_text = section.to_toml();

@@ -40,6 +40,20 @@ fn init_writes_a_valid_configuration_with_a_cap_and_overwrites_nothing() {
 }
 
 #[test]
+fn init_with_a_database_keeps_records_there_and_writes_no_password() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("belfry.toml");
+    let refused = run(dir.path(), &["init", "--history", "postgres://belfry:hunter2@127.0.0.1/belfry"], &[]);
+    assert!(
+        refused.stderr.contains("history.url") && !refused.stderr.contains("hunter2") && !path.exists(),
+        "{refused:?}"
+    );
+    run_json(dir.path(), &["init", "--history", "postgres://belfry@127.0.0.1/belfry"]);
+    let config: toml::Table = std::fs::read_to_string(path).unwrap().parse().unwrap();
+    assert_eq!(config["history"]["records"].as_bool(), Some(true));
+}
+
+#[test]
 fn init_supports_each_provider_and_lists_its_placeholder_keys() {
     for (kind, example_keys) in [
         ("ses", &["region"][..]),

@@ -9,7 +9,8 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use belfry_domain::workflow::{RunId, TriggerId};
-use belfry_test_support::redis::RedisServer;
+use belfry_test_support::postgres::PostgresServer;
+use belfry_test_support::redis::server::{RedisOptions, RedisServer};
 use belfry_test_support::size::sized;
 use belfry_test_support::wait::{wait_for_count, wait_with_progress};
 use serde_json::{Value, json};
@@ -37,9 +38,12 @@ steps = [
 "#;
 const TEMPLATE_META: &str = "description = \"A sale.\"\nchannels = [\"email\"]\nlocale = \"en\"\n";
 
-fn create_server_dir(redis: &RedisServer, sink: &SmtpSink) -> ServerDir {
-    let store_config = format!("[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\n", redis.url());
-    let server_dir = ServerDir::with_store(&store_config, sink.address, "");
+fn redis_config(redis: &RedisServer) -> String {
+    format!("[store]\nkind = \"redis\"\n[store.redis]\nurl = \"{}\"\n", redis.url())
+}
+
+fn create_server_dir(store_config: &str, sink: &SmtpSink) -> ServerDir {
+    let server_dir = ServerDir::with_store(store_config, sink.address, "");
     let write = |path: &str, text: &str| {
         let path = server_dir.folder().join(path);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -150,13 +154,33 @@ fn reconcile(nodes: &[Node], sink: &SmtpSink, recipient_ids: &[String], trigger:
 
 #[test]
 fn every_subscriber_is_notified_once_while_three_nodes_are_killed() {
+    let redis = RedisServer::start_default();
+    notify_while_nodes_are_killed(&redis_config(&redis), |_| ());
+}
+
+#[test]
+fn every_subscriber_is_notified_once_while_nodes_redis_and_the_history_database_with_the_runs_are_killed() {
+    let mut redis = RedisServer::start(RedisOptions::default().with_config_line("appendonly yes\nappendfsync always"));
+    let mut postgres = PostgresServer::start_with("synchronous_commit = off", &[]);
+    let config = format!("{}[history]\nurl = '{}'\nrecords = true\n", redis_config(&redis), postgres.url());
+    notify_while_nodes_are_killed(&config, |kill_index| match kill_index % 8 {
+        0 | 5 => postgres.restart(),
+        4 => {
+            redis.kill();
+            redis.restart();
+        }
+        _ => {}
+    });
+}
+
+fn notify_while_nodes_are_killed(store_config: &str, mut before_kill: impl FnMut(usize)) {
     let kill_count = sized(8, 20);
     let subscriber_count =
         std::env::var("BELFRY_TEST_SUBSCRIBERS").map_or(sized(400, 1_500), |text| text.parse().unwrap());
     let program = std::env::var_os("BELFRY_TEST_PROGRAM").map_or(env!("CARGO_BIN_EXE_belfry").into(), PathBuf::from);
     let program = std::path::absolute(program).unwrap();
-    let (redis, sink) = (RedisServer::start_default(), SmtpSink::start_recipients_only());
-    let server_dirs: Vec<ServerDir> = (0..NODE_COUNT).map(|_| create_server_dir(&redis, &sink)).collect();
+    let sink = SmtpSink::start_recipients_only();
+    let server_dirs: Vec<ServerDir> = (0..NODE_COUNT).map(|_| create_server_dir(store_config, &sink)).collect();
     let start_node = |index: usize| server_dirs[index].start_program(&program, &[]);
     let mut nodes: Vec<Node> = (0..NODE_COUNT).map(start_node).collect();
     let recipient_ids: Vec<String> = (0..subscriber_count).map(|number| format!("customer{number}")).collect();
@@ -179,6 +203,7 @@ fn every_subscriber_is_notified_once_while_three_nodes_are_killed() {
                 sink.total_received()
             });
         }
+        before_kill(kill_index);
         let index = kill_index % NODE_COUNT;
         nodes.remove(index).kill();
         nodes.insert(index, start_node(index));

@@ -26,11 +26,12 @@ const WORKERS: &str = "accepted claims,alerts,archiver,claimer,consumer,consumer
     mailboxes,opt-outs,pacer,pauses,provider overrides,publisher,receipts,\
     reconciler,redis accepts,redis heartbeat,redis installation check,redis shard check,redrives,renewer,resume,sandbox,\
     schedules,sender refusals,settle batches,sinks,sparing,spend batches,sweeper,take batches,unanswered offers,walker,\
-    workflows";
+    workflow recovery,workflows";
 
 fn config_with_every_worker(redis: &RedisServer, postgres: &PostgresServer) -> String {
     format!(
-        "[history]\nurl = '{}'\nmove_after = '0s'\n[archive]\npath = '{{dir}}'\n[transports.t]\nurl = '{}'\n\
+        "[history]\nurl = '{}'\nmove_after = '0s'\nrecords = true\n\
+         [archive]\npath = '{{dir}}'\n[transports.t]\nurl = '{}'\n\
          [sources.s]\ntransport = 't'\nfrom = 'in'\nack_wait = '3s'\n[sinks.o]\ntransport = 't'\nto = 'out'\n\
          [routes.r]\ntype = 'joined'\nclass = 'receipt'\ntemplate = 'welcome'\nto.email = '/data/email'\n\
          [classes.activity]\norder = 'send_then_record'\ndigest_window = '1h'\ndigest_max_items = 2\n",

@@ -42,6 +42,8 @@ pub enum Bug {
     CancellationNotStored,
     /// Gives a throttle's reservation a new key on each attempt.
     ReservationPerAttempt,
+    /// Nothing notices that the live store has lost the notifications of recorded steps.
+    FailoverUnnoticed,
     /// Hands a delivery to the accepting node's worker, but also queues it.
     ClaimedAndQueued,
     /// Hands the delivery of a duplicate request to the accepting node's worker.

@@ -142,6 +142,9 @@ impl DeliveryStore for FaultyStore {
         if let Some(faults) = &self.workflow_faults {
             faults.submitted_notification_ids.lock().unwrap().extend(batch.iter().map(|new| new.notification.id));
         }
+        if self.two_stores().is_some_and(|stores| stores.loses(&batch)) {
+            return self.with_faults(async { Ok(batch.iter().map(|_| AcceptResult::Created).collect()) }).await;
+        }
         if self.bug == Some(Bug::AckBeforeCommit) {
             let (inner, sim) = (self.inner.clone(), self.world.sim.clone());
             let results = batch.iter().map(|_| AcceptResult::Created).collect();
@@ -171,6 +174,9 @@ impl DeliveryStore for FaultyStore {
     ) -> Result<AcceptedBatch, StoreError> {
         match self.bug {
             Some(Bug::StepIdPerAttempt | Bug::AckBeforeCommit) => return Ok(offer.decline(self.accept(batch).await?)),
+            _ if self.two_stores().is_some_and(|stores| stores.loses(&batch)) => {
+                return Ok(offer.decline(self.accept(batch).await?));
+            }
             Some(Bug::ClaimedAndQueued | Bug::DuplicateIsClaimed) => {
                 return self.accept_with_false_claims(batch, offer).await;
             }

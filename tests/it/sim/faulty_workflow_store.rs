@@ -1,6 +1,7 @@
 //! Fault-injecting implementations of the topic and workflow store traits for [`FaultyStore`].
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -19,6 +20,7 @@ use super::bugs::Bug;
 use super::executor::WORLD;
 use super::faulty_store::FaultyStore;
 use super::workflows::faults::Point;
+use super::workflows::two_stores::TwoStores;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -89,12 +91,24 @@ fn creates_run(transaction: &Transaction) -> bool {
 }
 
 impl FaultyStore {
+    pub(super) fn two_stores(&self) -> Option<&Arc<TwoStores>> {
+        self.workflow_faults.as_ref()?.two_stores.as_ref()
+    }
+
+    fn records(&self) -> Result<Arc<dyn RecordStore>> {
+        match self.two_stores() {
+            Some(stores) if stores.is_record_store_down() => Err(StoreError::Unavailable("restarting".into())),
+            Some(stores) => Ok(stores.clone()),
+            None => Ok(self.inner.clone()),
+        }
+    }
+
     /// Besides the usual faults, the whole call may arrive after the caller has given up, and single transactions may
     /// have an unknown result, as when one shard is unreachable.
     async fn commit_with_faults(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>> {
         let sim = &self.world.sim;
         if let Some(faults) = self.workflow_faults.clone().filter(|_| self.world.faults_enabled() && sim.chance(3)) {
-            let (inner, delay) = (self.inner.clone(), Duration::from_millis(sim.random_below(15_000)));
+            let (inner, delay) = (self.records()?, Duration::from_millis(sim.random_below(15_000)));
             let late_commit = async move {
                 faults.stall(delay).await;
                 drop(inner.commit_records(transactions).await);
@@ -110,7 +124,8 @@ impl FaultyStore {
                 }
                 let is_unreachable = self.world.faults_enabled() && sim.chance(3);
                 let is_applied = !is_unreachable || sim.chance(50);
-                let result = self.inner.commit_records(is_applied.then_some(transaction).into_iter().collect()).await?;
+                let result =
+                    self.records()?.commit_records(is_applied.then_some(transaction).into_iter().collect()).await?;
                 results.push(if is_unreachable { CommitResult::Unavailable } else { result[0] });
             }
             Ok(results)
@@ -166,7 +181,7 @@ impl RecordStore for FaultyStore {
 
     async fn get_records(&self, keys: Vec<Key>) -> Vec<Result<Vec<u8>>> {
         let key_count = keys.len();
-        let call = async { Ok(self.inner.get_records(keys).await) };
+        let call = async { Ok(self.records()?.get_records(keys).await) };
         self.with_faults(call).await.unwrap_or_else(|error| vec![Err(error); key_count])
     }
 
@@ -182,7 +197,7 @@ impl RecordStore for FaultyStore {
             retry_at
         };
         self.with_network_faults(async {
-            let due = self.inner.take_due_records(requests, now, retry_at).await?;
+            let due = self.records()?.take_due_records(requests, now, retry_at).await?;
             // Count this call as an interruption point only if it leased a record.
             if !due.records.is_empty() {
                 self.pass_workflow_point(Point::AfterCall).await?;
@@ -193,10 +208,10 @@ impl RecordStore for FaultyStore {
     }
 
     async fn list_records(&self, query: ListQuery) -> Result<Vec<ListEntry>> {
-        self.with_faults(self.inner.list_records(query)).await
+        self.with_faults(self.records()?.list_records(query)).await
     }
 
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>> {
-        self.with_faults(self.inner.get_counters(group)).await
+        self.with_faults(self.records()?.get_counters(group)).await
     }
 }

@@ -1,5 +1,6 @@
 //! Telemetry events of workflow triggers and runs.
 
+use belfry_domain::NotificationId;
 use belfry_domain::workflow::{RunId, TriggerId};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,6 +17,12 @@ pub enum WorkflowEvent {
     },
     /// Background work on a large trigger was throttled to a smaller batch, so that urgent messages take priority.
     StepThrottled,
+    /// The live store has lost a step's notification. `outcome` is `accepted_again`, `unknown` or `unrecoverable`.
+    SendLost {
+        run: RunId,
+        notification: NotificationId,
+        outcome: &'static str,
+    },
     RunStarted,
     /// A run ended. `outcome` is the name of its final state; a `failed` run can be redriven.
     RunEnded {

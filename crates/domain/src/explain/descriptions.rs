@@ -37,6 +37,7 @@ impl Reason {
             ReasonCode::CutAfter => "the connection dropped after the message was sent to the provider",
             ReasonCode::ShutDown => "the server shut down while the call was in flight",
             ReasonCode::Panicked => "an internal error occurred while the call was in flight",
+            ReasonCode::RecordLost => "the store lost the original record in a failover or restore",
             ReasonCode::WorkerDied => "the worker died while processing the message",
             ReasonCode::ProviderFailed => "the provider failed, possibly after accepting the message",
             ReasonCode::Unrecognised => "the provider returned an unrecognised response",

@@ -24,6 +24,15 @@ impl CombinedStore {
         Ok(rows)
     }
 
+    /// Whether neither store has anything under this id. A row counts even if the live store has lost its tombstone.
+    ///
+    /// # Errors
+    /// A store is unavailable.
+    pub async fn is_absent(&self, id: NotificationId) -> Result<bool> {
+        let states = self.live_states(&[id]).await?;
+        Ok(matches!(states[..], [LiveState::Absent]) && self.rows_by_id(&[id]).await?.is_empty())
+    }
+
     /// Returns the records that exist, in the order of `ids`, which are distinct.
     pub(super) async fn records_by_id(&self, ids: &[NotificationId]) -> Result<Vec<NotificationRecord>> {
         let states = self.live_states(ids).await?;

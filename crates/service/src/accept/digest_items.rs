@@ -192,8 +192,10 @@ impl Intake {
             else {
                 continue;
             };
+            // The replacement of a lost item keeps its due time, so that a post-restore hold covers it.
+            let deliveries = new_notification.deliveries.iter().enumerate();
             for (delivery_index, delivery) in
-                new_notification.deliveries.iter().enumerate().filter(|(_, delivery)| delivery.state.is_waiting())
+                deliveries.filter(|(_, delivery)| delivery.state.is_waiting() && !delivery.maybe_sent)
             {
                 delivery_positions.push((batch_index, delivery_index, class));
                 join_requests.push(join_request(notification, delivery, rules));

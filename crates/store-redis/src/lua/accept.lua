@@ -105,7 +105,11 @@ local function create_delivery(pos, from, offer)
   end
   local raw = pos .. value
   write(key, raw)
-  if lane == '' then return count_state(byte(raw, ${delivery.STATE}), '', 1) end
+  if lane == '' then
+    local state = byte(raw, ${delivery.STATE})
+    if state == ${state.unknown} then call('ZADD', root .. 'unknown', int(due_by), id) end
+    return count_state(state, '', 1)
+  end
   local due = tonumber(ARGV[from + 4])
   enqueue(side_and_lane, ARGV[from + 3], queue_member(raw, id), due)
   count('w' .. lane, 1)

@@ -34,7 +34,7 @@ type Result<T> = std::result::Result<T, StoreError>;
 /// Maximum number of stored workflows per tenant and environment, and of workflows in the folder.
 pub const MAX_WORKFLOWS: u16 = 200;
 /// Maximum number of current definitions, and of versions, that a node keeps in memory.
-const MAX_CACHED: usize = 1_000;
+pub(crate) const MAX_CACHED: usize = 1_000;
 const PAGE_SIZE: u16 = 100;
 
 /// When a stored workflow last changed, and who changed it.
@@ -79,9 +79,9 @@ struct StoredWorkflow {
     last_change: LastChange,
 }
 
-#[derive(Serialize, Deserialize)]
-struct StoredVersion {
-    definition: Definition,
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct StoredVersion {
+    pub definition: Definition,
 }
 
 impl Document for StoredWorkflow {
@@ -268,7 +268,7 @@ impl Definitions {
         Ok(workflows)
     }
 
-    async fn store_version(&self, owner: &Owner, workflow: &Arc<Workflow>) -> Result<()> {
+    pub(crate) async fn store_version(&self, owner: &Owner, workflow: &Arc<Workflow>) -> Result<()> {
         let key = version_key(owner, &workflow.name, workflow.version);
         let write_version = |stored: &mut Option<StoredVersion>| {
             *stored = Some(StoredVersion { definition: workflow.definition.clone() });
@@ -303,12 +303,12 @@ fn from_folder(workflow: &Arc<Workflow>) -> CurrentWorkflow {
 }
 
 /// Compiles a stored definition. It was valid when it was saved, so an error means that a newer version allows more.
-fn compile(name: &str, definition: Definition) -> Result<Arc<Workflow>> {
+pub(crate) fn compile(name: &str, definition: Definition) -> Result<Arc<Workflow>> {
     let workflow = Workflow::new(name, definition);
     workflow.map(Arc::new).map_err(|_| StoreError::Newer("a workflow definition"))
 }
 
-fn version_key(owner: &Owner, name: &str, version: Key) -> Key {
+pub(crate) fn version_key(owner: &Owner, name: &str, version: Key) -> Key {
     owner.document_key("workflow_version", &[name, &version.to_string()])
 }
 

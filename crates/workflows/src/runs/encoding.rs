@@ -1,6 +1,7 @@
 //! The stored form of a run. It is binary because millions of runs may be stored in Redis while they wait in a delay.
 
 use belfry_core::ports::StoreError;
+use belfry_core::ports::records::CounterChange;
 use belfry_core::records::{Record, Result};
 use belfry_domain::workflow::{RunState, TriggerId};
 use belfry_domain::{Key, UnixMs};
@@ -13,6 +14,14 @@ const BULK_FLAG: u8 = 1;
 const DISCARDED_FLAG: u8 = 2;
 /// The recipient's id is a UUID, stored as 16 bytes instead of 36.
 const UUID_FLAG: u8 = 4;
+const RECOVERABLE_FLAG: u8 = 8;
+
+/// Returns what a decrypted record adds to its triggers' counters, which is nothing unless it is a run.
+#[must_use]
+pub fn trigger_counter_shares(record: &[u8]) -> Vec<CounterChange> {
+    let counters = Run::from_bytes(record).into_iter().flat_map(|run| run.trigger_independent_index().counters);
+    counters.map(|(group, name)| CounterChange { group, name, delta: 1 }).collect()
+}
 
 impl Record for Run {
     fn encode(&self) -> Vec<u8> {
@@ -20,7 +29,8 @@ impl Record for Run {
         let recipient = uuid.as_ref().map_or(self.recipient.as_bytes(), |uuid| uuid.as_slice());
         let flags = (u8::from(self.is_bulk) * BULK_FLAG)
             | (u8::from(self.is_discarded) * DISCARDED_FLAG)
-            | (u8::from(uuid.is_some()) * UUID_FLAG);
+            | (u8::from(uuid.is_some()) * UUID_FLAG)
+            | (u8::from(self.is_recoverable) * RECOVERABLE_FLAG);
         let recipient_length = u8::try_from(recipient.len()).expect("a recipient id has at most 255 bytes");
         let item_count = u16::try_from(self.items.len()).expect("a batch's `max_items` is a u16");
         let mut bytes = Vec::with_capacity(128);
@@ -47,7 +57,7 @@ impl Record for Run {
 impl Run {
     fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (&[format, flags, recipient_length], rest) = bytes.split_first_chunk::<3>()?;
-        if format != FORMAT_VERSION || flags & !(BULK_FLAG | DISCARDED_FLAG | UUID_FLAG) != 0 {
+        if format != FORMAT_VERSION || flags & !(BULK_FLAG | DISCARDED_FLAG | UUID_FLAG | RECOVERABLE_FLAG) != 0 {
             return None;
         }
         let (item_count, rest) = rest.split_first_chunk::<2>()?;
@@ -68,6 +78,7 @@ impl Run {
             updated_at: UnixMs(i64::from_be_bytes(*updated_at)),
             is_bulk: flags & BULK_FLAG != 0,
             is_discarded: flags & DISCARDED_FLAG != 0,
+            is_recoverable: flags & RECOVERABLE_FLAG != 0,
         })
     }
 }
@@ -110,6 +121,7 @@ mod tests {
                 updated_at: UnixMs(5),
                 is_bulk: true,
                 is_discarded: false,
+                is_recoverable: false,
             };
             let bytes = run.encode();
             assert_eq!(Run::decode(&bytes).unwrap().recipient, recipient);

@@ -16,7 +16,7 @@ use belfry_core::ports::retention::RetentionStore;
 use belfry_core::records::{Change, Result, Tracked};
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
-use belfry_domain::workflow::{RunId, RunState, StepOutcome, TriggerId};
+use belfry_domain::workflow::{RunId, RunState, TriggerId};
 use belfry_domain::{Key, UnixMs};
 use futures::future::try_join_all;
 
@@ -25,7 +25,7 @@ use crate::WorkflowService;
 use crate::lists::{List, MAX_PAGE_SIZE};
 
 /// The fingerprint in the tombstone of a notification that never existed. It matches no request.
-const NO_FINGERPRINT: &str = "00000000000000000000000000000000";
+pub(super) const NO_FINGERPRINT: &str = "00000000000000000000000000000000";
 /// Far longer than a worker can take between reading a page of an audience and creating its runs.
 const TOMBSTONE_LIFETIME: Duration = Duration::from_secs(3_600);
 const NO_TRIGGER: TriggerId = TriggerId(Key::from_bytes([0; 12]));
@@ -40,6 +40,7 @@ impl Run {
             updated_at: now,
             is_bulk: false,
             is_discarded: false,
+            is_recoverable: false,
         }
     }
 
@@ -54,11 +55,9 @@ impl ActiveRun {
     fn tombstones_of_unsent_steps(&self, now: UnixMs) -> Vec<Tombstone> {
         let workflow = &self.trigger.workflow;
         let dedup_until = self.record.value.ended_at().unwrap_or(now).plus(self.trigger.state.window);
-        let was_sent = |index: u8| {
-            self.state()
-                .steps()
-                .any(|(step, record)| step == index && matches!(record.outcome, StepOutcome::Accepted(_)))
-        };
+        let run = &self.record.value;
+        // A recovery that has already read the run could accept a recorded step again.
+        let was_sent = |index: u8| !run.is_recoverable && run.accepted_sends().any(|(step, _)| step == index);
         let unsent = workflow.sends().map(|(index, _)| index).filter(|index| !was_sent(*index));
         let tombstones = unsent.filter_map(|index| workflow.step(index)).map(|step| Tombstone {
             id: self.id().notification_id(&step.name),

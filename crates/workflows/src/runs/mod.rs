@@ -5,6 +5,7 @@ mod decisions;
 mod encoding;
 mod erasure;
 pub(crate) mod events;
+mod lost_sends;
 mod preparation;
 mod progress;
 pub(crate) mod record;
@@ -14,4 +15,5 @@ mod throttles;
 mod views;
 
 pub use dead_letters::FailedRunOutcome;
+pub use encoding::trigger_counter_shares;
 pub use views::{RunView, StepCounts};

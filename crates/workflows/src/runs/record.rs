@@ -12,7 +12,7 @@ use belfry_domain::workflow::{RunEnd, RunId, RunState, RunStatus, StepOutcome, T
 use belfry_domain::{Key, UnixMs};
 
 use crate::WorkflowService;
-use crate::lists::{List, newest_first};
+use crate::lists::{List, newest_first, oldest_first};
 use crate::triggers::record::{Trigger, Triggers};
 
 /// Per-trigger counter of unfinished continuation runs whose batch contained one of the trigger's runs. A trigger
@@ -44,6 +44,8 @@ pub(crate) struct Run {
     pub is_bulk: bool,
     /// Whether the run failed and can no longer be redriven.
     pub is_discarded: bool,
+    /// Whether the run is in [`List::runs_by_last_send`] once it has sent.
+    pub is_recoverable: bool,
 }
 
 impl Run {
@@ -57,6 +59,7 @@ impl Run {
             updated_at: now,
             is_bulk: trigger.state.is_bulk,
             is_discarded: false,
+            is_recoverable: false,
         };
         Tracked::new(key, run)
     }
@@ -96,6 +99,12 @@ impl Run {
         }
     }
 
+    /// Returns the index and the time of each step whose notification was accepted.
+    pub fn accepted_sends(&self) -> impl Iterator<Item = (u8, UnixMs)> {
+        let accepted = self.state.steps().filter(|(_, record)| matches!(record.outcome, StepOutcome::Accepted(_)));
+        accepted.map(|(index, record)| (index, record.at))
+    }
+
     /// Returns the part of the index that does not depend on the trigger's record.
     pub fn trigger_independent_index(&self) -> Index {
         let mut counters = Vec::new();
@@ -108,7 +117,10 @@ impl Run {
             counters.push((self.trigger.0, NO_ADDRESS_COUNTER.to_owned()));
         }
         let list = List::runs_of_trigger(self.trigger).key;
-        Index { lists: BTreeSet::from([ListMembership { list, position: 0 }]), counters }
+        let mut lists = BTreeSet::from([ListMembership { list, position: 0 }]);
+        let last_send_at = self.accepted_sends().map(|(_, at)| at).max().filter(|_| self.is_recoverable);
+        lists.extend(last_send_at.map(|at| oldest_first(List::runs_by_last_send().key, at)));
+        Index { lists, counters }
     }
 
     pub(super) fn index(&self, trigger: &Trigger, recipient_list: Key) -> Index {
@@ -234,6 +246,7 @@ impl WorkflowService {
             self.put_run_events(change, run, end);
         }
         run.record.value.updated_at = self.now();
+        run.record.value.is_recoverable = self.recovery.get().is_some();
         let (due, trigger, recipient_list) = (run.due(runnable_due_at), &run.trigger, run.recipient_list);
         self.records.put(change, &mut run.record, due, |value| value.index(trigger, recipient_list));
     }

@@ -164,6 +164,9 @@ impl WorkflowService {
         if !problems.is_empty() {
             return Ok(Err(TriggerOutcome::Refused(problems)));
         }
+        if let Program::Workflow { .. } = content.program {
+            self.copy_version(&caller.owner(), &workflow).await?;
+        }
         let state = self.initial_state(caller, &workflow, request, &content);
         Ok(Ok(NewTrigger { state, content, version: workflow.version, class: workflow.definition.class.clone() }))
     }

@@ -248,7 +248,7 @@ impl WorkflowService {
         let workflow = match &content.program {
             Program::Notification(notification) => notification.workflow(),
             Program::Workflow { version } => {
-                let workflow = self.deps.definitions.version(&state.owner(), &state.workflow, *version).await?;
+                let workflow = self.load_version(&state.owner(), &state.workflow, *version).await?;
                 workflow.ok_or_else(|| StoreError::Corrupt(format!("the workflow version of {id} is missing")))?
             }
         };

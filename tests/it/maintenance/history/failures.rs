@@ -17,7 +17,7 @@ use crate::maintenance::run_cli_json;
 
 /// Starts a proxy to a local port, and returns the proxy's port and a pause switch. While the switch is `true`,
 /// connections stay open and nothing is forwarded.
-fn start_pausable_proxy(runtime: &Runtime, target_port: u16) -> (u16, watch::Sender<bool>) {
+pub(super) fn start_pausable_proxy(runtime: &Runtime, target_port: u16) -> (u16, watch::Sender<bool>) {
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
     let (port, (pause_sender, is_paused)) = (listener.local_addr().unwrap().port(), watch::channel(false));
     runtime.spawn(async move {

@@ -3,6 +3,7 @@
 mod empty_store;
 mod failures;
 mod features;
+mod records;
 mod replay;
 
 use std::fs;

@@ -31,6 +31,7 @@ use super::plan::{
     DONE_RECIPIENT, MUTED_SUBSCRIBER, PlannedTrigger, RECIPIENT_WITHOUT_ADDRESS, WorkflowKind, WorkflowPlan,
     subscribers,
 };
+use super::two_stores::TwoStores;
 use crate::sim::accept_path::AcceptPath;
 use crate::sim::bugs::Bug;
 use crate::sim::executor::{NodeId, WORLD};
@@ -105,16 +106,21 @@ fn profile(person: &str) -> Profile {
     }
 }
 
-fn new_service<S>(accept_path: AcceptPath, store: Arc<S>, holds: &Arc<SqliteStore>) -> Arc<WorkflowService>
+fn new_service<S>(
+    accept_path: AcceptPath,
+    store: Arc<S>,
+    records: Arc<dyn RecordStore>,
+    holds: &Arc<SqliteStore>,
+) -> Arc<WorkflowService>
 where
-    S: DeliveryStore + RecordStore + TopicStore + CapStore,
+    S: DeliveryStore + TopicStore + CapStore,
 {
     let definitions =
         Definitions::new(accept_path.vault.clone(), accept_path.runtime.clone(), WorkflowFolder::default());
     WorkflowService::new(WorkflowDeps {
         intake: Arc::new(AcceptPath { store: store.clone(), ..accept_path }.intake()),
         definitions: Arc::new(definitions),
-        workflows: store.clone(),
+        workflows: records,
         topics: store.clone(),
         caps: store,
         holds: holds.clone(),
@@ -126,12 +132,18 @@ impl WorkflowCluster {
     /// Stores the plan's definitions, people and topics, and starts its callers. The nodes start with the run.
     pub fn prepare(plan: WorkflowPlan) -> (SimRun, Arc<Self>) {
         let mut run = SimRun::new(plan.run.clone());
+        let two_stores = plan.two_stores.clone().map(|two_stores| TwoStores::start(two_stores, &run));
+        let records: Arc<dyn RecordStore> = match &two_stores {
+            Some(stores) => stores.clone(),
+            None => run.store.clone(),
+        };
+        let time_limit = if two_stores.is_some() { 2 * TIME_LIMIT } else { TIME_LIMIT };
         let cluster = Arc::new(Self {
-            faults: Arc::new(WorkflowFaults::new(run.world.clone(), plan.interruption)),
-            reader: new_service(run.node_accept_path(WORLD), run.store.clone(), &run.store),
+            faults: Arc::new(WorkflowFaults::new(run.world.clone(), plan.interruption, two_stores)),
+            reader: new_service(run.node_accept_path(WORLD), run.store.clone(), records, &run.store),
             world: run.world.clone(),
             store: run.store.clone(),
-            deadline: run.world.sim.now() + TIME_LIMIT + MAX_CLOCK_DELAY * u32::from(plan.run.inject_clock_jumps),
+            deadline: run.world.sim.now() + time_limit + MAX_CLOCK_DELAY * u32::from(plan.run.inject_clock_jumps),
             next_finish_check: Mutex::default(),
             nodes: Mutex::default(),
             caller_log: Mutex::default(),
@@ -172,7 +184,11 @@ impl WorkflowCluster {
         let service_with_bug = |bug| {
             let (inner, world, workflow_faults) = (self.store.clone(), self.world.clone(), Some(self.faults.clone()));
             let store = Arc::new(FaultyStore { node, inner, world, bug, workflow_faults });
-            new_service(run.node_accept_path(node), store, &self.store)
+            let service = new_service(run.node_accept_path(node), store.clone(), store, &self.store);
+            if let Some(stores) = &self.faults.two_stores {
+                service.enable_recovery(stores.clone(), self.store.clone());
+            }
+            service
         };
         let bug = self.plan.run.bug;
         let main = service_with_bug(bug.filter(|bug| *bug != Bug::CancellationNotStored));
@@ -292,6 +308,9 @@ impl WorkflowCluster {
             return false;
         }
         *next_check = now + FINISH_CHECK_INTERVAL;
+        if self.faults.two_stores.as_ref().is_some_and(|stores| !stores.has_settled(run)) {
+            return false;
+        }
         let is_trigger_finished = |id| {
             let status = expect_ready(self.reader.trigger_status(&owner(), id));
             status.is_none_or(|status| status.state_name != "fanning_out")

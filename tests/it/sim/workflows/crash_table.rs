@@ -86,6 +86,7 @@ pub fn render_section() -> String {
             columns.each_ref().map(|counts| counts.iter().map(usize::to_string).collect::<Vec<_>>().join(" or "));
         writeln!(section, "| {description} | {} |", cells.join(" | ")).unwrap();
     }
+    section.push_str(&super::lost_writes::render_table());
     section.push_str(include_str!("guarantees_bugs.md"));
     section.push_str("\n| Injected bug | What the simulation finds |\n|---|---|\n");
     for bug in BUGS {

@@ -2,7 +2,7 @@
 //! at a chosen call. Also records every notification that the service tries to store.
 
 use std::collections::BTreeSet;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
@@ -11,6 +11,7 @@ use belfry_domain::NotificationId;
 use belfry_workflows::WORK_LEASE;
 use tokio::sync::watch;
 
+use super::two_stores::TwoStores;
 use crate::sim::executor::NodeId;
 use crate::sim::world::World;
 
@@ -40,14 +41,16 @@ pub struct WorkflowFaults {
     has_interrupted: watch::Sender<bool>,
     /// When the last stalled or delayed call resumes.
     stalled_until: Mutex<MonotonicTime>,
+    pub two_stores: Option<Arc<TwoStores>>,
     pub submitted_notification_ids: Mutex<BTreeSet<NotificationId>>,
 }
 
 impl WorkflowFaults {
-    pub fn new(world: World, interruption: Option<(usize, Interruption)>) -> Self {
+    pub fn new(world: World, interruption: Option<(usize, Interruption)>, two_stores: Option<Arc<TwoStores>>) -> Self {
         Self {
             world,
             interruption,
+            two_stores,
             points: Mutex::default(),
             has_interrupted: watch::Sender::new(false),
             stalled_until: Mutex::default(),

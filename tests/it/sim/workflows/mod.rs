@@ -7,8 +7,10 @@
 pub mod cluster;
 pub mod crash_table;
 pub mod faults;
+mod lost_writes;
 mod oracle;
 mod plan;
+pub mod two_stores;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -33,7 +35,7 @@ struct InjectedBug {
     symptom: &'static str,
 }
 
-const BUGS: [InjectedBug; 9] = [
+const BUGS: [InjectedBug; 10] = [
     InjectedBug {
         bug: Bug::KeyPerNode,
         rule: Rule::OneTrigger,
@@ -87,6 +89,12 @@ const BUGS: [InjectedBug; 9] = [
         rule: Rule::ReasonIsAccurate,
         description: "A repeated throttle step counts again",
         symptom: "a run is throttled below the limit",
+    },
+    InjectedBug {
+        bug: Bug::FailoverUnnoticed,
+        rule: Rule::StepRecordIsAccurate,
+        description: "Steps are not checked after a failover",
+        symptom: "a notification stays lost",
     },
 ];
 
@@ -155,10 +163,10 @@ fn concurrent_joins_of_a_batch_violate_no_guarantee() {
 fn every_injected_workflow_bug_is_found() {
     for InjectedBug { bug, rule, .. } in BUGS {
         let is_found = |oracle: &Oracle<'_>| oracle.violations.iter().any(|(violated, _)| *violated == rule);
-        let build_plan = if bug == Bug::BatchWrittenWithoutVersionCheck {
-            WorkflowPlan::concurrent_joins
-        } else {
-            WorkflowPlan::random
+        let build_plan = match bug {
+            Bug::BatchWrittenWithoutVersionCheck => WorkflowPlan::concurrent_joins,
+            Bug::FailoverUnnoticed => lost_writes::random_plan,
+            _ => WorkflowPlan::random,
         };
         let detecting_seed = (0..DEFAULT_SEED_COUNT).find(|seed| simulate(build_plan(*seed, Some(bug)), is_found));
         assert!(detecting_seed.is_some(), "no seed found {bug:?} by {rule:?}");

@@ -8,6 +8,7 @@ use belfry_workflows::definitions::parse_workflow;
 use serde_json::{Value, json};
 
 use super::faults::Interruption;
+use super::two_stores::TwoStorePlan;
 use crate::sim::bugs::Bug;
 use crate::sim::executor::SplitMix64;
 use crate::sim::scenario::RunPlan;
@@ -86,6 +87,8 @@ pub struct WorkflowPlan {
     /// The interruption, and the point at which it occurs. The points before and after each store call are numbered
     /// from 1.
     pub interruption: Option<(usize, Interruption)>,
+    /// If set, records are in a store of their own.
+    pub two_stores: Option<TwoStorePlan>,
 }
 
 fn large_topic_member(index: usize) -> String {
@@ -186,6 +189,7 @@ impl WorkflowPlan {
             redefine_at: None,
             done_at: None,
             interruption: None,
+            two_stores: None,
         }
     }
 

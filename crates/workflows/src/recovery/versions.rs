@@ -1,0 +1,50 @@
+//! Keeps a copy of each triggered workflow version beside its runs, which could neither continue nor be erased if the
+//! live store lost the version.
+
+use std::sync::{Arc, PoisonError};
+
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::records::{Change, Index, JsonRecord, Result, Tracked};
+use belfry_domain::Key;
+use belfry_domain::workflow::Workflow;
+
+use crate::WorkflowService;
+use crate::definitions::{MAX_CACHED, StoredVersion, compile, version_key};
+
+impl JsonRecord for StoredVersion {}
+
+impl WorkflowService {
+    /// Writes the copy when this node first uses the version. Does nothing unless the record store is separate.
+    pub(crate) async fn copy_version(&self, owner: &Owner, workflow: &Workflow) -> Result<()> {
+        let Some(recovery) = self.recovery.get() else { return Ok(()) };
+        let lock_copied = || recovery.copied_versions.lock().unwrap_or_else(PoisonError::into_inner);
+        let key = version_key(owner, &workflow.name, workflow.version);
+        if lock_copied().contains(&key) {
+            return Ok(());
+        }
+        let mut change = Change::default();
+        let mut copy = Tracked::new(key, StoredVersion { definition: workflow.definition.clone() });
+        self.records.put(&mut change, &mut copy, None, |_| Index::default());
+        // A conflict means that the copy exists.
+        self.records.commit_all(vec![change]).await?;
+        let mut copied = lock_copied();
+        if copied.len() >= MAX_CACHED {
+            copied.clear();
+        }
+        copied.insert(key);
+        Ok(())
+    }
+
+    /// Returns a version from the live store, or else puts its copy back there.
+    pub(crate) async fn load_version(&self, owner: &Owner, name: &str, version: Key) -> Result<Option<Arc<Workflow>>> {
+        if let Some(workflow) = self.deps.definitions.version(owner, name, version).await? {
+            return Ok(Some(workflow));
+        }
+        let Some(copy) = self.records.get::<StoredVersion>(version_key(owner, name, version)).await? else {
+            return Ok(None);
+        };
+        let workflow = compile(name, copy.value.definition)?;
+        self.deps.definitions.store_version(owner, &workflow).await?;
+        Ok(Some(workflow))
+    }
+}

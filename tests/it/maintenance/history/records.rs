@@ -1,0 +1,184 @@
+//! Workflow runs in Postgres: changing the setting, outages, and a live store that loses writes.
+
+use std::fs;
+use std::process::Command;
+
+use belfry_domain::workflow::RunId;
+use belfry_test_support::wait::wait_until;
+use serde_json::{Value, json};
+
+use super::failures::{back_up, start_pausable_proxy};
+use super::{Installation, TIMEOUT, email_to, id_of, record_exists};
+use crate::maintenance::run_cli_json;
+
+const TRIGGER_PATH: &str = "/v1/workflows/order/trigger";
+
+fn config(url: &str) -> String {
+    format!("[history]\nurl = '{url}'\nrecords = true\nmove_after = '1h'\n")
+}
+
+fn trigger_body(recipient: &str) -> Value {
+    json!({"to": {"recipients": [recipient]}})
+}
+
+impl Installation {
+    fn with_records() -> Self {
+        let mut app = Self::start();
+        app.server.restart(&config(&app.postgres.url()));
+        app.publish_template("note", "Thanks");
+        app.add_recipient("ann");
+        app
+    }
+
+    fn add_recipient(&self, name: &str) {
+        self.server.put(&format!("/v1/recipients/{name}"), &json!({"email": format!("{name}@example.com")}));
+    }
+
+    /// Runs a workflow, and returns the ids of its at-least-once and its at-most-once notification.
+    fn run_workflow(&self, key: &str, recipient: &str) -> [String; 2] {
+        let classes = ["receipt", "marketing"];
+        let steps = classes
+            .map(|class| json!({"name": class, "send": {"class": class, "channels": ["email"], "template": "note"}}));
+        self.server.put("/v1/workflows/order", &json!({"class": "receipt", "steps": steps}));
+        let trigger = self.server.post(TRIGGER_PATH, key, &trigger_body(recipient));
+        wait_until("the run has ended", TIMEOUT, || {
+            (self.server.get(&format!("/v1/triggers/{}", id_of(&trigger)))["state"] == "done").then_some(())
+        });
+        let run = RunId::new(id_of(&trigger).parse().unwrap(), recipient);
+        let ids = classes.map(|step| run.notification_id(step).to_string());
+        assert_eq!(self.final_states(&ids), ["accepted", "accepted"]);
+        ids
+    }
+
+    fn final_states(&self, ids: &[String; 2]) -> [Value; 2] {
+        ids.each_ref().map(|id| self.server.wait_until_terminal(id)["deliveries"][0]["state"].clone())
+    }
+
+    /// Checks that a node and a command both refuse the current configuration with this value of `history.records`.
+    fn assert_setting_is_refused(&self, value: &str) {
+        for args in [["serve", "--port", "0"], ["store", "reencrypt", "--dry-run"]] {
+            let mut command = Command::new(env!("CARGO_BIN_EXE_belfry"));
+            command.current_dir(self.server.dir.path()).env_clear().env("BELFRY__HISTORY__RECORDS", value);
+            let output = command.args(args).args(["--config", "belfry.toml"]).output().unwrap();
+            let error = String::from_utf8_lossy(&output.stderr);
+            assert!(!output.status.success() && error.contains(&format!("history.records is {value}")), "{error}");
+            assert!(error.contains("belfry store copy --from OLD.toml --to NEW.toml"), "{error}");
+        }
+    }
+}
+
+#[test]
+fn a_setting_that_disagrees_with_the_store_is_refused_unless_the_database_is_abandoned() {
+    let mut app = Installation::with_records();
+    app.run_workflow("first", "ann");
+    app.assert_setting_is_refused("false");
+
+    app.server.restart(&config(&app.postgres.url_of(&app.postgres.create_database())));
+    let (status, problem) =
+        app.server.call_with_retries("POST", TRIGGER_PATH, Some("first"), Some(&trigger_body("ann")));
+    assert!(status == 503 && problem["detail"].as_str().unwrap().contains("wrong one"), "{problem}");
+
+    app.server.restart("[history]\nabandoned = true\n");
+    app.run_workflow("first", "ann");
+    assert_eq!(app.outbox().len(), 2, "the steps of the lost trigger are duplicates");
+    app.enable_history("");
+    app.assert_setting_is_refused("true");
+}
+
+#[test]
+fn key_rotation_export_and_erasure_reach_the_records() {
+    let mut app = Installation::with_records();
+    let restart_with_keys = |app: &mut Installation, keys: &[&str]| {
+        let lines: Vec<String> = keys.iter().map(|key| key.repeat(16)).collect();
+        fs::write(app.server.dir.path().join("keys"), lines.join("\n")).unwrap();
+        app.server.restart(&format!("{}[encryption]\nkeys_file = '{{dir}}/keys'\n", config(&app.postgres.url())));
+    };
+    restart_with_keys(&mut app, &["old"]);
+    app.run_workflow("first", "ann");
+    restart_with_keys(&mut app, &["new", "old"]);
+    assert_eq!(run_cli_json(&app.server, &["store", "reencrypt"]).0, 0);
+    restart_with_keys(&mut app, &["new"]);
+
+    let export = || app.server.post("/v1/exports", "key", &json!({"recipient": "ann"}));
+    assert_eq!(export()["runs"].as_array().map(Vec::len), Some(1), "{}", export());
+    assert_eq!(app.erase("ann").0, 200);
+    assert_eq!(export().get("runs"), None);
+}
+
+#[test]
+fn login_codes_and_notifications_flow_while_postgres_hangs_or_is_down() {
+    let mut app = Installation::with_records();
+    app.run_workflow("before", "ann");
+    let assert_only_triggers_fail = |app: &Installation, name: &str| {
+        let (status, problem) = app.server.call("POST", TRIGGER_PATH, Some("during"), Some(&trigger_body("ann")));
+        assert_eq!((status, problem["code"].as_str()), (503, Some("store_unavailable")));
+        let address = format!("{name}@example.com");
+        let request = json!({"recipient": name, "purpose": "login", "to": {"email": address}, "channels": ["email"]});
+        app.server.post("/v1/codes", name, &request);
+        wait_until("the code arrives", TIMEOUT, || {
+            app.outbox().into_iter().find(|sent| sent.to_string().contains(&address))
+        });
+        assert_eq!(app.send(&format!("plain-{name}"), &email_to(name, ""))["deliveries"][0]["state"], "accepted");
+        assert_eq!(app.status("GET", "/readyz", None), 200);
+    };
+    let (port, is_hung) = start_pausable_proxy(&app.server.runtime, app.postgres.port());
+    is_hung.send_replace(true);
+    app.server.restart(&config(&format!("postgres://postgres@127.0.0.1:{port}/postgres")));
+    assert_only_triggers_fail(&app, "bob");
+
+    app.postgres.stop();
+    is_hung.send_replace(false);
+    app.server.restart(&config(&app.postgres.url()));
+    assert_only_triggers_fail(&app, "cat");
+
+    app.postgres.restart();
+    wait_until("the outage has ended", TIMEOUT, || (app.status("GET", "/v1/notifications", None) == 200).then_some(()));
+    app.run_workflow("during", "ann");
+}
+
+#[test]
+fn after_a_restore_lost_steps_are_held_or_unknown() {
+    let mut app = Installation::with_records();
+    app.add_recipient("erased");
+    app.server.stop();
+    let restore = back_up(&app.redis);
+    app.server.restart(&config(&app.postgres.url()));
+    // The backup lacks the workflow's definition too, and this recipient.
+    app.add_recipient("new");
+    let [ids, ..] = ["ann", "erased", "new"].map(|name| app.run_workflow(name, name));
+    assert_eq!(app.erase("erased").0, 200);
+    app.server.stop();
+    restore(&app.redis);
+
+    app.server.restart_after_restore(&config(&app.postgres.url()));
+    assert_eq!(app.redis_record_count(), 2);
+    let metrics = app.server.metrics();
+    for (outcome, count) in [("accepted_again", 1), ("unknown", 1), ("unrecoverable", 2)] {
+        assert!(metrics.contains(&format!("workflow_lost_sends_total{{outcome=\"{outcome}\"}} {count}")), "{outcome}");
+    }
+    let hold = app.server.get("/v1/restore");
+    assert!(hold.to_string().contains(&ids[0]) && app.outbox().is_empty(), "{hold}");
+    assert_eq!(run_cli_json(&app.server, &["restored", "release", "--yes"]).0, 0);
+    assert_eq!(app.final_states(&ids), ["accepted", "unknown"]);
+    assert_eq!(app.outbox().len(), 1);
+}
+
+#[test]
+fn after_redis_loses_writes_only_steps_that_are_in_neither_store_are_replaced() {
+    let mut app = Installation::with_records();
+    app.redis.query::<()>(&["SAVE"]);
+    app.server.restart(&config(&app.postgres.url()).replace("1h", "0s"));
+    app.run_workflow("moved", "ann");
+    app.wait_until_all_moved();
+    app.server.restart(&config(&app.postgres.url()));
+    let ids = app.run_workflow("lost", "ann");
+
+    // No node survives that remembers the lost writes.
+    app.server.stop();
+    app.redis.kill();
+    app.redis.restart();
+    app.server.restart(&config(&app.postgres.url()));
+    wait_until("the steps are replaced", TIMEOUT, || record_exists(&app.server, &ids[1]).then_some(()));
+    assert_eq!(app.final_states(&ids), ["accepted", "unknown"]);
+    assert_eq!((app.outbox().len(), app.redis_record_count()), (1, 2));
+}
