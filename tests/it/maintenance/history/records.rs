@@ -157,7 +157,7 @@ fn after_a_restore_lost_steps_are_held_or_unknown() {
         assert!(metrics.contains(&format!("workflow_lost_sends_total{{outcome=\"{outcome}\"}} {count}")), "{outcome}");
     }
     let hold = app.server.get("/v1/restore");
-    assert!(hold.to_string().contains(&ids[0]) && app.outbox().is_empty(), "{hold}");
+    assert!(hold["held"] == 1 && app.outbox().is_empty(), "{hold}");
     assert_eq!(run_cli_json(&app.server, &["restored", "release", "--yes"]).0, 0);
     assert_eq!(app.final_states(&ids), ["accepted", "unknown"]);
     assert_eq!(app.outbox().len(), 1);
