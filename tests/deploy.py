@@ -107,11 +107,15 @@ def compose(folder):
     for volume in (volume for service in services.values() for volume in service["volumes"]):
         assert volume["type"] != "bind" or Path(volume["source"]).exists(), volume
     for node in (services["belfry-1"], services["belfry-2"]):
+        assert node["environment"].pop("BELFRY__HISTORY__RECORDS", None) is None
         found = settings(folder, Path(node["volumes"][0]["source"]).read_text(), {**image_env(), **node["environment"]})
         assert found["store.kind"] == "redis" and node["read_only"]
         assert node["environment"]["BELFRY__HISTORY__PASSWORD"] == services["postgres"]["environment"]["POSTGRES_PASSWORD"]
-        assert "history.url" in found
+        assert "history.url" in found and not found["history.records"]
         assert seconds(node["stop_grace_period"]) >= seconds(found["engine.shutdown_grace"]) + AFTER_GRACE
+    (folder / "env").write_text("BELFRY__HISTORY__RECORDS=true\n")
+    services = json.loads(run(words[0], "--env-file", folder / "env", *words[1:], env=env).stdout)["services"]
+    assert services["belfry-1"]["environment"]["BELFRY__HISTORY__RECORDS"] == "true"
 
 
 def helm(folder):
@@ -139,6 +143,7 @@ def helm(folder):
         found = settings(folder, here(made["ConfigMap"]["data"]["belfry.toml"]), {**image_env(), **env})
         assert found["store.kind"] == "redis" and "PodDisruptionBudget" in made
         assert ("history.url" in found) == ("10.0.0.0/8" in str(found["http.trusted_proxies"])) == (values is most)
+        assert found["history.records"] == (values is most)
         assert pod["terminationGracePeriodSeconds"] > seconds(found["engine.shutdown_grace"]) + AFTER_GRACE
     assert made["PrometheusRule"]["spec"] == yaml.safe_load(Path(RULES).read_text())
     assert {"HorizontalPodAutoscaler", "ServiceMonitor"} <= set(made) and "replicas" not in made["Deployment"]["spec"]

@@ -2,6 +2,7 @@
 # finished records. See docs/deploy.md.
 #
 #   for name in BELFRY_BOOTSTRAP_KEY REDIS_PASSWORD POSTGRES_PASSWORD; do echo "$name=$(openssl rand -hex 24)"; done >.env
+#   echo BELFRY__HISTORY__RECORDS=true >>.env  # new installations only; see docs/history.md
 #   docker compose up -d                      # 127.0.0.1:8090 and :8091
 #   docker compose --profile observe up -d    # also starts Prometheus (:9090) and Grafana (:3000)
 name: belfry
@@ -19,6 +20,8 @@ x-node: &node
     BELFRY_BOOTSTRAP_KEY: ${BELFRY_BOOTSTRAP_KEY:?32 to 128 characters, in .env}
     BELFRY__STORE__REDIS__PASSWORD: ${REDIS_PASSWORD:?in .env}
     BELFRY__HISTORY__PASSWORD: ${POSTGRES_PASSWORD:?in .env}
+    # Passed on if .env sets it.
+    BELFRY__HISTORY__RECORDS:
   volumes:
     - ./belfry.toml:/etc/belfry/belfry.toml:ro
   # With the Redis store, the only file that a node writes holds its own address, for `belfry health`.

@@ -6,6 +6,7 @@ redis:
   durability: replicas:1
 history:
   url: postgres://belfry@postgres.databases/belfry?sslmode=require
+  records: true
 trustedProxies: [10.0.0.0/8]
 secret:
   name: belfry

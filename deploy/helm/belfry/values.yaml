@@ -21,6 +21,9 @@ history:
   url: ""
   # To add history to a running installation, upgrade once with false, so that every pod has the URL before a record moves.
   moveRecords: true
+  # Keeps workflow runs and inboxes in Postgres too. Recommended for a new installation; an existing one must stop first
+  # (docs/history.md#workflows-and-inboxes).
+  records: false
 
 # Addresses or networks of your ingress controller or load balancer, such as ["10.0.0.0/8"]. Their X-Forwarded-For header
 # tells the dashboard's sign-in throttling one client from another.

@@ -66,6 +66,9 @@ spec:
             - { name: BELFRY__HISTORY__URL, value: {{ .Values.history.url | quote }} }
             - { name: BELFRY__HISTORY__MOVE_RECORDS, value: {{ .Values.history.moveRecords | quote }} }
             {{- end }}
+            {{- if (.Values.history).records }}
+            - { name: BELFRY__HISTORY__RECORDS, value: "true" }
+            {{- end }}
             {{- with .Values.secret.historyPassword }}
             - { name: BELFRY__HISTORY__PASSWORD_FILE, value: "/run/secrets/belfry/{{ . }}" }
             {{- end }}
