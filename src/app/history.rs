@@ -95,7 +95,7 @@ impl Stores {
     }
 }
 
-fn record_hasher(secret: Secret) -> RecordHasher {
+pub(super) fn record_hasher(secret: Secret) -> RecordHasher {
     Box::new(move |record| {
         let owner = Owner::from_notification(&record.notification);
         RecordHashes {

@@ -11,8 +11,8 @@ use super::Stores;
 use crate::config::Config;
 
 /// The tenant, environment and namespace of the first API key.
-const TENANT: &str = "default";
-const ENVIRONMENT: &str = "live";
+pub(super) const TENANT: &str = "default";
+pub(super) const ENVIRONMENT: &str = "live";
 const NAMESPACE: &str = "main";
 
 /// Creates an API key if none exists and the operator supplied no bootstrap key. Returns the plaintext key, which is

@@ -1,6 +1,7 @@
 //! Application wiring: the only module that names concrete stores and providers.
 
 mod components;
+pub mod copy;
 mod dashboard;
 mod drill;
 mod empty_store;
@@ -157,6 +158,7 @@ pub async fn start_with_callback(
     } else {
         stores.refuse_lost_store(startup_monitor.as_ref()).await;
     }
+    stores.warn_of_unused_sqlite_file(&config, recorder.as_ref()).await?;
     stores.store_record_location(&config, startup_monitor.as_ref()).await?;
     let (stores, vault) = stores.with_encryption(&config, recorder.clone()).await?;
     let catalog = load_templates(&config)?;

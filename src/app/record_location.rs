@@ -18,12 +18,13 @@ const HOW_TO_MOVE: &str = "stop every node and run `belfry store copy --from OLD
     docs/history.md#workflows-and-inboxes";
 
 impl Stores {
-    async fn are_records_in_history(&self) -> Result<bool, StoreError> {
+    pub(super) async fn are_records_in_history(&self) -> Result<bool, StoreError> {
         Ok(self.installation.get_markers().await?.contains_key(&Marker::RecordsInHistory))
     }
 
-    /// Fails if this configuration would not find the store's records. Writes nothing.
+    /// Fails if this configuration would not find the store's records, or a copy has marked the store. Writes nothing.
     pub(super) async fn check_record_location(&self, config: &Config) -> anyhow::Result<()> {
+        self.refuse_copied_store().await?;
         match (self.postgres_records.is_some(), self.are_records_in_history().await?) {
             (false, true) if !config.history.abandoned => bail!(
                 "history.records is false, but this store keeps its workflow runs and inboxes in the history database. \

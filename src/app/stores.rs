@@ -80,14 +80,14 @@ pub struct Stores {
     pub(super) live_records: Arc<dyn LiveStore>,
     /// One sentence describing what a crash of the store can lose.
     pub durability: String,
-    backend: StoreBackend,
+    pub(super) backend: StoreBackend,
 }
 
 /// Delay between attempts to reach unavailable servers.
 pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
-enum StoreBackend {
+pub(super) enum StoreBackend {
     Memory,
     Sqlite(Arc<SqliteStore>),
     Redis(Arc<RedisStore>),

@@ -25,6 +25,18 @@ pub struct ConfigSources {
 }
 
 impl ConfigSources {
+    /// Returns the keys that the file sets and the environment changes.
+    #[must_use]
+    pub fn overridden_keys(&self) -> Vec<String> {
+        let layers = Layers::read(self, &mut Vec::new());
+        let merged = layers.merged();
+        let file = layers.layers.iter().find(|layer| matches!(layer.origin, Origin::File(_)));
+        let is_changed = |key: &&String| {
+            file.and_then(|file| find(&file.tree, key)).is_some_and(|value| Some(value) != find(&merged, key))
+        };
+        layers.raw_env_values.keys().filter(is_changed).cloned().collect()
+    }
+
     /// Uses `file` and this process's environment. A `BELFRY*` variable that is not valid Unicode is converted lossily,
     /// so that its value is rejected rather than silently ignored.
     #[must_use]

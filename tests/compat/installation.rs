@@ -46,6 +46,9 @@ pub struct Installation {
     pub allow_loopback_receivers: bool,
     /// A build to run instead of the one under test.
     pub program: Option<String>,
+    pub has_records_in_postgres: bool,
+    /// Selects a second installation on the same Redis.
+    pub other_shard_count: Option<u16>,
     redis_port: u16,
     clock_offset_secs: i64,
 }
@@ -91,6 +94,8 @@ impl Installation {
             provider,
             allow_loopback_receivers: false,
             program: None,
+            has_records_in_postgres: false,
+            other_shard_count: None,
             redis_port: 0,
             clock_offset_secs: 0,
         }
@@ -104,27 +109,54 @@ impl Installation {
         self.directory.path().join(file)
     }
 
-    /// Builds a command with the configuration and the clock of the last start.
-    fn command(&self, arguments: &str) -> Command {
+    pub fn redis_url(&self) -> String {
+        format!("redis://127.0.0.1:{}", self.redis_port)
+    }
+
+    fn store_settings(&self) -> Vec<(&str, Value)> {
+        let mut settings = vec![("store.kind", if self.store == Store::Sqlite { "sqlite" } else { "redis" }.into())];
+        if self.store != Store::Sqlite {
+            settings.push(("store.redis.url", self.redis_url().into()));
+        }
+        if let Some(count) = self.other_shard_count {
+            settings.extend([("store.redis.prefix", "resharded".into()), ("store.redis.shards", count.into())]);
+        }
+        if let Some(postgres) = &self.postgres {
+            settings.extend([("history.url", postgres.url().into()), ("history.move_after", "0s".into())]);
+        }
+        if self.has_records_in_postgres {
+            settings.push(("history.records", true.into()));
+        }
+        settings
+    }
+
+    /// Writes the configuration with the store settings that otherwise come from the environment.
+    pub fn save_config(&self, file: &str) {
+        let settings: String = self.store_settings().iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
+        fs::write(self.path(file), settings + &fs::read_to_string(self.path("belfry.toml")).unwrap()).unwrap();
+    }
+
+    /// Builds a command with the clock of the last start and, unless it names a file, the current configuration.
+    pub fn command(&self, arguments: &str) -> Command {
         let directory = self.directory.path();
         let mut command = self
             .program
             .as_ref()
             .map_or_else(|| belfry_command(directory), |program| isolated_command(program, directory));
-        command.args(arguments.split_whitespace()).args(["--config", "belfry.toml"]);
+        command.args(arguments.split_whitespace());
         command.env("BELFRY_BOOTSTRAP_KEY", BOOTSTRAP_KEY);
-        command.env("BELFRY__STORE__KIND", if self.store == Store::Sqlite { "sqlite" } else { "redis" });
-        if let Some(postgres) = &self.postgres {
-            command.env("BELFRY__HISTORY__URL", postgres.url()).env("BELFRY__HISTORY__MOVE_AFTER", "0s");
+        if !arguments.contains(".toml") {
+            command.args(["--config", "belfry.toml"]);
+            for (key, value) in self.store_settings() {
+                let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+                command.env(format!("BELFRY__{}", key.replace('.', "__").to_uppercase()), text);
+            }
         }
         command.env("BELFRY__PROVIDERS__GATEWAY__URL", format!("{}/sms", self.provider.url));
         if self.allow_loopback_receivers {
             command.env("BELFRY__PROVIDERS__HOOKS__ALLOW_HTTP", "true");
             command.env("BELFRY__PROVIDERS__BROWSERS__ALLOW_INTERNAL", "true");
             command.env("BELFRY__PROVIDERS__HOOKS__ALLOW_NETWORKS", r#"["127.0.0.1/32"]"#);
-        }
-        if self.store != Store::Sqlite {
-            command.env("BELFRY__STORE__REDIS__URL", format!("redis://127.0.0.1:{}", self.redis_port));
         }
         shift_clock(&mut command, self.clock_offset_secs);
         command
@@ -158,7 +190,13 @@ impl Installation {
         self.start_server("")
     }
 
-    fn start_server(&mut self, flags: &str) -> Api {
+    /// Starts only Redis, whichever store is configured, and sets the clock for later commands.
+    pub fn start_redis_at(&mut self, time: &str) {
+        self.clock_offset_secs = clock_offset_secs(time);
+        self.redis_port = self.start_redis(self.clock_offset_secs);
+    }
+
+    pub fn start_server(&mut self, flags: &str) -> Api {
         let mut command = self.command(&format!("serve --port 0 {flags}"));
         command.stdout(Stdio::null()).stderr(File::create(self.path("belfry.log")).unwrap());
         let mut server = ChildGuard(command.spawn().unwrap());

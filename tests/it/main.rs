@@ -31,6 +31,7 @@ mod sandbox;
 pub(crate) mod server;
 mod sim;
 mod sms;
+mod store_copy;
 mod stored_templates;
 mod tidy;
 mod webhooks;

@@ -28,7 +28,7 @@ fn encode_rev(rev: u64) -> Vec<u8> {
     format!("{rev:0BROADCAST_REV_LEN$}").into_bytes()
 }
 
-fn encode_broadcast(broadcast: &Broadcast) -> Result<Vec<u8>> {
+pub(super) fn encode_broadcast(broadcast: &Broadcast) -> Result<Vec<u8>> {
     let mut value = encode_rev(broadcast.rev);
     serde_json::to_writer(&mut value, broadcast)
         .map_err(|_| StoreError::Corrupt("cannot serialize a broadcast".into()))?;
@@ -41,7 +41,7 @@ fn decode_broadcast(value: &[u8]) -> Result<Broadcast> {
 }
 
 /// Returns a broadcast's member in the sorted set of active broadcasts.
-fn active_member(owner_digest: &[u8; NAME_DIGEST_LEN], id: BroadcastId) -> Vec<u8> {
+pub(super) fn active_member(owner_digest: &[u8; NAME_DIGEST_LEN], id: BroadcastId) -> Vec<u8> {
     [owner_digest.as_slice(), id.0.as_bytes()].concat()
 }
 

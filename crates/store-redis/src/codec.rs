@@ -34,11 +34,14 @@ use layout::{
 };
 
 pub(crate) use claim::encode_release;
-pub use claim::{read_claim, read_claim_fences};
+pub use claim::{ClaimHeader, read_claim, read_claim_fences};
 pub(crate) use header::HeaderReader;
 pub use hex::decode_hex;
 pub use index::{IndexKind, encode_index_entry, index_hash, phone_term, provider_hash, state_hash};
-pub(crate) use moved::{attachment_digests, encode_restore_args, encode_tombstone, read_tombstone_state};
+pub(crate) use moved::{
+    attachment_digests, encode_insert_args, encode_restore_args, encode_tombstone, read_low_byte_term,
+    read_tombstone_state,
+};
 pub(crate) use placeholders::expand_placeholders;
 pub(crate) use summary::{read_owner, read_sms};
 

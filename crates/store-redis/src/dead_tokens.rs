@@ -67,7 +67,7 @@ impl RedisStore {
     }
 
     /// Returns the token's sorted-set member and the keys of the list that holds it.
-    fn locate_dead_token(&self, owner: &Owner, dead_token: &DeadToken) -> (String, Vec<Vec<u8>>) {
+    pub(super) fn locate_dead_token(&self, owner: &Owner, dead_token: &DeadToken) -> (String, Vec<Vec<u8>>) {
         let id = devices::dead_token_id(dead_token);
         let keys = self.key_names.dead_tokens(self.key_names.shard_of_text(&id), &hash_owner(owner));
         (devices::sortable_time(dead_token.reported_at) + &id, keys)

@@ -18,7 +18,7 @@ use crate::replies;
 use crate::store::{RedisStore, decimal_arg, signed_arg};
 
 /// Encodes a slot as its group followed by its end time in decimal.
-fn encode_slot(slot: DigestSlot) -> Vec<u8> {
+pub(super) fn encode_slot(slot: DigestSlot) -> Vec<u8> {
     [slot.group.as_bytes().as_slice(), &signed_arg(slot.ends_at.0)].concat()
 }
 
@@ -32,7 +32,7 @@ fn parse_key(bytes: &[u8]) -> Result<Key> {
     bytes.try_into().map(Key::from_bytes).map_err(|_| corrupt("a digest item"))
 }
 
-fn encode_owner(owner: &Owner) -> Result<Vec<u8>> {
+pub(super) fn encode_owner(owner: &Owner) -> Result<Vec<u8>> {
     let names = (&owner.tenant, &owner.environment);
     serde_json::to_vec(&names).map_err(|_| StoreError::Corrupt("cannot serialize an owner".into()))
 }

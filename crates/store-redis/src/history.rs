@@ -23,7 +23,7 @@ use crate::client::WaitFor;
 use crate::codec::{self, HeaderReader, Result, corrupt, layout};
 use crate::replies;
 use crate::script::Script;
-use crate::search::{global_position, shard_position};
+use crate::search::{global_position, parse_low_byte, shard_position};
 use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_replies};
 
 /// A shard returns no further records once they add up to this many bytes.
@@ -35,7 +35,7 @@ const END_OF_TIME_MS: i64 = (1 << 48) - 1;
 
 /// The script arguments for one notification.
 type NotificationArgs = (NotificationId, Vec<Vec<u8>>);
-type AttachmentContents = HashMap<[u8; DIGEST_LEN], Arc<[u8]>>;
+pub(super) type AttachmentContents = HashMap<[u8; DIGEST_LEN], Arc<[u8]>>;
 
 #[async_trait]
 impl LiveRecordStore for RedisStore {
@@ -159,10 +159,11 @@ impl RedisStore {
         while let Some(value) = record_values.next() {
             let value = replies::into_bytes(value)?;
             let duplicate_lines = record_values.next().ok_or_else(|| corrupt("a script reply"))?;
+            let low_byte = parse_low_byte(record_values.next(), shard)?;
             let delivery_count = HeaderReader(&value).read_usize(layout::notification::DELIVERY_COUNT)?;
             let deliveries = record_values.by_ref().take(delivery_count).collect();
             // An unreadable record stays until it expires, and does not block the others.
-            records.extend(decode_whole_record(shard, &value, duplicate_lines, deliveries, &contents).ok());
+            records.extend(decode_whole_record(low_byte, &value, duplicate_lines, deliveries, &contents).ok());
         }
         Ok(MovableBatch { records, has_more: replies::parse_i64(&has_more)? == 1 })
     }
@@ -242,8 +243,8 @@ fn parse_live_state(id: NotificationId, reply: Value) -> Result<LiveState> {
     replies::into_optional_bytes(reply)?.map_or(Ok(LiveState::Absent), |value| codec::read_tombstone_state(id, &value))
 }
 
-fn decode_whole_record(
-    shard: u16,
+pub(super) fn decode_whole_record(
+    low_byte: u16,
     value: &[u8],
     duplicate_lines: Value,
     deliveries: Vec<Value>,
@@ -266,7 +267,7 @@ fn decode_whole_record(
     }
     let (notification, duplicate_count) = (decoded.notification, decoded.duplicate_count);
     Ok(WholeRecord {
-        position: global_position(HeaderReader(value).read_u64(layout::notification::POSITION)?, shard),
+        position: global_position(HeaderReader(value).read_u64(layout::notification::POSITION)?, low_byte),
         record: NotificationRecord { notification, deliveries, duplicate_count },
         content: decoded.inputs.map(|inputs| RecordContent { inputs, attachments }),
         duplicates,

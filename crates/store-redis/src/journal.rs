@@ -44,12 +44,11 @@ impl JournalStore for RedisStore {
 
     async fn mark_published(&self, sink: &str, changes: Vec<JournalEntry>) -> Result<()> {
         let mut by_shard = BTreeMap::new();
-        for JournalEntry { delivery, rev, state, at } in changes {
+        for change in changes {
             let args = by_shard
-                .entry(self.key_names.shard_of(&delivery.0))
+                .entry(self.key_names.shard_of(&change.delivery.0))
                 .or_insert_with(|| vec![b"published".to_vec(), sink.into()]);
-            let at = encode_u48(at.map_or(0, |at| at.0.cast_unsigned()));
-            args.push([&delivery.0.as_bytes()[..], &[state_code(state)], &encode_u48(rev), &at].concat());
+            args.push(encode_change(change));
         }
         try_join_all(by_shard.into_iter().map(|(shard, args)| self.run_journal_script(shard, args))).await.map(drop)
     }
@@ -90,7 +89,12 @@ impl RedisStore {
     }
 }
 
-fn decode_change(entry: Value) -> Result<JournalEntry> {
+pub(super) fn encode_change(JournalEntry { delivery, rev, state, at }: JournalEntry) -> Vec<u8> {
+    let at = encode_u48(at.map_or(0, |at| at.0.cast_unsigned()));
+    [&delivery.0.as_bytes()[..], &[state_code(state)], &encode_u48(rev), &at].concat()
+}
+
+pub(super) fn decode_change(entry: Value) -> Result<JournalEntry> {
     let entry: [u8; journal_entry::LEN] =
         replies::into_bytes(entry)?.try_into().map_err(|_| corrupt("a journal entry"))?;
     let entry = HeaderReader(&entry);

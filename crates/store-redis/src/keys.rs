@@ -226,11 +226,11 @@ impl KeyNames {
     }
 
     /// Returns the key of an id, in the id's shard.
-    fn key_with_id(&self, kind: &[u8], id: &Key) -> Vec<u8> {
+    pub(super) fn key_with_id(&self, kind: &[u8], id: &Key) -> Vec<u8> {
         [self.shard_prefixes[usize::from(self.shard_of(id))].as_bytes(), kind, id.as_bytes()].concat()
     }
 
-    fn key_in_shard(&self, shard: u16, name: &[u8]) -> Vec<u8> {
+    pub(super) fn key_in_shard(&self, shard: u16, name: &[u8]) -> Vec<u8> {
         [self.shard_prefixes[usize::from(shard)].as_bytes(), name].concat()
     }
 }

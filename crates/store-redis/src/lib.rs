@@ -16,6 +16,7 @@ mod claim;
 pub mod client;
 pub mod codec;
 mod collapse;
+pub mod copy;
 mod dead_tokens;
 mod deliveries;
 mod digests;

@@ -15,7 +15,7 @@ use crate::store::{RedisStore, decimal_arg};
 /// Maximum number of messages deleted by one script call.
 const CLEAR_BATCH_SIZE: u64 = 128;
 
-fn encode_owner(tenant: &str, environment: &str) -> Vec<u8> {
+pub(super) fn encode_owner(tenant: &str, environment: &str) -> Vec<u8> {
     format!("{}:{tenant}:{environment}", tenant.len()).into_bytes()
 }
 

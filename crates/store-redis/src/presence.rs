@@ -108,6 +108,19 @@ impl RedisStore {
         self.report_presence("", PresenceAction::ListOnly).await
     }
 
+    /// Whether a node with any role has sent a heartbeat in the last few seconds.
+    ///
+    /// # Errors
+    /// [`belfry_core::ports::StoreError`]
+    pub async fn has_nodes(&self) -> Result<bool> {
+        // Listing the workers also deletes the clock reports of nodes that have stopped.
+        let workers = self.list_nodes().await?;
+        let script = &self.scripts.key_exists;
+        let keys = vec![self.key_names.installation("clocks")];
+        let call = ScriptCall { script, keys, args: Vec::new(), wait_for: WaitFor::Executed, generation: None };
+        Ok(!workers.is_empty() || replies::parse_i64(&self.client.run(call).await?)? == 1)
+    }
+
     /// Hands this node's preferred shards to the workers that are not outdated, if there are any. Otherwise this node
     /// would always be first to claim the deliveries that it cannot send.
     pub(super) fn mark_outdated(&self) {

@@ -29,11 +29,11 @@ use crate::tokens::{DeviceLocation, Registration, recipient_digest};
 /// Maximum number of attempts to update a device that is being modified concurrently.
 const MAX_CAS_ATTEMPTS: usize = 16;
 
-const PROFILE_FIELD: &[u8] = b"p";
+pub(super) const PROFILE_FIELD: &[u8] = b"p";
 const DEVICE_FIELD_PREFIX: &str = "d:";
 
 /// A device as stored in its hash field.
-struct StampedDevice {
+pub(super) struct StampedDevice {
     /// Unique id of the device's latest registration. Deletes compare it to detect a newer registration.
     stamp: String,
     device: Device,
@@ -48,7 +48,7 @@ impl StampedDevice {
         Ok(Self { stamp: stamp.to_owned(), device, encoded })
     }
 
-    fn encode(stamp: &str, device: &Device) -> Result<Vec<u8>> {
+    pub(super) fn encode(stamp: &str, device: &Device) -> Result<Vec<u8>> {
         let mut encoded = format!("{stamp} ").into_bytes();
         serde_json::to_writer(&mut encoded, device)
             .map_err(|_| StoreError::Corrupt("cannot serialize a device".into()))?;
@@ -57,7 +57,7 @@ impl StampedDevice {
 }
 
 /// Builds a recipient's entry in the owner's index: the recipient's digest followed by its name.
-fn index_member(owner: &Owner, recipient: &str) -> Vec<u8> {
+pub(super) fn index_member(owner: &Owner, recipient: &str) -> Vec<u8> {
     [recipient_digest(owner, recipient).as_slice(), recipient.as_bytes()].concat()
 }
 
@@ -136,8 +136,17 @@ impl RecipientStore for RedisStore {
     async fn list_recipients(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<RecipientPage> {
         let owner_hash = hash_owner(owner);
         let limit = usize::from(limit.clamp(1, MAX_RECIPIENT_PAGE_SIZE));
-        let (first_shard, mut after) =
-            after.and_then(parse_shard_cursor).map_or((0, None), |(shard, member)| (shard, Some(member)));
+        // An erasure saves its cursor, which must start over after a copy to another shard count. No name has a zero
+        // byte, so this suffix does not change where the next page starts. Cursors from before 0.3 lack it.
+        let [high, low] = self.key_names.shard_count().to_be_bytes();
+        let suffix = [0, high, low];
+        let is_valid = |(_, member): &(u16, Vec<u8>)| {
+            member.get(NAME_DIGEST_LEN..).is_some_and(|name| name.ends_with(&suffix) || !name.contains(&0))
+        };
+        let (first_shard, mut after) = after
+            .and_then(parse_shard_cursor)
+            .filter(is_valid)
+            .map_or((0, None), |(shard, member)| (shard, Some(member)));
         let mut page = RecipientPage::default();
         for shard in first_shard..self.key_names.shard_count() {
             let remaining_count = limit - page.recipients.len();
@@ -151,7 +160,8 @@ impl RecipientStore for RedisStore {
                 )
                 .await?;
             if scanned_count >= remaining_count || page.recipients.len() >= limit {
-                page.next_cursor = Some(format!("{shard}.{}", belfry_domain::hex(&last_member)));
+                page.next_cursor =
+                    Some(format!("{shard}.{}", belfry_domain::hex(&[&last_member[..], &suffix].concat())));
                 return Ok(page);
             }
         }

@@ -1,7 +1,8 @@
 //! Search: scans one index in every shard, newest first, and applies the other filters along the way. One call examines
 //! a roughly bounded number of records.
 //!
-//! A global position combines a position within a shard (high bits) with the shard number (low byte).
+//! A global position combines a position within a shard (high bits) with the shard number (low byte). A record that
+//! was accepted in another store keeps its global position, so its low byte can be any number.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ const SCAN_CHUNK_SIZE: usize = 100;
 /// The state of the index scan in one shard.
 struct ShardScan {
     shard: u16,
-    /// Entries fetched but not yet consumed, newest last.
+    /// Entries fetched but not yet consumed, with their global positions, newest last.
     buffered: Vec<(u64, Key)>,
     /// Position to resume from once the buffer is empty; `None` if the shard has no more entries.
     resume_position: Option<u64>,
@@ -30,8 +31,8 @@ struct ShardScan {
 impl ShardScan {
     /// Returns the global position of the next buffered entry, or else the position that the scan has reached.
     fn next_position(&self) -> Option<u64> {
-        let position = self.buffered.last().map(|(position, _)| *position).or(self.resume_position)?;
-        Some(global_position(position, self.shard))
+        let reached = self.resume_position.map(|position| global_position(position, 0));
+        self.buffered.last().map(|(position, _)| *position).or(reached)
     }
 }
 
@@ -54,7 +55,7 @@ impl RedisStore {
             .map(|shard| ShardScan {
                 shard,
                 buffered: Vec::new(),
-                resume_position: shard_resume_position(query.after, shard),
+                resume_position: Some(first_resume_position(query.after)),
             })
             .collect();
         let mut page = PositionedPage::default();
@@ -63,6 +64,9 @@ impl RedisStore {
         while scanned_count < MAX_SCANNED_RECORDS {
             let chunk_size = if scanned_count < limit { limit } else { SCAN_CHUNK_SIZE };
             self.refill_scans(&mut scans, kind, hash, chunk_size).await?;
+            for scan in &mut scans {
+                scan.buffered.retain(|(position, _)| query.after.is_none_or(|after| *position < after));
+            }
             let chunk = take_newest(&mut scans, chunk_size);
             if chunk.is_empty() {
                 if scans.iter().all(|scan| scan.resume_position.is_none()) {
@@ -112,11 +116,16 @@ impl RedisStore {
                 Some(redis::Value::Int(position)) => u64::try_from(position).ok(),
                 _ => None,
             };
-            for entry in entries.into_iter().rev() {
-                let [id, position] = replies::into_array(entry)?;
+            for entry in entries {
+                let mut values = replies::into_list(entry)?;
+                let low_byte = parse_low_byte(values.get(2).cloned(), scan.shard)?;
+                values.truncate(2);
+                let [id, position] = replies::into_array(redis::Value::Array(values))?;
                 let position = u64::try_from(replies::parse_i64(&position)?).map_err(|_| corrupt("a position"))?;
-                scan.buffered.push((position, codec::decode_key(&replies::into_bytes(id)?)?));
+                scan.buffered
+                    .push((global_position(position, low_byte), codec::decode_key(&replies::into_bytes(id)?)?));
             }
+            scan.buffered.sort_unstable();
             Ok(())
         });
         futures::future::try_join_all(calls).await.map(drop)
@@ -177,31 +186,29 @@ fn choose_index(query: &SearchQuery) -> (IndexKind, u64) {
     }
 }
 
-pub(super) const fn global_position(shard_position: u64, shard: u16) -> u64 {
-    shard_position << 8 | shard as u64
+pub(super) const fn global_position(shard_position: u64, low_byte: u16) -> u64 {
+    shard_position << 8 | low_byte as u64
 }
 
 pub(super) const fn shard_position(global_position: u64) -> u64 {
     global_position >> 8
 }
 
-/// Converts the global cursor `after` to the position from which one shard resumes.
-fn shard_resume_position(after: Option<u64>, shard: u16) -> Option<u64> {
+/// Parses the result of `position_low_byte` in `lua/record.lua`.
+pub(super) fn parse_low_byte(reply: Option<redis::Value>, shard: u16) -> Result<u16> {
+    reply.map_or(Ok(shard), |reply| Ok(u16::try_from(replies::parse_i64(&reply)?).unwrap_or(shard)))
+}
+
+/// Returns the lowest position within a shard that is above every entry after the global cursor.
+fn first_resume_position(after: Option<u64>) -> u64 {
     const MAX_POSITION: u64 = (1 << 53) - 1;
-    let Some(after) = after else { return Some(MAX_POSITION) };
-    let (cursor_position, cursor_shard) = (after >> 8, after & 0xff);
-    // Exclude the entry at the cursor, which was already returned. A lower-numbered shard's entry at the same position
-    // sorts after the cursor, so include it.
-    Some((cursor_position + u64::from(u64::from(shard) < cursor_shard)).min(MAX_POSITION))
+    after.map_or(MAX_POSITION, |after| after.div_ceil(1 << 8).min(MAX_POSITION))
 }
 
 /// Takes up to `limit` of the newest entries across all shards. To preserve the order, stops early when a shard with an
 /// empty buffer may still have an entry newer than every buffered entry.
 fn take_newest(scans: &mut [ShardScan], limit: usize) -> Vec<(u64, Key)> {
-    let take_next = || {
-        let scan = scans.iter_mut().max_by_key(|scan| scan.next_position())?;
-        let (position, id) = scan.buffered.pop()?;
-        Some((global_position(position, scan.shard), id))
-    };
+    let take_next =
+        || scans.iter_mut().max_by_key(|scan| (scan.next_position(), !scan.buffered.is_empty()))?.buffered.pop();
     std::iter::from_fn(take_next).take(limit).collect()
 }

@@ -189,7 +189,7 @@ impl RedisStore {
         Ok(entries)
     }
 
-    fn suppression_keys(&self, owner: &Owner, id: SuppressionId) -> Vec<Vec<u8>> {
+    pub(super) fn suppression_keys(&self, owner: &Owner, id: SuppressionId) -> Vec<Vec<u8>> {
         let owner_digest = hash_owner(owner);
         let list_key = self.key_names.suppressions(self.key_names.shard_of(&id.address_key), &owner_digest);
         vec![self.key_names.address_suppressions(&id.address_key), list_key]

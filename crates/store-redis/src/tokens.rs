@@ -32,7 +32,7 @@ impl DeviceLocation {
         format!("d:{}", self.device_id).into_bytes()
     }
 
-    fn encode(&self) -> Vec<u8> {
+    pub(super) fn encode(&self) -> Vec<u8> {
         format!("{}:{}", belfry_domain::hex(&self.recipient_digest), self.device_id).into_bytes()
     }
 

@@ -160,7 +160,7 @@ impl RedisStore {
     }
 
     /// Returns the shard of a recipient's subscriptions and mutes, which also holds the recipient's profile.
-    fn subscription_shard(&self, owner: &Owner, recipient: &str) -> u16 {
+    pub(super) fn subscription_shard(&self, owner: &Owner, recipient: &str) -> u16 {
         self.key_names.shard_of_digest(&recipient_digest(owner, recipient))
     }
 

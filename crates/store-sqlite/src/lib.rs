@@ -10,6 +10,7 @@ mod broadcasts;
 mod caps;
 mod change_log;
 mod claim;
+mod copy;
 mod database;
 mod digests;
 mod documents;

@@ -262,7 +262,7 @@ fn query_deliveries(conn: &Connection, sql: &str, params: impl rusqlite::Params)
     Ok(deliveries)
 }
 
-fn active_claim_from_row(row: &Row<'_>, now: UnixMs) -> rusqlite::Result<ActiveClaim> {
+pub(super) fn active_claim_from_row(row: &Row<'_>, now: UnixMs) -> rusqlite::Result<ActiveClaim> {
     let lease_until = rows::timestamp(row.get(4)?);
     let lease_ms: i64 = row.get(5)?;
     Ok(ActiveClaim {

@@ -88,6 +88,8 @@ statements! {
             THEN lease_until + 1 ELSE ?4 + lease_ms END
         WHERE id = ?1 AND fence = ?2 AND nonce = ?3";
     HELD = "SELECT id, fence, nonce, worker, lease_until, lease_ms, alone FROM claims ORDER BY lease_until LIMIT ?1";
+    DELIVERY_CLAIM = "SELECT id, fence, nonce, worker, lease_until, lease_ms, alone FROM claims WHERE id = ?1";
+    DELIVERY_FENCE = "SELECT fence FROM deliveries WHERE id = ?1";
     END_CLAIM = "DELETE FROM claims WHERE id = ?1";
 
     // Write.

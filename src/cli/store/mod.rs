@@ -1,5 +1,6 @@
 //! The `store` commands.
 
+mod copy;
 pub(super) mod key_usage;
 
 use belfry_admin::reencryption::Options;
@@ -20,6 +21,10 @@ const MAX_PASSES: usize = 3;
 
 #[derive(Subcommand)]
 pub enum StoreCommand {
+    /// Copy everything from SQLite or Redis to an empty Redis, or move workflow runs and inboxes to Postgres
+    ///
+    /// Stop every node first. After an interruption, run it again: it resumes.
+    Copy(copy::CopyArgs),
     /// Encrypt every record with the first key in encryption.keys_file; exit code 3 if some still need another key
     ///
     /// Nodes can keep running. After an interruption, run it again: finished records are skipped.
@@ -45,7 +50,13 @@ pub struct ReencryptArgs {
 }
 
 pub async fn run(context: &CommandContext, command: &StoreCommand) -> anyhow::Result<Exit> {
-    let StoreCommand::Reencrypt(args) = command;
+    match command {
+        StoreCommand::Copy(args) => copy::run(context, args).await,
+        StoreCommand::Reencrypt(args) => run_reencrypt(context, args).await,
+    }
+}
+
+async fn run_reencrypt(context: &CommandContext, args: &ReencryptArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     let options = Options {
         dry_run: args.dry_run,

@@ -9,6 +9,7 @@ pub mod caps;
 pub mod changes;
 pub mod claim_at_accept;
 pub mod clock;
+pub mod copy;
 pub mod deliveries;
 pub mod digests;
 pub mod documents;

@@ -5,6 +5,7 @@ pub(crate) mod api_keys;
 pub(crate) mod broadcasts;
 mod caps;
 mod change_log;
+mod copy;
 mod deliveries;
 mod digests;
 mod documents;

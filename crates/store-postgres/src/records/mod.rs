@@ -3,6 +3,7 @@
 
 mod batcher;
 mod commit;
+mod copy;
 mod queues;
 mod raw;
 mod reads;

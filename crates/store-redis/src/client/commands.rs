@@ -76,11 +76,13 @@ const OTHER_COMMANDS: &[&str] = &[
     "EVAL",
     "EVALSHA",
     "INFO",
+    "PTTL",
     "ROLE",
     "SCAN",
     "SELECT",
     "SENTINEL",
     "SENTINEL|MASTER",
+    "TYPE",
     "WAIT",
     "WAITAOF",
 ];
@@ -188,7 +190,11 @@ mod tests {
             for call in calls {
                 let command = call.split('\'').next().unwrap();
                 let is_required = REQUIRED_COMMANDS.iter().any(|(name, _)| *name == command);
-                assert!(is_required || ["INFO", "SCAN"].contains(&command), "{} calls {command}", script.name);
+                assert!(
+                    is_required || ["INFO", "PTTL", "SCAN", "TYPE"].contains(&command),
+                    "{} calls {command}",
+                    script.name
+                );
             }
         }
     }

@@ -18,7 +18,8 @@ pub const INDEX_TERM_LEN: usize = index_entry::HASH.end();
 pub const STATE_HASH_MULTIPLIER: u64 = 2_654_435_761;
 /// Format tag (first byte) of stored inputs that have attachments. A count and that many attachment digests follow it.
 pub const TAG_ATTACHMENTS: u8 = 2;
-/// The ordinal (sequence number within a shard) of every record that was restored from the history store.
+/// The ordinal (sequence number within a shard) of every record that was restored from the history store, or
+/// copied from another store.
 pub const RESTORED_ORDINAL: u64 = (1 << 40) - 1;
 
 /// The delivery is isolated: it must be claimed in a batch of its own. Scripts rely on this being the lowest bit.

@@ -39,6 +39,13 @@ local function index_entry(pos, ordinal, entry, nid)
   indexed[key] = (indexed[key] or '') .. entry .. pos .. nid
 end
 
+-- A global position is the position and a low byte, which is normally the shard's number. A restored record may have
+-- been accepted in another store, so its first term is '#' and its own low byte. Returns that byte, or -1.
+local function position_low_byte(nid)
+  local term = call('GETRANGE', root .. 'i' .. nid, 0, 1)
+  return sub(term, 1, 1) == '#' and byte(term, 2) or -1
+end
+
 -- Indexes the rare states that people search for. `raw`: a notification's value.
 local function index_state(raw, state, nid)
   if state < ${state.parked} or state > ${state.bounced} then return end

@@ -1,6 +1,7 @@
 -- Searches the index for one term, newest first. Scans a bounded number of index keys.
 -- ARGV[6]: the term; ARGV[7]: only before this position; ARGV[8]: limit.
--- Returns ids with positions, and the position to continue from (nil at the end).
+-- Returns ids with positions (restored ones also with their low byte), and the position to continue from (nil at the
+-- end). Records that differ only in the low byte are returned together, even beyond the limit.
 local entry, before, limit = ARGV[6], tonumber(ARGV[7]), tonumber(ARGV[8])
 local kind = sub(entry, ${index_entry.KIND.range})
 local MAX_INDEX_KEYS = 1024
@@ -66,17 +67,22 @@ local function add_restored(resume)
     '(' .. entry .. pack(${index_entry.POSITION.format}, before),
     '[' .. entry .. pack(${index_entry.POSITION.format}, resume or 0), 'LIMIT', 0, limit + 1)
   if #members == 0 then return resume end
+  local last = members[#members]
+  local last_position = sub(last, 1, ${index_entry.POSITION.last})
+  for _, member in ipairs(call('ZREVRANGEBYLEX', root .. 'restored', '(' .. last, '[' .. last_position)) do
+    members[#members + 1] = member
+  end
   -- The entry from before the record moved may still be in its epoch.
   local is_found = {}
   for _, one in ipairs(found) do is_found[one[1] .. int(one[2])] = true end
   for _, member in ipairs(members) do
     local nid = sub(member, ${index_entry.NOTIFICATION.range})
     local pos = unpack_struct(${index_entry.POSITION.format}, member, ${index_entry.POSITION})
-    if not is_found[nid .. int(pos)] then found[#found + 1] = { nid, pos } end
+    if not is_found[nid .. int(pos)] then found[#found + 1] = { nid, pos, position_low_byte(nid) } end
   end
   table.sort(found, function(one, other) return one[2] > other[2] end)
   if #found <= limit then return resume end
-  for i = #found, limit + 1, -1 do found[i] = nil end
+  while found[#found][2] < found[limit][2] do found[#found] = nil end
   return found[limit][2]
 end
 

@@ -4,8 +4,8 @@
 -- list, among the held records and among the deliveries that wait for a receipt.
 -- ARGV[6]: now. ARGV[7]: take records that last changed by this time. ARGV[8]: the end of the lease.
 -- ARGV[9], ARGV[10]: the maximum number of records and of bytes.
--- Returns 1 if there may be more to do; one flat list with each record's value, duplicate lines and delivery values;
--- and one flat list with each attachment's digest and content.
+-- Returns 1 if there may be more to do; one flat list with each record's value, duplicate lines, low position byte and
+-- delivery values; and one flat list with each attachment's digest and content.
 local now, changed_by, lease_until = tonumber(ARGV[6]), tonumber(ARGV[7]), ARGV[8]
 local remaining, bytes = tonumber(ARGV[9]), tonumber(ARGV[10])
 local HEARTBEAT_MS, RESCAN_MS, SCAN_CHUNK, MAX_KEPT, DRAINED_MS = 60000, 3600000, 512, 1024, 5000
@@ -37,15 +37,15 @@ local function take(nid)
   if not raw or #raw < ${notification.LEN} then return end
   local deliveries, duplicates = unpack_struct(${notification.DELIVERY_COUNT-DUPLICATES.format}, raw,
     ${notification.DELIVERY_COUNT})
-  local item, size = { raw, '' }, #raw
+  local item, size = { raw, '', ordinal_of(raw) == ${RESTORED_ORDINAL} and position_low_byte(nid) or -1 }, #raw
   for nth = 1, deliveries do
     local one = call('GET', root .. 'd' .. delivery_id(raw, nth))
     if not one or #one < ${delivery.LEN} or byte(one, ${delivery.STATE}) <= ${state.sending} then return end
-    item[nth + 2], size = one, size + #one
+    item[nth + 3], size = one, size + #one
   end
   if duplicates > 0 then item[2] = call('LRANGE', root .. 'r' .. nid, 0, -1) end
   local at, taken_at = #records, #taken
-  for i = 1, deliveries + 2 do records[at + i] = item[i] end
+  for i = 1, deliveries + 3 do records[at + i] = item[i] end
   taken[taken_at + 1], taken[taken_at + 2] = lease_until, nid
   remaining, bytes = remaining - 1, bytes - size
   add_attachments(raw)

@@ -136,6 +136,10 @@ impl ReadQueries<'_> {
         if self.finished_revision(seq)?.is_none() {
             return Ok(None);
         }
+        self.load_whole_record(seq)
+    }
+
+    pub(crate) fn load_whole_record(&self, seq: i64) -> Result<Option<WholeRecord>> {
         let Some(record) = self.load_record(seq)? else { return Ok(None) };
         let id = record.notification.id;
         let content = match self.inputs(id)? {

@@ -1,0 +1,157 @@
+//! A live store that this process has to itself.
+
+use std::sync::Arc;
+
+use anyhow::bail;
+use belfry_admin::heartbeat::running_nodes;
+use belfry_core::observe::NoopTelemetry;
+use belfry_core::observe::store_health::NoopHealthListener;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::api_keys::MAX_KEY_PAGE_SIZE;
+use belfry_core::ports::clock::Clock as _;
+use belfry_core::ports::copy::Export;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::system::SystemClock;
+use belfry_store_redis::PrepareError;
+use belfry_store_redis::copy::{CopyLock, LockAttempt, RedisCopy};
+use belfry_store_sqlite::OpenError;
+use tokio::task::JoinSet;
+
+use super::InUseError;
+use crate::app::components::{generate_secret, open_vault};
+use crate::app::stores::{StoreBackend, redis_location};
+use crate::app::{StoreNotInitializedError, StoreOptions, Stores, keys};
+use crate::config::{Config, StoreKind};
+
+pub(super) struct Endpoint {
+    pub stores: Stores,
+    pub location: String,
+    /// SQLite has its file lock instead.
+    lock: Option<Arc<CopyLock>>,
+    renewal: JoinSet<()>,
+}
+
+pub(super) enum Opened {
+    Locked(Box<Endpoint>),
+    /// This run has opened the same store through another configuration.
+    AlreadyOpen,
+    Missing,
+}
+
+pub(super) fn location(config: &Config) -> String {
+    match config.store.kind {
+        StoreKind::Sqlite => config.store.sqlite.path.display().to_string(),
+        StoreKind::Redis => format!("{} (prefix {})", redis_location(&config.store.redis), config.store.redis.prefix),
+    }
+}
+
+impl Endpoint {
+    pub async fn open(config: &Config, run_id: u64, initialize: bool) -> anyhow::Result<Opened> {
+        if config.store.kind == StoreKind::Sqlite && !config.store.sqlite.path.exists() {
+            return Ok(Opened::Missing);
+        }
+        let location = location(config);
+        let health_listener = Arc::new(NoopHealthListener);
+        let options =
+            StoreOptions { clock: Arc::new(SystemClock), health_listener, wait_for_servers: false, initialize };
+        let stores = match Stores::open(config, false, options).await {
+            Err(error) if error.is::<StoreNotInitializedError>() => return Ok(Opened::Missing),
+            Err(error) if matches!(error.downcast_ref(), Some(OpenError::InUse(_))) => {
+                bail!(InUseError(format!("a node or another copy is using {location}; stop it first")))
+            }
+            Err(error) if matches!(error.downcast_ref(), Some(PrepareError::ShardCountMismatch { .. })) => {
+                bail!("{error}. Another shard count needs another server or store.redis.prefix")
+            }
+            stores => stores?,
+        };
+        let mut endpoint = Self { stores, location, lock: None, renewal: JoinSet::new() };
+        if let StoreBackend::Redis(store) = &endpoint.stores.backend {
+            let lock = match CopyLock::acquire(store.clone(), run_id).await? {
+                LockAttempt::Acquired(lock) => Arc::new(lock),
+                LockAttempt::AlreadyOwned => return Ok(Opened::AlreadyOpen),
+                LockAttempt::Busy => bail!(InUseError(format!("another copy is using {}", endpoint.location))),
+            };
+            endpoint.lock = Some(lock.clone());
+            endpoint.renewal.spawn(async move {
+                loop {
+                    tokio::time::sleep(CopyLock::RENEWAL_INTERVAL).await;
+                    // Every write checks the lock itself.
+                    lock.renew().await.ok();
+                }
+            });
+        }
+        Ok(Opened::Locked(Box::new(endpoint)))
+    }
+
+    pub async fn ensure_locked(&self) -> Result<(), StoreError> {
+        let Some(lock) = &self.lock else { return Ok(()) };
+        lock.renew().await
+    }
+
+    pub async fn ensure_no_nodes(&self, config: &Config) -> anyhow::Result<()> {
+        let StoreBackend::Redis(store) = &self.stores.backend else { return Ok(()) };
+        let vault = open_vault(config, &self.stores).await?;
+        // A node that is starting shows only in the first, and one that is shutting down only in the second.
+        if store.has_nodes().await? || !running_nodes(&vault, SystemClock.now()).await?.is_empty() {
+            let location = &self.location;
+            bail!(InUseError(format!(
+                "a node is using {location}; stop every node. If one was killed, try again in a minute"
+            )));
+        }
+        Ok(())
+    }
+
+    pub async fn secret(&self) -> Result<[u8; 32], StoreError> {
+        self.stores.installation.get_or_init_secret(generate_secret()).await
+    }
+
+    /// Gives this store the source's secret unless it has one, and returns whether they are now the same.
+    pub async fn shares_secret_with(&self, source: &Self) -> Result<bool, StoreError> {
+        let secret = source.secret().await?;
+        Ok(self.stores.installation.get_or_init_secret(secret).await? == secret)
+    }
+
+    pub async fn with_history(&self, config: &Config) -> anyhow::Result<Stores> {
+        self.stores.clone().with_history(config, false, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await
+    }
+
+    /// Returns the owners of all API keys, including revoked ones and the bootstrap key.
+    pub async fn owners(&self) -> Result<Vec<Owner>, StoreError> {
+        let mut owners = Vec::new();
+        loop {
+            let page = self.stores.api_keys.list_owner_page(owners.last(), MAX_KEY_PAGE_SIZE).await?;
+            if page.is_empty() {
+                owners.push(Owner { tenant: keys::TENANT.into(), environment: keys::ENVIRONMENT.into() });
+                return Ok(owners);
+            }
+            owners.extend(page);
+        }
+    }
+
+    pub fn redis(&self, owners: &[Owner]) -> anyhow::Result<RedisCopy> {
+        let StoreBackend::Redis(store) = &self.stores.backend else { bail!("{} is not Redis", self.location) };
+        Ok(RedisCopy::new(store.clone(), owners))
+    }
+
+    pub async fn exporter(&self) -> anyhow::Result<Arc<dyn Export>> {
+        Ok(match &self.stores.backend {
+            StoreBackend::Sqlite(store) => store.clone(),
+            _ => Arc::new(self.redis(&self.owners().await?)?),
+        })
+    }
+
+    pub async fn delete_record_store(&self) -> anyhow::Result<()> {
+        match &self.stores.backend {
+            StoreBackend::Sqlite(store) => Ok(store.delete_record_store().await?),
+            _ => Ok(self.redis(&[])?.delete_record_store().await?),
+        }
+    }
+
+    pub async fn close(mut self) {
+        self.renewal.shutdown().await;
+        if let Some(lock) = &self.lock {
+            lock.release().await;
+        }
+        self.stores.close().await;
+    }
+}

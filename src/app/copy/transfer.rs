@@ -1,0 +1,188 @@
+//! Moves the items, and compares their numbers.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use anyhow::ensure;
+use async_trait::async_trait;
+use belfry_core::crypto::vault::Vault;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::copy::{Export, Import, Item, Section};
+use belfry_core::ports::markers::Marker;
+use belfry_history::RecordHasher;
+use belfry_service::accept::canonical::Secret;
+use belfry_store_postgres::PostgresRecords;
+use belfry_store_redis::copy::RedisCopy;
+use belfry_workflows::runs::trigger_counter_shares;
+
+use super::state::CopyState;
+use super::{Counts, Event, Observer, Phase, Run};
+use crate::app::components::open_vault;
+use crate::app::history::record_hasher;
+
+const ALL_SECTIONS: &[Section] = &[Section::Live, Section::Records, Section::Counters];
+const RECORD_SECTIONS: &[Section] = &[Section::Records, Section::Counters];
+
+/// Counts items and reports the progress.
+struct Tally<'a> {
+    observer: Observer<'a>,
+    phase: Phase,
+    total: Option<usize>,
+    counts: Mutex<Counts>,
+}
+
+impl<'a> Tally<'a> {
+    fn new(run: &Run<'a>, phase: Phase, total: Option<usize>) -> Self {
+        Self { observer: run.observer, phase, total, counts: Mutex::default() }
+    }
+
+    fn add(&self, items: &[Item]) -> Result<(), StoreError> {
+        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        items.iter().filter_map(Item::kind).for_each(|kind| *counts.entry(kind).or_default() += 1);
+        (self.observer)(Event::Progress { phase: self.phase, done: counts.values().sum(), total: self.total })
+    }
+
+    async fn read(self, store: &dyn Export, sections: &[Section]) -> Result<Self, StoreError> {
+        for (section, part) in parts(store, sections) {
+            store.export(section, part, &self).await?;
+        }
+        Ok(self)
+    }
+
+    fn into_counts(self) -> Counts {
+        self.counts.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[async_trait]
+impl Import for Tally<'_> {
+    async fn import(&self, items: Vec<Item>) -> Result<(), StoreError> {
+        self.add(&items)
+    }
+}
+
+fn parts(store: &dyn Export, sections: &[Section]) -> Vec<(Section, usize)> {
+    sections.iter().flat_map(|section| (0..store.part_count(*section)).map(|part| (*section, part))).collect()
+}
+
+impl Run<'_> {
+    const fn sections(&self) -> &'static [Section] {
+        if self.is_in_place { RECORD_SECTIONS } else { ALL_SECTIONS }
+    }
+
+    pub(super) async fn count_source(&self) -> anyhow::Result<usize> {
+        let tally =
+            Tally::new(self, Phase::Checking, None).read(&*self.source.exporter().await?, self.sections()).await?;
+        Ok(tally.into_counts().values().sum())
+    }
+
+    pub(super) async fn count_records(&self, database: &PostgresRecords) -> Result<usize, StoreError> {
+        Ok(Tally::new(self, Phase::Checking, None).read(database, RECORD_SECTIONS).await?.into_counts().values().sum())
+    }
+}
+
+pub(super) struct Transfer<'a> {
+    run: &'a Run<'a>,
+    source: Arc<dyn Export>,
+    redis: Option<RedisCopy>,
+    /// Takes the record store, if it moves.
+    database: Option<Arc<PostgresRecords>>,
+    vault: Arc<Vault>,
+    hash_record: RecordHasher,
+}
+
+impl<'a> Transfer<'a> {
+    pub async fn new(run: &'a Run<'a>, database: Option<Arc<PostgresRecords>>) -> anyhow::Result<Self> {
+        Ok(Self {
+            run,
+            source: run.source.exporter().await?,
+            redis: match &run.target {
+                Some(target) => Some(target.redis(&run.source.owners().await?)?),
+                None => None,
+            },
+            database,
+            vault: open_vault(run.to, &run.source.stores).await?,
+            hash_record: record_hasher(Secret::new(&run.source.secret().await?)),
+        })
+    }
+
+    pub async fn copy_remaining_parts(&self, state: &mut CopyState, total: Option<usize>) -> anyhow::Result<()> {
+        let tally = Tally::new(self.run, Phase::Copying, total);
+        for (section, part) in parts(&*self.source, self.run.sections()).into_iter().skip(state.parts_done) {
+            self.source.export(section, part, &Writer { transfer: self, section, tally: &tally }).await?;
+            state.parts_done += 1;
+            self.run.save_state(self.run.destination(), Marker::CopyInProgress, state).await?;
+        }
+        if let Some(redis) = &self.redis {
+            redis.finish_import().await?;
+        }
+        Ok(())
+    }
+
+    /// Returns what the target holds, if that is what the source holds. A target that `was_verified` may have gained
+    /// the document that pairs it with its database.
+    pub async fn verify(&self, was_verified: bool, total: Option<usize>) -> anyhow::Result<Counts> {
+        let mut tally = Tally::new(self.run, Phase::Verifying, total);
+        if let Some(redis) = &self.redis {
+            tally = tally.read(redis, ALL_SECTIONS).await?;
+        }
+        if let Some(database) = &self.database {
+            tally = tally.read(&**database, RECORD_SECTIONS).await?;
+        }
+        let found = tally.into_counts();
+        // The source is read last, so whatever has expired in the target has expired there too.
+        let expected = Tally::new(self.run, Phase::Checking, total).read(&*self.source, self.run.sections()).await?;
+        let expected = expected.into_counts();
+        for kind in expected.keys().chain(found.keys()) {
+            let in_source = expected.get(kind).unwrap_or(&0);
+            let in_target = found.get(kind).unwrap_or(&0);
+            ensure!(
+                in_target == in_source || in_target > in_source && (kind.expires() || was_verified),
+                "the source has {in_source} {}, but the target has {in_target}. Run the command again; if they still \
+                 differ, start over with --abandon",
+                serde_json::to_string(kind)?
+            );
+        }
+        Ok(found)
+    }
+
+    /// Adds what a store cannot export, because it takes the installation's keys.
+    fn complete(&self, item: &mut Item) {
+        match item {
+            Item::Notification(copied) => {
+                let hashes = (self.hash_record)(&copied.whole.record);
+                copied.recipient_hash = hashes.recipient_hash;
+                copied.collapse_groups = hashes.collapse_groups;
+            }
+            // Without its shares, an unreadable record still counts in the totals.
+            Item::Record { key, body, counters, .. } => {
+                *counters = trigger_counter_shares(&self.vault.open_record(*key, body).unwrap_or_default());
+            }
+            _ => {}
+        }
+    }
+}
+
+struct Writer<'a> {
+    transfer: &'a Transfer<'a>,
+    section: Section,
+    tally: &'a Tally<'a>,
+}
+
+#[async_trait]
+impl Import for Writer<'_> {
+    async fn import(&self, mut items: Vec<Item>) -> Result<(), StoreError> {
+        let Transfer { run, redis, database, .. } = self.transfer;
+        if items.is_empty() {
+            return Ok(());
+        }
+        self.tally.add(&items)?;
+        run.destination().ensure_locked().await?;
+        if let Some(database) = database.as_ref().filter(|_| self.section != Section::Live) {
+            database.import(items).await?;
+        } else if let Some(redis) = redis {
+            items.iter_mut().for_each(|item| self.transfer.complete(item));
+            redis.import(items).await?;
+        }
+        Ok(())
+    }
+}

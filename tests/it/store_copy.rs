@@ -1,0 +1,177 @@
+//! Interrupts `store copy` at every step. `tests/compat/procedures/copy.rs` checks the copies through the API.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use belfry::app::copy::{Counts, Event, InUseError, Phase, abandon, copy};
+use belfry::app::probe::open_store;
+use belfry::config::{Config, ConfigSources};
+use belfry_core::ports::StoreError;
+use belfry_test_support::postgres::PostgresServer;
+use belfry_test_support::redis::{shared, unique_prefix};
+use redis::Commands;
+use tempfile::TempDir;
+use tokio::sync::Notify;
+
+const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/fixtures/0.2.0");
+
+/// A SQLite store with every kind of record.
+struct Source(TempDir);
+
+impl Source {
+    fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let mut recorded = flate2::read::GzDecoder::new(File::open(format!("{FIXTURE}/sqlite/store.gz")).unwrap());
+        std::io::copy(&mut recorded, &mut File::create(folder.path().join("belfry.db")).unwrap()).unwrap();
+        Self(folder)
+    }
+
+    fn config(&self, settings: &str) -> Config {
+        let file = self.0.path().join("belfry.toml");
+        let database = self.0.path().join("belfry.db");
+        let keys = format!("encryption.keys_file = '{FIXTURE}/inputs/encryption-keys.txt'");
+        fs::write(&file, format!("store.sqlite.path = {database:?}\n{keys}\n{settings}")).unwrap();
+        Config::load(&ConfigSources { file: Some(file), env: BTreeMap::new() }).unwrap()
+    }
+}
+
+fn new_redis(shards: u16) -> String {
+    format!(
+        "store.kind = 'redis'\nstore.redis = {{ url = '{}', prefix = '{}', shards = {shards} }}\n",
+        shared(),
+        unique_prefix()
+    )
+}
+
+fn with_records(store: &str, postgres: &PostgresServer) -> String {
+    format!("{store}history = {{ url = '{}', records = true }}", postgres.url())
+}
+
+fn redis_keys(config: &Config, pattern: &str) -> Vec<Vec<u8>> {
+    redis::Client::open(shared()).unwrap().keys(format!("{}:{pattern}", config.store.redis.prefix)).unwrap()
+}
+
+fn counter_sum(config: &Config) -> i64 {
+    let mut redis = redis::Client::open(shared()).unwrap();
+    redis_keys(config, "*:wf:c*").iter().flat_map(|key| redis.hvals::<_, Vec<i64>>(key).unwrap()).sum()
+}
+
+async fn is_usable(config: &Config) -> bool {
+    let Ok(stores) = open_store(config).await else { return false };
+    stores.close().await;
+    true
+}
+
+/// Runs a copy up to the event after the first `count` that `is_step` selects. Returns the counts if it finishes first.
+async fn copy_until(from: &Config, to: &Config, count: usize, is_step: fn(Event) -> bool) -> Option<Counts> {
+    let seen = AtomicUsize::new(0);
+    let interruption = StoreError::Unavailable("interrupted".into());
+    let observer = |event| {
+        if is_step(event) && seen.fetch_add(1, Ordering::Relaxed) == count { Err(interruption.clone()) } else { Ok(()) }
+    };
+    let result = copy(from, to, &observer).await;
+    result
+        .map(|report| report.verified)
+        .map_err(|error| assert_eq!(error.downcast_ref(), Some(&interruption), "{error:#}"))
+        .ok()
+}
+
+fn is_verifying(event: Event) -> bool {
+    matches!(event, Event::Progress { phase: Phase::Verifying, .. })
+}
+
+/// Stops before every change of a marker, and before batches that the round's number selects.
+async fn copy_in_steps(from: &Config, to: &Config, part_count: usize) -> Counts {
+    // A run repeats the checkpoints before the first part and after the last, so it must get further each time.
+    let checkpoints = (0..3).chain(std::iter::repeat_n(1, part_count)).chain(1..9);
+    for (round, count) in checkpoints.enumerate() {
+        if let Some(counts) = copy_until(from, to, count, |event| event == Event::Checkpoint).await {
+            assert!(round > part_count && !is_usable(from).await && is_usable(to).await);
+            return counts;
+        }
+        if round >= 2 {
+            assert!(!is_usable(from).await && !is_usable(to).await, "round {round}");
+        }
+        if (2..part_count).contains(&round) {
+            let batches = AtomicUsize::new(round * 7 % 11);
+            let observer = |event| match event {
+                Event::Progress { .. } if batches.fetch_sub(1, Ordering::Relaxed) > 0 => Ok(()),
+                _ => Err(StoreError::Unavailable("interrupted".into())),
+            };
+            assert!(copy(from, to, &observer).await.unwrap_err().to_string().ends_with("interrupted"));
+        }
+    }
+    panic!("the copy makes no progress");
+}
+
+#[tokio::test]
+async fn every_step_can_be_interrupted_up_to_history() {
+    let undisturbed = Source::new();
+    let reference = undisturbed.config(&new_redis(1));
+    let expected = copy(&undisturbed.config(""), &reference, &|_| Ok(())).await.unwrap().verified;
+    assert!(counter_sum(&reference) > 0);
+
+    let source = Source::new();
+    let first = source.config(&new_redis(3));
+    assert_eq!(copy_in_steps(&source.config(""), &first, 27).await, expected);
+    let second_store = new_redis(2);
+    let second = source.config(&second_store);
+    assert_eq!(copy_in_steps(&first, &second, 11).await, expected);
+    assert_eq!(counter_sum(&second), counter_sum(&reference));
+
+    let postgres = PostgresServer::start();
+    copy_in_steps(&second, &source.config(&with_records(&second_store, &postgres)), 3).await;
+    assert_eq!(postgres.sql("SELECT sum(value) FROM belfry_counters").trim().parse(), Ok(counter_sum(&reference)));
+    assert!(redis_keys(&second, "*:wf:*").is_empty());
+}
+
+#[tokio::test]
+async fn a_target_that_lost_data_is_found_and_can_be_abandoned_with_its_history() {
+    let source = Source::new();
+    let postgres = PostgresServer::start();
+    let from = source.config("");
+    let to = source.config(&with_records(&new_redis(2), &postgres));
+    assert_eq!(copy_until(&from, &to, 0, is_verifying).await, None);
+    redis::Client::open(shared()).unwrap().del::<_, ()>(redis_keys(&to, "*:pref*")).unwrap();
+    let error = copy(&from, &to, &|_| Ok(())).await.unwrap_err().to_string();
+    assert!(error.contains("\"preferences\", but the target has 0"), "{error}");
+
+    assert_eq!(abandon(&from, &to, false).await.unwrap(), [""; 0]);
+    assert!(is_usable(&from).await && redis_keys(&to, "*").is_empty());
+    copy(&from, &to, &|_| Ok(())).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_copy_is_not_resumed_after_its_source_was_released() {
+    let source = Source::new();
+    let from = source.config("");
+    let to = source.config(&new_redis(2));
+    assert_eq!(copy_until(&from, &to, 0, is_verifying).await, None);
+    abandon(&from, &source.config(&new_redis(2)), false).await.unwrap();
+    assert!(copy(&from, &to, &|_| Ok(())).await.unwrap_err().to_string().contains("another unfinished copy"));
+}
+
+#[tokio::test]
+async fn a_second_copy_is_refused() {
+    let source = Source::new();
+    let from = source.config("");
+    let to = source.config(&new_redis(2));
+    let has_begun = Notify::new();
+    let observer = |event| {
+        if event == Event::Checkpoint {
+            has_begun.notify_one();
+        }
+        Ok(())
+    };
+    let mut first = Box::pin(copy(&from, &to, &observer));
+    tokio::select! {
+        biased;
+        () = has_begun.notified() => {}
+        result = &mut first => panic!("{result:?}"),
+    }
+    let other_source = Source::new();
+    for from in [&from, &other_source.config("")] {
+        assert!(copy(from, &to, &|_| Ok(())).await.unwrap_err().is::<InUseError>());
+    }
+}
