@@ -1,5 +1,5 @@
-//! Merges concurrent calls of one kind into one statement. Calls queue up only while the previous statement runs, so a
-//! lone call never waits, and no result comes from a statement that began before its call.
+//! Merges concurrent calls of one kind into one statement. Calls queue up while the previous statement runs. No call
+//! waits for a timer, and no result comes from a statement that began before its call.
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::records::MAX_RECORDS_PER_CALL;
@@ -7,6 +7,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
 use crate::error::{self, Error};
+
+const MAX_YIELDS: usize = 4;
 
 struct Call<I, O> {
     inputs: Vec<I>,
@@ -29,6 +31,7 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
         let mut task = JoinSet::new();
         task.spawn(async move {
             while let Some(first) = receiver.recv().await {
+                let_ready_tasks_join(&receiver).await;
                 let queued = std::iter::once(first).chain(std::iter::from_fn(|| receiver.try_recv().ok()));
                 run_batch(take_batch(queued), state.clone(), execute).await;
             }
@@ -45,6 +48,17 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
         // A failed send drops `reply`, which is handled below.
         drop(self.calls.send(Call { inputs, reply }).await);
         outputs.await.map_err(|_| StoreError::Unavailable("the store is closing".into()))?
+    }
+}
+
+/// Yields for as long as that adds calls, because a statement costs as much as about twenty writes in it.
+async fn let_ready_tasks_join<T>(queue: &mpsc::Receiver<T>) {
+    for _ in 0..MAX_YIELDS {
+        let call_count = queue.len();
+        tokio::task::yield_now().await;
+        if queue.len() == call_count {
+            break;
+        }
     }
 }
 

@@ -3,13 +3,18 @@
 use std::fs;
 use std::process::Command;
 
+use belfry::app::{StartOptions, start_with_callback};
+use belfry::config::{Config, ConfigSources};
 use belfry_domain::workflow::RunId;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
+use tokio::runtime::Runtime;
+use tokio::sync::oneshot;
 
 use super::failures::{back_up, start_pausable_proxy};
 use super::{Installation, TIMEOUT, email_to, id_of, record_exists};
 use crate::maintenance::run_cli_json;
+use crate::server::LiveServer;
 
 const TRIGGER_PATH: &str = "/v1/workflows/order/trigger";
 
@@ -23,11 +28,14 @@ fn trigger_body(recipient: &str) -> Value {
 
 impl Installation {
     fn with_records() -> Self {
-        let mut app = Self::start();
-        app.server.restart(&config(&app.postgres.url()));
-        app.publish_template("note", "Thanks");
-        app.add_recipient("ann");
-        app
+        Self::start().enable_records()
+    }
+
+    fn enable_records(mut self) -> Self {
+        self.server.restart(&config(&self.postgres.url()));
+        self.publish_template("note", "Thanks");
+        self.add_recipient("ann");
+        self
     }
 
     fn add_recipient(&self, name: &str) {
@@ -86,8 +94,36 @@ fn a_setting_that_disagrees_with_the_store_is_refused_unless_the_database_is_aba
 }
 
 #[test]
-fn key_rotation_export_and_erasure_reach_the_records() {
-    let mut app = Installation::with_records();
+fn a_store_without_records_takes_the_setting_once_its_other_nodes_have_stopped() {
+    let mut app = Installation::start();
+    app.enable_history("");
+    let env = [("BELFRY__HISTORY__RECORDS".to_owned(), "true".to_owned())].into();
+    let config = Config::load(&ConfigSources { file: Some(app.server.dir.path().join("belfry.toml")), env }).unwrap();
+    let runtime = app.server.runtime.handle().clone();
+    let (address_sender, address) = oneshot::channel();
+    let second_node = std::thread::spawn(move || {
+        let options = StartOptions {
+            port: Some(0),
+            sandbox_program: Some(env!("CARGO_BIN_EXE_belfry")),
+            ..StartOptions::default()
+        };
+        let start = start_with_callback(config, options, |address| address_sender.send(address).unwrap());
+        runtime.block_on(async { start.await.unwrap().stop().await });
+    });
+    let url = format!("http://{}/readyz?verbose", address.blocking_recv().unwrap());
+    wait_until("the second node waits", TIMEOUT, || {
+        reqwest::blocking::get(&url).ok()?.text().ok()?.contains("only while every node is stopped").then_some(())
+    });
+    app.server.stop();
+    second_node.join().unwrap();
+    app.assert_setting_is_refused("false");
+}
+
+#[test]
+fn key_rotation_export_and_erasure_reach_the_records_of_a_sqlite_store() {
+    let mut app = Installation::start();
+    app.server = LiveServer::start_persistent(Runtime::new().unwrap(), "", &[]);
+    let mut app = app.enable_records();
     let restart_with_keys = |app: &mut Installation, keys: &[&str]| {
         let lines: Vec<String> = keys.iter().map(|key| key.repeat(16)).collect();
         fs::write(app.server.dir.path().join("keys"), lines.join("\n")).unwrap();
