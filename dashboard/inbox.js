@@ -4,7 +4,7 @@
   "use strict";
   if (customElements.get("belfry-inbox")) return;
   const HOME = new URL(".", document.currentScript?.src ?? location.href);
-  // The server says something every 15 seconds; a connection that a sleeping laptop has lost says nothing.
+  // The server says something every 20 seconds; a connection that a sleeping laptop has lost says nothing.
   const SILENCE_MS = 45_000;
   const WORDS = {
     title: "Notifications",
@@ -80,6 +80,9 @@
 
   class Inbox extends HTMLElement {
     #messages = new Map();
+    // The unread messages beyond the loaded page.
+    #unlisted = 0;
+    #hasMore = false;
     #access;
     #life;
     #trouble;
@@ -87,7 +90,7 @@
     #list = make("ul");
     #note = make("p", { className: "note", role: "status" });
     #title = make("strong");
-    #all = make("button", { className: "all", onclick: () => this.#mark(this.#unread(), "read") });
+    #all = make("button", { className: "all", onclick: () => this.#markAll() });
     #panel = make("div", { className: "panel", part: "panel", popover: "auto", role: "dialog" },
       make("div", { className: "head" }, this.#title, this.#all), this.#note, this.#list);
     #bell = make("button", { className: "bell", part: "bell", popoverTargetElement: this.#panel }, icon(BELL), this.#count);
@@ -102,6 +105,7 @@
     connectedCallback() {
       // Put into a page again, it may be somebody else's.
       [this.#life, this.#access, this.#messages] = [new AbortController(), undefined, new Map()];
+      this.#unlisted = 0;
       this.#draw();
       this.#stayConnected(this.#life.signal);
     }
@@ -147,6 +151,8 @@
     async #load(signal) {
       const page = await (await this.#ask("?limit=200", { signal })).json();
       this.#messages = new Map(page.data.reverse().map((message) => [message.id, message]));
+      this.#unlisted = Math.max(0, page.unread - this.#unread().length);
+      this.#hasMore = page.has_more;
       this.#draw();
       return page.last_event_id;
     }
@@ -162,12 +168,18 @@
       try {
         heard();
         const stream = await this.#ask("/stream", { signal, headers: { "last-event-id": await this.#load(signal) } });
+        let isStale = false;
         for await (const { event, id, data } of events(stream.body, heard)) {
           const told = data && JSON.parse(data);
           if (event === "message") this.#messages.set(told.id, told);
+          if (event === "removed") this.#messages.delete(told.id);
+          // An event does not say where a message beyond the loaded page belongs.
+          if (event === "reset" || (this.#hasMore && ["message", "removed"].includes(event))) isStale = true;
           if (event !== "unread") continue;
-          // No event tells of what has expired, or was pushed out or deleted.
-          if (told.unread !== this.#unread().length || (id === "0" && this.#messages.size)) await this.#load(signal);
+          // An inbox in the format of version 0.2 has no events for removals.
+          isStale ||= told.unread !== this.#unread().length + this.#unlisted || (id === "0" && this.#messages.size > 0);
+          if (isStale) await this.#load(signal);
+          isStale = false;
           works();
           this.#trouble = undefined;
           this.#draw();
@@ -178,11 +190,17 @@
       }
     }
 
-    async #mark(messages, state) {
-      const body = JSON.stringify({ ids: messages.map(({ id }) => id), state });
+    #markAll() {
+      const isLarge = this.#hasMore || this.#messages.size > 200;
+      return this.#mark(this.#unread(), "read", isLarge ? [...this.#messages.keys()].at(-1) : undefined);
+    }
+
+    async #mark(messages, state, upTo) {
+      const body = JSON.stringify(upTo ? { up_to: upTo, state } : { ids: messages.map(({ id }) => id), state });
+      const [method, path] = upTo ? ["POST", "/mark-all"] : ["PUT", "/state"];
       try {
         // keepalive: the click may be on a link that leaves the page.
-        await this.#ask("/state", { method: "PUT", body, keepalive: true, headers: { "content-type": "application/json" } });
+        await this.#ask(path, { method, body, keepalive: true, headers: { "content-type": "application/json" } });
         for (const message of messages) message.state = state;
       } catch {
         this.#trouble = "failed";
@@ -229,7 +247,7 @@
     #draw() {
       const focused = this.shadowRoot.activeElement;
       const shown = [...this.#messages.values()].filter(({ state }) => state !== "archived").reverse();
-      const unread = this.#unread().length;
+      const unread = this.#unread().length + this.#unlisted;
       const note = this.#trouble ?? (shown.length ? undefined : "empty");
       this.#title.textContent = this.#panel.ariaLabel = this.#word("title");
       this.#bell.ariaLabel = `${this.#word("title")}, ${unread} ${this.#word("unread")}`;

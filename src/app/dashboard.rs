@@ -54,7 +54,8 @@ impl NodeServices for AppNodeServices {
 
     fn environments(&self) -> Vec<String> {
         let mut environment_names = vec![LIVE_ENVIRONMENT.to_owned(), TEST_ENVIRONMENT.to_owned()];
-        environment_names.extend(self.policy.borrow().environments.keys().cloned());
+        let is_custom = |name: &&String| ![LIVE_ENVIRONMENT, TEST_ENVIRONMENT].contains(&name.as_str());
+        environment_names.extend(self.policy.borrow().environments.keys().filter(is_custom).cloned());
         environment_names
     }
 

@@ -324,7 +324,9 @@ const fn describe_permission(permission: KeyPermission) -> &'static str {
 
 fn describe_destination(environment: &str, config: Option<&Config>) -> String {
     let allowlist = config.and_then(|config| config.environments.get(environment)).map(|settings| &settings.allow);
+    let has_inbox = config.is_some_and(|config| config.inbox_environments().contains(environment));
     match allowlist {
+        Some(None) if has_inbox => "Its inbox messages are delivered, and all others go to the outbox.".into(),
         _ if environment == TEST_ENVIRONMENT => "Its messages always go to the outbox.".into(),
         Some(None) => format!("Its messages go to the outbox; see [environments.{environment}]."),
         Some(Some(_)) => format!(

@@ -46,6 +46,8 @@ pub struct Installation {
     pub allow_loopback_receivers: bool,
     /// A build to run instead of the one under test.
     pub program: Option<String>,
+    /// Sets `store.keep_rollback`, unless `program` is set.
+    pub keep_rollback: bool,
     pub has_records_in_postgres: bool,
     /// Selects a second installation on the same Redis.
     pub other_shard_count: Option<u16>,
@@ -94,6 +96,7 @@ impl Installation {
             provider,
             allow_loopback_receivers: false,
             program: None,
+            keep_rollback: false,
             has_records_in_postgres: false,
             other_shard_count: None,
             redis_port: 0,
@@ -144,6 +147,9 @@ impl Installation {
             .as_ref()
             .map_or_else(|| belfry_command(directory), |program| isolated_command(program, directory));
         command.args(arguments.split_whitespace());
+        if self.keep_rollback && self.program.is_none() {
+            command.env("BELFRY__STORE__KEEP_ROLLBACK", "true");
+        }
         command.env("BELFRY_BOOTSTRAP_KEY", BOOTSTRAP_KEY);
         if !arguments.contains(".toml") {
             command.args(["--config", "belfry.toml"]);

@@ -34,6 +34,7 @@ use installation::{Installation, Store};
 #[test]
 fn the_scenario_emits_and_stores_the_released_names() {
     let mut installation = Installation::new(Store::Sqlite, &program::repository_root().join("tests/compat/inputs"));
+    installation.keep_rollback = true;
     let (api, _) = scenario::run(&mut installation);
     telemetry::wait_for_recorded_metrics(&api);
     installation.stop();

@@ -30,6 +30,7 @@ mod tokens;
 mod topics;
 mod upload;
 pub mod webhook;
+mod withdrawals;
 mod workflows;
 
 pub use answer::Answer;
@@ -46,4 +47,5 @@ pub use retry::Retry;
 pub use sender::{Fate, SendStore, Sender, Sent};
 pub use tokens::{RecipientToken, TokenScope};
 pub use topics::{Subscriber, Topic};
+pub use withdrawals::{Withdrawal, WithdrawalTarget};
 pub use workflows::{Run, RunStep, Trigger, TriggerStatus, Triggered, WorkflowCancellation};

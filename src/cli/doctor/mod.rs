@@ -1,5 +1,6 @@
 //! The `doctor` command: runs every check that is possible from this machine and suggests a fix for each finding.
 
+use belfry_domain::ChannelKind;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::lint::lint;
 use serde_json::json;
@@ -154,6 +155,9 @@ fn check_configuration(context: &CommandContext, config: &Config) -> CheckResult
 async fn check_providers(config: &Config, checks: &mut Vec<CheckResult>) {
     if config.providers.is_empty() {
         let message = "none configured: every message goes to the outbox and nothing is delivered";
+        checks.push(CheckResult::new("providers", CheckVerdict::Note, message));
+    } else if config.channels.keys().eq([&ChannelKind::Inbox]) {
+        let message = "only the inbox has one: every other message goes to the outbox and is not delivered";
         checks.push(CheckResult::new("providers", CheckVerdict::Note, message));
     }
     for (name, provider) in &config.providers {

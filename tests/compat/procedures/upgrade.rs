@@ -37,6 +37,23 @@ fn snapshots_stay_readable_by_the_last_release_until_they_are_reencrypted() {
 }
 
 #[test]
+fn the_first_use_of_an_inbox_converts_it_and_ends_rollback() {
+    let mut installation = open(Store::Sqlite);
+    let [document, records] = [(true, 15), (false, 16)].map(|(keep_rollback, expected_layout)| {
+        installation.keep_rollback = keep_rollback;
+        let api = installation.start(TODAY);
+        let pages = ["", "?state=archived"].map(|query| api.get(&format!("/v1/inbox/ann{query}")));
+        installation.stop();
+        let layout = Connection::open(installation.store_file())
+            .unwrap()
+            .query_row("PRAGMA user_version", [], |row| row.get::<_, u32>(0));
+        assert_eq!(layout.unwrap(), expected_layout);
+        pages
+    });
+    assert_eq!(document, records);
+}
+
+#[test]
 #[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
 fn upgrade_rotate_and_roll_back() {
     let older = env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade");
@@ -47,6 +64,7 @@ fn upgrade_rotate_and_roll_back() {
         assert_replays(&READ, store, &installation.start(TODAY));
 
         installation.program = None;
+        installation.keep_rollback = true;
         installation.run("check-config", &[0]);
         if store != Store::Sqlite {
             assert!(installation.run("store reencrypt", &[1]).contains("a version before 0.3"));

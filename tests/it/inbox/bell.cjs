@@ -14,8 +14,9 @@ async function post(path, body) {
 const tell = (push) => post("/v1/notifications", { class: "receipt", to: { recipient: "ann" }, channels: ["inbox"], content: { push } });
 const bell = (page, unread) => page.getByRole("button", { name: `Notifications, ${unread} unread` });
 
+let lasts = "3s";
 const shop = createServer(async (request, answer) => {
-  if (request.url === "/token") return answer.end(await post("/v1/inbox/ann/token", { lasts: "3s" }));
+  if (request.url === "/token") return answer.end(await post("/v1/inbox/ann/token", { lasts }));
   answer.writeHead(200, { "content-type": "text/html", "content-security-policy": `default-src 'self' ${belfry}` });
   answer.end(`<!doctype html><html lang="en"><title>Shop</title><meta name="color-scheme" content="light dark">
     <main><h1>Shop</h1><font face="sans-serif"><belfry-inbox token-url="/token"></belfry-inbox></font></main>
@@ -27,12 +28,13 @@ async function visit(browser) {
   const errors = [];
   context.on("weberror", (it) => errors.push(it.error()));
   const [page, tab] = [await context.newPage(), await context.newPage()];
-  await tell({ title: "Order 42 has shipped", body: "It will be with you on Thursday.", link: "https://shop.example/42" });
+  const order = await tell({ title: "Order 42 has shipped", body: "It will be with you on Thursday.", link: "https://shop.example/42" });
   for (const one of [tab, page]) await one.goto(`http://127.0.0.1:${shop.address().port}/`);
   await bell(page, 1).click();
   assert.equal(await page.getByRole("link").getAttribute("href"), "https://shop.example/42");
 
   // Its token has run out, and it goes on with the next.
+  lasts = "1h";
   await page.waitForResponse("**/token");
   await tell({ title: "<img src=x onerror=alert(1)>", link: "javascript:alert(1)" });
   await tell({ title: "Bob mentioned you", body: "Could you look at the invoice before Friday? The total seems off." });
@@ -51,6 +53,9 @@ async function visit(browser) {
   await page.getByText("Bob").waitFor({ state: "detached" });
   await page.getByText("Mark all as read").click();
   await bell(tab, 0).waitFor();
+  // The message is read, so its removal does not change the count.
+  await post("/v1/withdrawals", { notification: JSON.parse(order).id });
+  await page.getByText("Order 42").waitFor({ state: "detached" });
   await page.keyboard.press("Escape");
   await page.getByRole("dialog").waitFor({ state: "hidden" });
   assert.deepEqual(errors, []);

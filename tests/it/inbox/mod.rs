@@ -1,5 +1,8 @@
 //! In-app inboxes, tested through the API of a full server and in a browser.
 
+mod operations;
+mod push;
+
 use std::time::Duration;
 
 use belfry_test_support::programs::{node, stdout_of};
@@ -13,9 +16,18 @@ use crate::server::{LiveServer, on_both_stores, on_two_nodes};
 const CONFIG: &str = "[channels.sms]\nproviders = ['outbox']\n[channels.inbox]\nproviders = ['p']\n[providers.p]\nkind = 'inbox'\norigins = ['https://app.example.com']\n\
     [classes.security.escalation]\nfirst = 'inbox'\nthen = [{ after = '1h', unless = 'seen', channel = 'sms' }]\n";
 const INBOX_PATH: &str = "/v1/inbox/ann";
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+fn redis_store(url: &str) -> String {
+    format!("store.kind = 'redis'\nstore.redis.url = '{url}'\n")
+}
+
+fn inbox_request(title: &str) -> Value {
+    json!({"class": "marketing", "to": {"recipient": "ann"}, "channels": ["inbox"], "content": {"push": {"title": title}}})
+}
 
 fn send_to_inbox(server: &LiveServer, title: &str) -> String {
-    server.send(title, &json!({"class": "marketing", "to": {"recipient": "ann"}, "channels": ["inbox"], "content": {"push": {"title": title}}}))
+    server.send(title, &inbox_request(title))
 }
 
 fn concatenated_titles(page: &Value) -> String {
@@ -31,11 +43,11 @@ fn open_stream(server: &LiveServer, last_event_id: &str) -> reqwest::Response {
         .request("GET", &format!("{INBOX_PATH}/stream"))
         .header("last-event-id", last_event_id)
         .header("accept", "text/event-stream");
-    server.runtime.block_on(async { request.timeout(Duration::from_secs(60)).send().await.unwrap() })
+    server.runtime.block_on(async { request.timeout(TIMEOUT).send().await.unwrap() })
 }
 
 /// Reads the stream up to the next unread count. Returns (summary, last event id). The summary lists each message's
-/// title and state and then the count, such as `a unread, 1`.
+/// title and state, or why it was removed, and then the count, such as `a unread, 1`.
 fn read_until_unread_count(server: &LiveServer, stream: &mut reqwest::Response) -> (String, String) {
     let mut stream_text = String::new();
     while !(stream_text.contains("event: unread") && stream_text.ends_with("\n\n")) {
@@ -46,7 +58,8 @@ fn read_until_unread_count(server: &LiveServer, stream: &mut reqwest::Response) 
         field_values("data: ").map(|payload| serde_json::from_str::<Value>(payload).unwrap()).map(|payload| {
             match payload["state"].as_str() {
                 Some(state) => format!("{} {state}, ", payload["content"]["title"].as_str().unwrap()),
-                None => payload["unread"].to_string(),
+                None if payload["unread"].is_number() => payload["unread"].to_string(),
+                None => format!("{}, ", payload["reason"].as_str().unwrap_or("reset")),
             }
         });
     (summary.collect(), field_values("id: ").next_back().unwrap().to_owned())
@@ -97,17 +110,24 @@ fn a_stream_resumes_on_another_node_where_it_stopped() {
 
 #[test]
 fn a_burst_to_one_recipient_through_two_nodes_loses_no_messages() {
-    on_two_nodes(CONFIG, |node_a, node_b| {
+    on_two_nodes(&CONFIG.replace("origins", "max_messages = 300\norigins"), |node_a, node_b| {
         // A node usually sends the deliveries that it accepts, so both nodes must accept some for their inbox writes to
         // conflict.
         let ids = std::thread::scope(|scope| {
-            let senders = [(&node_a, 0..75), (&node_b, 75..150)].map(|(node, indexes)| {
+            let senders = [(&node_a, 0..105), (&node_b, 105..210)].map(|(node, indexes)| {
                 scope.spawn(move || Vec::from_iter(indexes.map(|index| send_to_inbox(node, &index.to_string()))))
             });
             senders.map(|sender| sender.join().unwrap()).concat()
         });
         ids.iter().for_each(|id| assert_eq!(final_states(&node_b, id), ["inbox accepted"]));
-        assert_eq!(node_b.get(INBOX_PATH)["unread"], 150);
+        assert_eq!(node_b.get(INBOX_PATH)["unread"], 210);
+        let export =
+            |cursor: &Value| node_b.post("/v1/exports", "export", &json!({"recipient": "ann", "cursor": cursor}));
+        let first_page = export(&Value::Null);
+        assert_eq!(
+            [export(&first_page["next_cursor"]), first_page].map(|page| page["inbox"].as_array().unwrap().len()),
+            [10, 200]
+        );
     });
 }
 

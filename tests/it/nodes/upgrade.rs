@@ -221,3 +221,25 @@ fn each_version_uses_the_resources_and_triggers_that_the_other_wrote_to_one_redi
         assert!(emails[0].text.contains("Sent by Acme"), "{}", emails[0].text);
     }
 }
+
+#[test]
+#[ignore = "needs an older binary; run by scripts/check-upgrade"]
+fn inboxes_stay_documents_until_the_older_node_is_gone() {
+    let (older_binary, newer_binary) = older_and_newer_binaries();
+    let store = belfry_test_support::redis::RedisServer::start_default();
+    let sink = SmtpSink::start();
+    let config = format!("{GRACE_CONFIG}\n[channels.inbox]\nproviders = ['bell']\n[providers.bell]\nkind = 'inbox'\n");
+    let dirs = [(); 2].map(|()| ServerDir::with_store(&redis_config(&store.url(), "ack"), sink.address, &config));
+    let nodes = [dirs[0].start_program(&older_binary, &[]), dirs[1].start_program(&newer_binary, &[])];
+    let request = json!({"class": "receipt", "to": {"recipient": "ann"}, "channels": ["inbox"], "content": {"push": {"title": "Hi"}}});
+    for index in 0..2 {
+        nodes[index].client().post("/v1/notifications", &intent_name(index), &request).unwrap();
+        wait_until("the other version shows the message", TIMEOUT, || {
+            (nodes[1 - index].client().get("/v1/inbox/ann").unwrap().json()["unread"] == index + 1).then_some(())
+        });
+    }
+    assert_eq!(nodes[1].client().get("/v1/inbox/ann/counts").unwrap().status, 409);
+    nodes.into_iter().for_each(stop_gracefully);
+    let node = dirs[1].start_program(&newer_binary, &[]);
+    assert_eq!(node.client().get("/v1/inbox/ann/counts").unwrap().json()["unread"], 2);
+}

@@ -1,0 +1,46 @@
+//! Withdrawal of inbox messages.
+
+use reqwest::Method;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::{Client, Error, Request};
+
+/// The request whose messages are withdrawn.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum WithdrawalTarget<'a> {
+    Notification(&'a str),
+    Trigger(&'a str),
+    /// The key of a trigger, or of a notification without `unique`.
+    IdempotencyKey(&'a str),
+    CancelKey {
+        workflow: &'a str,
+        cancel_key: &'a str,
+    },
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Withdrawal {
+    /// `false` if messages remain, which Belfry removes in the background.
+    pub done: bool,
+}
+
+impl Client {
+    /// Removes a request's messages from every inbox, and cancels its waiting deliveries or runs.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn withdraw(&self, target: WithdrawalTarget<'_>) -> Result<Withdrawal, Error> {
+        let body = match target {
+            WithdrawalTarget::Notification(id) => json!({ "notification": id }),
+            WithdrawalTarget::Trigger(id) => json!({ "trigger": id }),
+            WithdrawalTarget::IdempotencyKey(key) => json!({ "idempotency_key": key }),
+            WithdrawalTarget::CancelKey { workflow, cancel_key } => {
+                json!({ "workflow": workflow, "cancel_key": cancel_key })
+            }
+        };
+        self.call(&Request::new(Method::POST, &["withdrawals"]).repeatable().json(&body)).await?.json()
+    }
+}
