@@ -24,7 +24,7 @@ impl Run<'_> {
         );
         if let Some(state) = state {
             if state.is_verified && unfinished.as_ref().is_none_or(|unfinished| unfinished.id != state.id) {
-                self.retire_target(state, is_confirmed).await?;
+                notes.extend(self.retire_target(state, is_confirmed).await?);
                 notes.push("Start the source with --after-restore, and review `belfry restored`.".into());
             } else {
                 // From here on, the copy can only start over.
@@ -47,19 +47,22 @@ impl Run<'_> {
         Ok(notes)
     }
 
-    /// The target may have sent what waits in the source, so the source is treated like a restored backup.
-    async fn retire_target(&self, state: CopyState, is_confirmed: bool) -> anyhow::Result<()> {
+    /// The target may have sent what waits in the source, so the source is treated like a restored backup. Returns a
+    /// warning if the target was not found.
+    async fn retire_target(&self, state: CopyState, is_confirmed: bool) -> anyhow::Result<Option<String>> {
         ensure!(
             is_confirmed,
             "the copy has finished, so going back loses what the target has accepted since; confirm with --yes"
         );
-        if self.has_finished_target().await? {
+        let is_found = self.has_finished_target().await?;
+        let warning = format!("The copy at {} is not retired; make sure that no node uses it.", state.target);
+        if is_found {
             self.destination().ensure_no_nodes(self.to).await?;
             let state = CopyState { target: self.source.location.clone(), ..state };
             self.save_state(self.destination(), Marker::Retired, &state).await?;
         }
         self.source.stores.holds.place_hold(SystemClock.now()).await?;
-        Ok(())
+        Ok((!is_found).then_some(warning))
     }
 
     async fn delete_copied_records(&self) -> anyhow::Result<()> {
