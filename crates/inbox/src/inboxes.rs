@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetrySink;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::preferences::RecipientRef;
@@ -12,7 +13,7 @@ use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::rollout::RolloutMonitor;
 use belfry_core::records::{Records, Result};
 use belfry_domain::inbox::MessageState;
-use belfry_domain::{DeliveryId, Key};
+use belfry_domain::{DeliveryId, Key, UnixMs};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use tokio::sync::Notify;
@@ -157,11 +158,32 @@ impl Inboxes {
         self.run(on_document.boxed(), self.records.set_state(recipient, ids, state).boxed()).await
     }
 
-    /// Deletes a message that [`Self::find`] has returned.
+    /// Deletes one message, without recording it as seen.
     pub async fn erase(&self, recipient: &RecipientRef, message: &Message) -> Result<()> {
         let ids = [message.id];
         let on_document = self.then_wake(recipient, self.documents.remove(recipient.inbox_key(), message.id));
         self.run(on_document.boxed(), self.records.remove(recipient, &ids, Removal::Deleted).boxed()).await.map(drop)
+    }
+
+    /// Repeats a [`Self::clear`] that ended at `cleared_at`. Keeps later messages, which a restore of the live store
+    /// leaves in the history database.
+    pub async fn repeat_clear(&self, recipient: &RecipientRef, cleared_at: UnixMs) -> Result<()> {
+        let mut cursor = None;
+        loop {
+            let page = match self.export(recipient, cursor).await {
+                Err(StoreError::Corrupt(_)) => return self.clear(recipient).await,
+                page => page?,
+            };
+            for message in &page.messages {
+                if message.created_at <= cleared_at {
+                    self.erase(recipient, message).await?;
+                }
+            }
+            cursor = page.next_cursor;
+            if cursor.is_none() {
+                return Ok(());
+            }
+        }
     }
 
     /// Deletes all messages, including those that cannot be decrypted.

@@ -44,6 +44,7 @@ pub fn edits_for(store: Store) -> Vec<Edit> {
         Edit::field("newer-trigger", "program"),
         Edit::field("\"items\"", "closes_at"),
         Edit::field("\"unread\"", "delivery"),
+        Edit::field("\"epoch\"", "counts"),
         Edit::field("newer-schedule", "cron"),
         Edit::field("\"tried_at\"", "diverted"),
         // A run starts with its version, its flags, and the lengths of its recipient and its items.

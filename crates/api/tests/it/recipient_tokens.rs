@@ -12,10 +12,15 @@ use crate::test_app::*;
 
 const ALL_SCOPES: [&str; 3] = ["inbox", "preferences", "topics"];
 /// `(required scope, operation)` for every operation that accepts a recipient token.
-const TOKEN_OPERATIONS: [(&str, &str); 10] = [
+const TOKEN_OPERATIONS: [(&str, &str); 15] = [
     ("inbox", "GET /v1/inbox/{recipient}"),
     ("inbox", "PUT /v1/inbox/{recipient}/state"),
     ("inbox", "GET /v1/inbox/{recipient}/stream"),
+    ("inbox", "GET /v1/inbox/{recipient}/counts"),
+    ("inbox", "POST /v1/inbox/{recipient}/mark-all"),
+    ("inbox", "POST /v1/inbox/{recipient}/delete"),
+    ("inbox", "POST /v1/inbox/{recipient}/snooze"),
+    ("inbox", "POST /v1/inbox/{recipient}/complete"),
     ("preferences", "GET /v1/preferences/{id}"),
     ("preferences", "PUT /v1/preferences/{id}"),
     ("preferences", "PATCH /v1/preferences/{id}"),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::installation::InstallationStore as _;
 use belfry_core::ports::raw::{Collection, RawValue};
 use belfry_domain::inbox::MessageState;
@@ -94,4 +95,17 @@ async fn the_counts_are_repaired_after_unreadable_messages_are_deleted() {
     }
     let page = harness.node().page(&ann(), &query(2)).await.unwrap();
     assert_eq!((numbers(&page), page.unread, page.next_cursor), (vec![3], 1, None));
+}
+
+#[tokio::test]
+async fn an_erasure_that_is_repeated_after_a_restore_keeps_later_messages() {
+    for keep_rollback in [true, false] {
+        let harness = Harness::new();
+        let node = harness.node_with("key", keep_rollback);
+        harness.deliver(&node, 0..2).await;
+        let erased_at = harness.clock.now();
+        harness.deliver(&node, 2..3).await;
+        node.repeat_clear(&ann(), erased_at).await.unwrap();
+        assert_eq!(numbers(&node.page(&ann(), &query(9)).await.unwrap()), [2]);
+    }
 }

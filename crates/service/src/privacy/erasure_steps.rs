@@ -191,7 +191,11 @@ impl ErasureStep<'_> {
         let deps = &self.privacy.intake.deps;
         if let Some(recipient_id) = &self.subject.recipient {
             if let Some(inboxes) = self.privacy.intake.inboxes() {
-                inboxes.clear(&RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() }).await?;
+                let recipient = RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() };
+                match self.erased_at {
+                    Some(erased_at) => inboxes.repeat_clear(&recipient, erased_at).await?,
+                    None => inboxes.clear(&recipient).await?,
+                }
             }
             let preferences = PreferenceService::new(deps.preferences.clone(), deps.clock.clone(), deps.policy.clone());
             // This deletion has its own entry in the change log, which yields to newer preferences.
