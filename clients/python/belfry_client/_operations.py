@@ -64,6 +64,20 @@ def cancel_workflow(
     return Call("POST", url, json_as(models.WorkflowCancellation.from_dict), body)
 
 
+def withdraw(
+    *,
+    notification: str | None = None,
+    trigger: str | None = None,
+    idempotency_key: str | None = None,
+    workflow: str | None = None,
+    cancel_key: str | None = None,
+) -> Call[models.Withdrawal]:
+    """Removes one request's messages from every inbox, and cancels its waiting deliveries or runs."""
+    ids = {"notification": notification, "trigger": trigger, "idempotency_key": idempotency_key}
+    body = json_body({**ids, "workflow": workflow, "cancel_key": cancel_key})
+    return Call("POST", "/v1/withdrawals", json_as(models.Withdrawal.from_dict), body)
+
+
 def read_trigger(id: str) -> Call[models.Trigger]:
     """Reads a trigger's progress. Also raises `not_found` if it is in another region: see `at`."""
     return Call("GET", path("/v1/triggers/{id}", id=id), json_as(models.Trigger.from_dict))

@@ -31,6 +31,7 @@ class SyncMethods(ABC):
     paginate = iterator(operations.paginate)
     trigger = method(operations.trigger)
     cancel_workflow = method(operations.cancel_workflow)
+    withdraw = method(operations.withdraw)
     read_trigger = method(operations.read_trigger)
     runs = iterator(operations.runs)
     read_run = method(operations.read_run)

@@ -75,6 +75,7 @@ class AsyncBelfry:
     paginate = async_iterator(operations.paginate)
     trigger = async_method(operations.trigger)
     cancel_workflow = async_method(operations.cancel_workflow)
+    withdraw = async_method(operations.withdraw)
     read_trigger = async_method(operations.read_trigger)
     runs = async_iterator(operations.runs)
     read_run = async_method(operations.read_run)

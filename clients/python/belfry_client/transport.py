@@ -14,7 +14,7 @@ from .errors import NoAnswer, NotFollowed, Refused
 
 MOST_HOPS = 3
 # POSTs that take no key, and of which twice is once.
-REPEATABLE = re.compile(r"/v1/(notifications/(batch|search|[^/]+/cancel)|workflows/[^/]+/cancel|topics/[^/]+/subscribers|recipients/[^/]+/token|preferences/[^/]+/link)")
+REPEATABLE = re.compile(r"/v1/(notifications/(batch|search|[^/]+/cancel)|workflows/[^/]+/cancel|topics/[^/]+/subscribers|recipients/[^/]+/token|preferences/[^/]+/link|withdrawals|inbox/[^/]+/(delete|snooze|complete))")
 
 
 @dataclass(frozen=True)

@@ -75,6 +75,7 @@ class HelperTests:
         while "waiting" not in result(belfry.read_trigger(triggered.id)).runs:
             self.assertLess(datetime.now(UTC), deadline, "the run did not start")
         self.assertEqual(result(belfry.cancel_workflow("reminder", self.name)).runs_cancelled, 1)
+        self.assertTrue(result(belfry.withdraw(workflow="reminder", cancel_key=self.name)).done)
         (run,) = result(belfry.runs(triggered.id))
         self.assertEqual(result(belfry.read_run(run.id)).state, "cancelled")
 

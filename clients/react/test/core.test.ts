@@ -69,6 +69,15 @@ test("lists are paged and filtered, and marking all as read includes unloaded me
   );
 });
 
+test("an inbox of more than 200 messages is listed and marked to its end", async (t) => {
+  const ids = Array.from({ length: 203 }, (_, index) => `m${index}`);
+  const { mock, inbox } = await connect(t, ids);
+  while (inbox.getSnapshot().lists.all?.hasMore) await inbox.loadMore();
+  assert.equal(new Set(shown(inbox)).size, 203);
+  assert.equal(await inbox.markAllRead(), true);
+  assert(mock.messages.every(({ state }) => state === "read"));
+});
+
 test("a failed change is rolled back without undoing a later one", async (t) => {
   const { mock, inbox } = await connect(t, ["a", "b"]);
   const release = hold(mock, "PUT /v1/inbox/ann/state");

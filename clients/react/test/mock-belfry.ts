@@ -120,7 +120,10 @@ export class MockBelfry {
       const [filter, limit] = [query.get("state"), Number(query.get("limit"))];
       const own = recipient === "ann" ? this.messages : [];
       const matching = own.filter(({ state }) => (filter ? state === filter : state !== "archived"));
-      const page = { data: matching.slice(0, limit), has_more: matching.length > limit };
+      const start = Number(query.get("cursor"));
+      const end = start + Math.min(200, limit);
+      const next_cursor = end < matching.length ? String(end) : undefined;
+      const page = { data: matching.slice(start, end), has_more: end < matching.length, next_cursor };
       return { ...page, unread: this.#unread(recipient), last_event_id: String(this.#version) };
     }
     if (route === "PUT /v1/inbox/state") {
@@ -128,6 +131,11 @@ export class MockBelfry {
       for (const message of this.messages) if (ids.includes(message.id)) message.state = state;
       this.notify();
       return { unread: this.#unread(recipient) };
+    }
+    if (route === "POST /v1/inbox/mark-all") {
+      for (const message of this.messages) message.state = "read";
+      this.notify();
+      return { unread: 0 };
     }
     if (route === "PATCH /v1/preferences") {
       const { categories } = JSON.parse(body) as { categories: Record<string, Record<string, boolean>> };

@@ -67,6 +67,8 @@ export declare class Belfry extends RecipientMethods {
     cancelWorkflow(workflow: string, cancelKey: string, { recipients, signal }?: CallOptions & {
         recipients?: string[];
     }): Promise<Schemas["WorkflowCancellation"]>;
+    /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
+    withdraw(body: Schemas["NewWithdrawal"], { signal }?: CallOptions): Promise<Schemas["Withdrawal"]>;
     /** Also throws `not_found` if the trigger is in another region: see `at`. */
     readTrigger(id: string, { signal }?: CallOptions): Promise<Trigger>;
     /** A trigger's runs. */

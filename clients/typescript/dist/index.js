@@ -137,6 +137,10 @@ export class Belfry extends RecipientMethods {
         const body = { cancel_key: cancelKey, recipients };
         return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, signal }));
     }
+    /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
+    async withdraw(body, { signal } = {}) {
+        return unwrap(await this.api.POST("/v1/withdrawals", { body, signal }));
+    }
     /** Also throws `not_found` if the trigger is in another region: see `at`. */
     async readTrigger(id, { signal } = {}) {
         return unwrap(await this.api.GET("/v1/triggers/{id}", { params: { path: { id } }, signal }));

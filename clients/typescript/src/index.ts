@@ -197,6 +197,11 @@ export class Belfry extends RecipientMethods {
     return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, signal }));
   }
 
+  /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
+  async withdraw(body: Schemas["NewWithdrawal"], { signal }: CallOptions = {}): Promise<Schemas["Withdrawal"]> {
+    return unwrap(await this.api.POST("/v1/withdrawals", { body, signal }));
+  }
+
   /** Also throws `not_found` if the trigger is in another region: see `at`. */
   async readTrigger(id: string, { signal }: CallOptions = {}): Promise<Trigger> {
     return unwrap(await this.api.GET("/v1/triggers/{id}", { params: { path: { id } }, signal }));

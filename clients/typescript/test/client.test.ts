@@ -155,6 +155,7 @@ test("it subscribes, triggers a workflow, reads its run and cancels it", async (
   const deadline = performance.now() + 60_000;
   while ((await belfry.readTrigger(first.id)).runs["waiting"] !== 1) assert.ok(performance.now() < deadline, "the run did not start");
   assert.equal((await belfry.cancelWorkflow("reminder", "42", { recipients: ["ann"] })).runs_cancelled, 1);
+  assert.deepEqual(await belfry.withdraw({ workflow: "reminder", cancel_key: "42" }), { done: true });
   const runs = [];
   for await (const { id } of belfry.runs(first.id)) runs.push(await belfry.readRun(id));
   assert.deepEqual(runs.map((run) => [run.recipient, run.state]), [["ann", "cancelled"]]);

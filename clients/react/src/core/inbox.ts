@@ -2,8 +2,8 @@ import type { Session } from "./session.js";
 import { type ErrorListener, Store } from "./store.js";
 import { type Backoff, inboxVersions, reconnectDelay, waitToReconnect } from "./stream.js";
 
-/** The number of messages that an inbox holds. */
-const MAX_MESSAGES = 200;
+/** The number of messages that one request can list or mark. */
+const MAX_PAGE_SIZE = 200;
 
 export type MessageState = "unread" | "read" | "archived";
 /** `all` is every message that is not archived. */
@@ -48,13 +48,14 @@ export interface InboxData {
 interface InboxPage {
   data: Message[];
   has_more: boolean;
+  next_cursor?: string;
   unread: number;
   last_event_id: string;
 }
 
 /**
- * A recipient's messages. The stream has no event for a message that expired or was removed, so each change reloads the
- * visible lists instead of patching them.
+ * A recipient's messages. Each change, including a removal, reloads the visible lists instead of patching them, which
+ * keeps them full and in order.
  */
 export class InboxStore extends Store<InboxData> {
   readonly #pageSize: number;
@@ -65,8 +66,8 @@ export class InboxStore extends Store<InboxData> {
 
   constructor(session: Session, onError: ErrorListener, pageSize: number, backoff: Backoff) {
     super(session, onError, { lists: {}, unreadCount: 0, connection: "connecting" });
-    if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_MESSAGES) {
-      throw new RangeError(`Belfry: \`pageSize\` must be an integer from 1 to ${MAX_MESSAGES}.`);
+    if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_PAGE_SIZE) {
+      throw new RangeError(`Belfry: \`pageSize\` must be an integer from 1 to ${MAX_PAGE_SIZE}.`);
     }
     this.#pageSize = pageSize;
     this.#backoff = backoff;
@@ -87,7 +88,7 @@ export class InboxStore extends Store<InboxData> {
   readonly loadMore = (filter: InboxFilter = "all"): Promise<boolean> => {
     const view = this.#views.get(filter);
     const shown = this.getSnapshot().lists[filter]?.messages.length ?? 0;
-    if (view) view.limit = Math.min(MAX_MESSAGES, shown + this.#pageSize);
+    if (view) view.limit = shown + this.#pageSize;
     return this.refresh();
   };
 
@@ -100,9 +101,11 @@ export class InboxStore extends Store<InboxData> {
     this.write(
       (inbox) => ({ ...withState(inbox, ({ state }) => state === "unread", "read"), unreadCount: 0 }),
       async () => {
-        const unread = await this.#fetchList("unread", MAX_MESSAGES);
+        const unread = await this.#fetchList("unread", MAX_PAGE_SIZE);
         const ids = unread.data.map(({ id }) => id);
-        return this.#sendState(ids, "read");
+        // Only an inbox that is larger than a page needs `mark-all`, which version 0.2 lacks.
+        if (!unread.has_more) return this.#sendState(ids, "read");
+        return this.#send("POST", "mark-all", { state: "read", up_to: ids[0] });
       },
     );
 
@@ -113,14 +116,21 @@ export class InboxStore extends Store<InboxData> {
     );
   }
 
-  async #sendState(ids: string[], state: MessageState) {
-    const request = { method: "PUT", body: { ids, state } };
-    const { unread } = await this.session.json<{ unread: number }>("inbox/{id}/state", request);
+  #sendState(ids: string[], state: MessageState) {
+    return this.#send("PUT", "state", { ids, state });
+  }
+
+  async #send(method: string, action: string, body: object) {
+    const { unread } = await this.session.json<{ unread: number }>(`inbox/{id}/${action}`, { method, body });
     return (inbox: InboxData) => ({ ...inbox, unreadCount: unread });
   }
 
-  #fetchList(filter: InboxFilter, limit: number): Promise<InboxPage> {
-    return this.session.json(`inbox/{id}?limit=${limit}${filter === "all" ? "" : `&state=${filter}`}`);
+  async #fetchList(filter: InboxFilter, limit: number, cursor?: string): Promise<InboxPage> {
+    const query = `${filter === "all" ? "" : `&state=${filter}`}${cursor ? `&cursor=${cursor}` : ""}`;
+    const page = await this.session.json<InboxPage>(`inbox/{id}?limit=${Math.min(limit, MAX_PAGE_SIZE)}${query}`);
+    if (limit <= MAX_PAGE_SIZE || !page.next_cursor) return page;
+    const rest = await this.#fetchList(filter, limit - MAX_PAGE_SIZE, page.next_cursor);
+    return { ...page, data: [...page.data, ...rest.data], has_more: rest.has_more };
   }
 
   protected async load() {

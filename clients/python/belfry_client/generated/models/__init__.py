@@ -88,10 +88,17 @@ from .held_count import HeldCount
 from .held_delivery import HeldDelivery
 from .held_released import HeldReleased
 from .holding_pause import HoldingPause
+from .inbox_completion import InboxCompletion
+from .inbox_counts import InboxCounts
+from .inbox_deletion import InboxDeletion
+from .inbox_group import InboxGroup
 from .inbox_mark import InboxMark
+from .inbox_mark_all import InboxMarkAll
+from .inbox_marked_all import InboxMarkedAll
 from .inbox_message import InboxMessage
 from .inbox_message_content import InboxMessageContent
 from .inbox_page import InboxPage
+from .inbox_snooze import InboxSnooze
 from .inbox_token import InboxToken
 from .last_run import LastRun
 from .left_out import LeftOut
@@ -153,6 +160,7 @@ from .new_topic_notification_data import NewTopicNotificationData
 from .new_topic_notification_metadata import NewTopicNotificationMetadata
 from .new_trigger import NewTrigger
 from .new_trigger_data import NewTriggerData
+from .new_withdrawal import NewWithdrawal
 from .new_workflow_cancellation import NewWorkflowCancellation
 from .next_run import NextRun
 from .notification import Notification
@@ -263,6 +271,7 @@ from .trigger_list import TriggerList
 from .trigger_receipt import TriggerReceipt
 from .trigger_runs import TriggerRuns
 from .unread import Unread
+from .withdrawal import Withdrawal
 from .workflow_batch import WorkflowBatch
 from .workflow_cancellation import WorkflowCancellation
 from .workflow_definition import WorkflowDefinition
@@ -364,10 +373,17 @@ __all__ = (
     "HeldDelivery",
     "HeldReleased",
     "HoldingPause",
+    "InboxCompletion",
+    "InboxCounts",
+    "InboxDeletion",
+    "InboxGroup",
     "InboxMark",
+    "InboxMarkAll",
+    "InboxMarkedAll",
     "InboxMessage",
     "InboxMessageContent",
     "InboxPage",
+    "InboxSnooze",
     "InboxToken",
     "LastRun",
     "LeftOut",
@@ -429,6 +445,7 @@ __all__ = (
     "NewTopicNotificationMetadata",
     "NewTrigger",
     "NewTriggerData",
+    "NewWithdrawal",
     "NewWorkflowCancellation",
     "NextRun",
     "Notification",
@@ -539,6 +556,7 @@ __all__ = (
     "TriggerReceipt",
     "TriggerRuns",
     "Unread",
+    "Withdrawal",
     "WorkflowBatch",
     "WorkflowCancellation",
     "WorkflowDefinition",

@@ -27,7 +27,7 @@ class ExportPage:
     """
     Attributes:
         has_more (bool):
-        inbox (list[InboxMessage]):
+        inbox (list[InboxMessage]): Newest first, up to 200 per page.
         notifications (list[ExportedNotification]):
         suppressions (list[Suppression]): Suppressions of the addresses on this page. The same suppression may appear on
             several pages.

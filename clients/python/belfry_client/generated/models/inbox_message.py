@@ -2,10 +2,12 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
+
+from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
     from ..models.inbox_message_content import InboxMessageContent
@@ -25,6 +27,11 @@ class InboxMessage:
         id (str):
         notification (str):
         state (str):
+        brand (str | Unset): `default` for a message without a brand. Absent if the brand is unknown, as for messages
+            from version 0.2.
+        category (str | Unset): The same as `class`.
+        completed_actions (list[str] | Unset): The ids of the completed `content.actions`. Absent if there are none.
+        snoozed_until (datetime.datetime | Unset): When a snoozed message returns.
     """
 
     class_: str
@@ -33,6 +40,10 @@ class InboxMessage:
     id: str
     notification: str
     state: str
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
+    completed_actions: list[str] | Unset = UNSET
+    snoozed_until: datetime.datetime | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -48,6 +59,18 @@ class InboxMessage:
 
         state = self.state
 
+        brand = self.brand
+
+        category = self.category
+
+        completed_actions: list[str] | Unset = UNSET
+        if not isinstance(self.completed_actions, Unset):
+            completed_actions = self.completed_actions
+
+        snoozed_until: str | Unset = UNSET
+        if not isinstance(self.snoozed_until, Unset):
+            snoozed_until = self.snoozed_until.isoformat()
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -60,6 +83,14 @@ class InboxMessage:
                 "state": state,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
+        if completed_actions is not UNSET:
+            field_dict["completed_actions"] = completed_actions
+        if snoozed_until is not UNSET:
+            field_dict["snoozed_until"] = snoozed_until
 
         return field_dict
 
@@ -80,6 +111,19 @@ class InboxMessage:
 
         state = d.pop("state")
 
+        brand = d.pop("brand", UNSET)
+
+        category = d.pop("category", UNSET)
+
+        completed_actions = cast(list[str], d.pop("completed_actions", UNSET))
+
+        _snoozed_until = d.pop("snoozed_until", UNSET)
+        snoozed_until: datetime.datetime | Unset
+        if isinstance(_snoozed_until, Unset):
+            snoozed_until = UNSET
+        else:
+            snoozed_until = datetime.datetime.fromisoformat(_snoozed_until)
+
         inbox_message = cls(
             class_=class_,
             content=content,
@@ -87,6 +131,10 @@ class InboxMessage:
             id=id,
             notification=notification,
             state=state,
+            brand=brand,
+            category=category,
+            completed_actions=completed_actions,
+            snoozed_until=snoozed_until,
         )
 
         inbox_message.additional_properties = d

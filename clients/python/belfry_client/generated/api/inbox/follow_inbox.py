@@ -70,6 +70,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_408
 
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -128,11 +133,13 @@ def sync_detailed(
 ) -> Response[Problem | str]:
     """Stream an inbox
 
-     Sends server-sent events: a `message` event with the current state of each message that arrived or
-    changed since
-    `Last-Event-ID`, then an `unread` event. The stream ends when its token expires, or after 15 minutes
-    with an API
-    key. You can reconnect to any node.
+     Sends server-sent events for what has changed since `Last-Event-ID`: a `message` event with the
+    current state of each
+    new or changed message, and a `removed` event with the `id` and `reason` of each one that is gone or
+    snoozed, then an
+    `unread` event. A `reset` event means that changes may be missing, so list the inbox again. The
+    stream ends when its
+    token expires, or after 15 minutes with an API key. You can reconnect to any node.
 
     Args:
         recipient (str):
@@ -166,11 +173,13 @@ def sync(
 ) -> Problem | str | None:
     """Stream an inbox
 
-     Sends server-sent events: a `message` event with the current state of each message that arrived or
-    changed since
-    `Last-Event-ID`, then an `unread` event. The stream ends when its token expires, or after 15 minutes
-    with an API
-    key. You can reconnect to any node.
+     Sends server-sent events for what has changed since `Last-Event-ID`: a `message` event with the
+    current state of each
+    new or changed message, and a `removed` event with the `id` and `reason` of each one that is gone or
+    snoozed, then an
+    `unread` event. A `reset` event means that changes may be missing, so list the inbox again. The
+    stream ends when its
+    token expires, or after 15 minutes with an API key. You can reconnect to any node.
 
     Args:
         recipient (str):
@@ -199,11 +208,13 @@ async def asyncio_detailed(
 ) -> Response[Problem | str]:
     """Stream an inbox
 
-     Sends server-sent events: a `message` event with the current state of each message that arrived or
-    changed since
-    `Last-Event-ID`, then an `unread` event. The stream ends when its token expires, or after 15 minutes
-    with an API
-    key. You can reconnect to any node.
+     Sends server-sent events for what has changed since `Last-Event-ID`: a `message` event with the
+    current state of each
+    new or changed message, and a `removed` event with the `id` and `reason` of each one that is gone or
+    snoozed, then an
+    `unread` event. A `reset` event means that changes may be missing, so list the inbox again. The
+    stream ends when its
+    token expires, or after 15 minutes with an API key. You can reconnect to any node.
 
     Args:
         recipient (str):
@@ -235,11 +246,13 @@ async def asyncio(
 ) -> Problem | str | None:
     """Stream an inbox
 
-     Sends server-sent events: a `message` event with the current state of each message that arrived or
-    changed since
-    `Last-Event-ID`, then an `unread` event. The stream ends when its token expires, or after 15 minutes
-    with an API
-    key. You can reconnect to any node.
+     Sends server-sent events for what has changed since `Last-Event-ID`: a `message` event with the
+    current state of each
+    new or changed message, and a `removed` event with the `id` and `reason` of each one that is gone or
+    snoozed, then an
+    `unread` event. A `reset` event means that changes may be missing, so list the inbox again. The
+    stream ends when its
+    token expires, or after 15 minutes with an API key. You can reconnect to any node.
 
     Args:
         recipient (str):

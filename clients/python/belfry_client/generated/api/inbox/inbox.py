@@ -17,6 +17,10 @@ def _get_kwargs(
     state: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     cursor: str | Unset = UNSET,
+    snoozed: bool | Unset = UNSET,
+    brand: str | Unset = UNSET,
+    class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
 ) -> dict[str, Any]:
 
     params: dict[str, Any] = {}
@@ -26,6 +30,14 @@ def _get_kwargs(
     params["limit"] = limit
 
     params["cursor"] = cursor
+
+    params["snoozed"] = snoozed
+
+    params["brand"] = brand
+
+    params["class"] = class_
+
+    params["category"] = category
 
     params = {k: v for k, v in params.items() if v is not UNSET and v is not None}
 
@@ -80,6 +92,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
         response_408 = Problem.from_dict(response.json())
 
         return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
@@ -138,16 +155,24 @@ def sync_detailed(
     state: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     cursor: str | Unset = UNSET,
+    snoozed: bool | Unset = UNSET,
+    brand: str | Unset = UNSET,
+    class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
 ) -> Response[InboxPage | Problem]:
     """List inbox messages
 
-     Newest first. Without `state`, lists all messages that are not archived.
+     Newest first. Without `state`, lists all messages that are neither archived nor snoozed.
 
     Args:
         recipient (str):
         state (str | Unset):
         limit (int | Unset):
         cursor (str | Unset):
+        snoozed (bool | Unset):
+        brand (str | Unset):
+        class_ (str | Unset):
+        category (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -162,6 +187,10 @@ def sync_detailed(
         state=state,
         limit=limit,
         cursor=cursor,
+        snoozed=snoozed,
+        brand=brand,
+        class_=class_,
+        category=category,
     )
 
     response = client.get_httpx_client().request(
@@ -178,16 +207,24 @@ def sync(
     state: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     cursor: str | Unset = UNSET,
+    snoozed: bool | Unset = UNSET,
+    brand: str | Unset = UNSET,
+    class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
 ) -> InboxPage | Problem | None:
     """List inbox messages
 
-     Newest first. Without `state`, lists all messages that are not archived.
+     Newest first. Without `state`, lists all messages that are neither archived nor snoozed.
 
     Args:
         recipient (str):
         state (str | Unset):
         limit (int | Unset):
         cursor (str | Unset):
+        snoozed (bool | Unset):
+        brand (str | Unset):
+        class_ (str | Unset):
+        category (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -203,6 +240,10 @@ def sync(
         state=state,
         limit=limit,
         cursor=cursor,
+        snoozed=snoozed,
+        brand=brand,
+        class_=class_,
+        category=category,
     ).parsed
 
 
@@ -213,16 +254,24 @@ async def asyncio_detailed(
     state: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     cursor: str | Unset = UNSET,
+    snoozed: bool | Unset = UNSET,
+    brand: str | Unset = UNSET,
+    class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
 ) -> Response[InboxPage | Problem]:
     """List inbox messages
 
-     Newest first. Without `state`, lists all messages that are not archived.
+     Newest first. Without `state`, lists all messages that are neither archived nor snoozed.
 
     Args:
         recipient (str):
         state (str | Unset):
         limit (int | Unset):
         cursor (str | Unset):
+        snoozed (bool | Unset):
+        brand (str | Unset):
+        class_ (str | Unset):
+        category (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -237,6 +286,10 @@ async def asyncio_detailed(
         state=state,
         limit=limit,
         cursor=cursor,
+        snoozed=snoozed,
+        brand=brand,
+        class_=class_,
+        category=category,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -251,16 +304,24 @@ async def asyncio(
     state: str | Unset = UNSET,
     limit: int | Unset = UNSET,
     cursor: str | Unset = UNSET,
+    snoozed: bool | Unset = UNSET,
+    brand: str | Unset = UNSET,
+    class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
 ) -> InboxPage | Problem | None:
     """List inbox messages
 
-     Newest first. Without `state`, lists all messages that are not archived.
+     Newest first. Without `state`, lists all messages that are neither archived nor snoozed.
 
     Args:
         recipient (str):
         state (str | Unset):
         limit (int | Unset):
         cursor (str | Unset):
+        snoozed (bool | Unset):
+        brand (str | Unset):
+        class_ (str | Unset):
+        category (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -277,5 +338,9 @@ async def asyncio(
             state=state,
             limit=limit,
             cursor=cursor,
+            snoozed=snoozed,
+            brand=brand,
+            class_=class_,
+            category=category,
         )
     ).parsed

@@ -78,6 +78,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_408
 
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -138,7 +143,7 @@ def sync_detailed(
 ) -> Response[InboxToken | Problem]:
     """Create an inbox token
 
-     For API keys only. With the token, a browser or app can read, stream and mark this one inbox until
+     For API keys only. With the token, a browser or app can read, stream and change this one inbox until
     the token
     expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 
@@ -174,7 +179,7 @@ def sync(
 ) -> InboxToken | Problem | None:
     """Create an inbox token
 
-     For API keys only. With the token, a browser or app can read, stream and mark this one inbox until
+     For API keys only. With the token, a browser or app can read, stream and change this one inbox until
     the token
     expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 
@@ -205,7 +210,7 @@ async def asyncio_detailed(
 ) -> Response[InboxToken | Problem]:
     """Create an inbox token
 
-     For API keys only. With the token, a browser or app can read, stream and mark this one inbox until
+     For API keys only. With the token, a browser or app can read, stream and change this one inbox until
     the token
     expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 
@@ -239,7 +244,7 @@ async def asyncio(
 ) -> InboxToken | Problem | None:
     """Create an inbox token
 
-     For API keys only. With the token, a browser or app can read, stream and mark this one inbox until
+     For API keys only. With the token, a browser or app can read, stream and change this one inbox until
     the token
     expires. `POST /v1/recipients/{id}/token` creates tokens that can also cover preferences and topics.
 
