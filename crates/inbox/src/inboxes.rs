@@ -116,8 +116,8 @@ impl Inboxes {
         self.read_page(recipient, query).await
     }
 
-    /// Returns a page of all messages. Like [`Self::find`], [`Self::erase`] and [`Self::clear`], it never causes the
-    /// switch to records, because installations that use no inbox call it too.
+    /// Returns a page of all messages. Like [`Self::find`], it never causes the switch to records, because
+    /// installations that use no inbox call it too.
     pub async fn export(&self, recipient: &RecipientRef, cursor: Option<u64>) -> Result<Page> {
         let query = PageQuery { filter: Filter::default(), folders: Folder::ALL.into(), cursor, limit: MAX_PAGE_SIZE };
         self.read_page(recipient, &query).await
@@ -160,6 +160,7 @@ impl Inboxes {
 
     /// Deletes one message, without recording it as seen.
     pub async fn erase(&self, recipient: &RecipientRef, message: &Message) -> Result<()> {
+        self.format.try_switch().await?;
         let ids = [message.id];
         let on_document = self.then_wake(recipient, self.documents.remove(recipient.inbox_key(), message.id));
         self.run(on_document.boxed(), self.records.remove(recipient, &ids, Removal::Deleted).boxed()).await.map(drop)
@@ -188,6 +189,10 @@ impl Inboxes {
 
     /// Deletes all messages, including those that cannot be decrypted.
     pub async fn clear(&self, recipient: &RecipientRef) -> Result<()> {
+        // Only records leave tombstones. Erasing someone who has no inbox must not end rollback, though.
+        if self.records.has_document(recipient.inbox_key()).await? {
+            self.format.try_switch().await?;
+        }
         self.run(
             self.then_wake(recipient, self.documents.clear(recipient.inbox_key())).boxed(),
             self.records.clear(recipient).boxed(),

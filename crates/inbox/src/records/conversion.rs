@@ -14,7 +14,7 @@ use super::transaction::Transaction;
 use crate::{Message, NewMessage, Removal};
 
 impl RecordInboxes {
-    pub(super) async fn has_document(&self, inbox: Key) -> Result<bool> {
+    pub(crate) async fn has_document(&self, inbox: Key) -> Result<bool> {
         Ok(!self.records.vault.read_sealed(inbox, DocumentPart::Stamp).await?.is_empty())
     }
 

@@ -195,6 +195,7 @@ impl Simulation {
 
     async fn step(&mut self, node: &Inboxes, step: u64) {
         let operation = self.operation(step);
+        println!("{step}: {operation:?}");
         self.harness.state().faults = Some(SplitMix64(self.rng.next_u64()));
         while operation.clone().run(node, &self.harness).await.is_err() {}
         node.process_due(&*self.harness).await.ok();
@@ -231,7 +232,7 @@ impl Simulation {
 
 #[tokio::test]
 async fn pages_counts_and_streams_match_the_model_and_nothing_stays() {
-    for seed in 0..sized(12, 200) {
+    for seed in 0..sized(16, 200) {
         println!("seed {seed}");
         let harness = Harness::new();
         let nodes = [harness.node_with("key", true), harness.node()];
