@@ -19,6 +19,7 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 1, is_breaking: true, statements: include_str!("migrations/1.sql") },
     Migration { version: 2, is_breaking: false, statements: include_str!("migrations/2.sql") },
     Migration { version: 3, is_breaking: false, statements: include_str!("migrations/3.sql") },
+    Migration { version: 4, is_breaking: false, statements: include_str!("migrations/4.sql") },
 ];
 
 const CREATE_TABLE: &str = "

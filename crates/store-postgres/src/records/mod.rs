@@ -1,4 +1,4 @@
-//! The record store. Each call runs one of the functions in `migrations/3.sql`; the design is in
+//! The record store. Each call runs one of the functions in `migrations/4.sql`; the design is in
 //! `docs/decisions/0063-records-in-postgres.md`.
 
 mod batcher;

@@ -23,6 +23,12 @@ async fn a_first_version_schema_is_upgraded_with_its_rows(server: &PostgresServe
     let store = open(&server.url());
     assert_eq!(store.probe().await.unwrap().installation, None);
     assert_eq!(load(&store, 1).await, Some(entry(1)));
+
+    server.sql(
+        "DROP TABLE belfry_items, belfry_list_entries, belfry_counters; DELETE FROM belfry_migrations WHERE version > 3",
+    );
+    open(&server.url()).probe().await.unwrap();
+    assert_eq!(server.sql("SELECT count(*) FROM belfry_items"), "0");
 }
 
 async fn racing_nodes_see_one_identity_and_only_one_installation_binds_it(url: &str) {
