@@ -134,6 +134,7 @@ pub fn schedule_for_owner(owner: &Owner, name: &str, due_in_ms: i64) -> Schedule
         next_slot: Some(UnixMs(START.0 + due_in_ms)),
         last_run: None,
         missed_count: 0,
+        waiting_slot: None,
     }
 }
 

@@ -173,6 +173,7 @@ mod tests {
             next_slot: Some(UnixMs(2)),
             last_run: None,
             missed_count: 0,
+            waiting_slot: None,
         };
         let owner = schedule.owner();
         assert_eq!(

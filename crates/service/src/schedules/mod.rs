@@ -233,6 +233,7 @@ impl ScheduleService {
             changed_by: previous.map_or_else(|| caller.key_id.clone(), |previous| previous.changed_by.clone()),
             last_run: previous.and_then(|previous| previous.last_run.clone()),
             missed_count: previous.map_or(0, |previous| previous.missed_count),
+            waiting_slot: previous.and_then(|previous| previous.waiting_slot),
         };
         if previous == Some(&new_schedule) {
             new_schedule

@@ -7,6 +7,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::history_status::HistoryFault;
 use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
@@ -16,7 +17,7 @@ use belfry_core::ports::schedules::{
 };
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
-use belfry_domain::schedule::DueRuns;
+use belfry_domain::schedule::{DueRuns, MissedSlotPolicy};
 use futures::future::join_all;
 
 use super::trigger::ScheduledTrigger;
@@ -103,9 +104,21 @@ pub async fn run_due_schedules(deps: &SchedulerDeps) -> Result<Option<UnixMs>, S
     // Run schedules independently, so that one's failure does not affect the others.
     let results =
         join_all(claimed_schedules.schedules.into_iter().map(|stored| run_schedule(deps, stored, restored_at))).await;
-    results.into_iter().collect::<Result<(), _>>()?;
+    let errors = results.into_iter().filter_map(Result::err);
+    match errors.min_by_key(is_history_fault) {
+        // Schedules that need only the live store must not wait.
+        Some(error) if is_history_fault(&error) => {
+            deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "schedules", error });
+        }
+        Some(error) => return Err(error),
+        None => {}
+    }
     // Poll again immediately, since more schedules may be due than one call claims.
     Ok(Some(deps.clock.now()))
+}
+
+fn is_history_fault(error: &StoreError) -> bool {
+    HistoryFault::from_error(error).is_some()
 }
 
 /// Sends one schedule's due slots and advances it.
@@ -120,13 +133,23 @@ async fn run_schedule(
         deps.telemetry.record(&TelemetryEvent::SchedulesUnreadable { count: 1 });
         return Ok(());
     };
-    let mut due_runs = recurrence.due_runs(next_run_at, schedule.missed_slot_policy, deps.clock.now());
+    let is_waiting = schedule.waiting_slot == Some(next_run_at);
+    let policy = match schedule.missed_slot_policy {
+        MissedSlotPolicy::Skip if is_waiting => MissedSlotPolicy::CatchUp { max_slots: 1 },
+        policy => policy,
+    };
+    let mut due_runs = recurrence.due_runs(next_run_at, policy, deps.clock.now());
     let pre_restore_count = due_runs.to_send.iter().filter(|slot| restored_at.is_some_and(|at| **slot <= at)).count();
     due_runs.to_send.drain(..pre_restore_count);
     due_runs.missed_count = due_runs.missed_count.saturating_add(u32::try_from(pre_restore_count).unwrap_or(u32::MAX));
+    let send_result = send_slots(deps, &schedule, &due_runs.to_send).await;
+    if !is_waiting && send_result.as_ref().is_err_and(is_history_fault) {
+        let waiting = Schedule { waiting_slot: Some(next_run_at), ..schedule.clone() };
+        deps.schedules.write_schedule(&schedule.owner(), &schedule.name, Some(&raw_record), Some(&waiting)).await?;
+    }
     // For a retry, do not advance the schedule: it is claimed again soon, and slots already accepted are
     // then duplicates.
-    let Some(slot_results) = send_slots(deps, &schedule, &due_runs.to_send).await? else { return Ok(()) };
+    let Some(slot_results) = send_result? else { return Ok(()) };
     let updated_schedule = advanced_schedule(&schedule, &due_runs, slot_results.last().map(|result| &result.run));
     let write_result = deps
         .schedules
@@ -142,6 +165,7 @@ async fn run_schedule(
 fn advanced_schedule(schedule: &Schedule, due_runs: &DueRuns, last_run: Option<&ScheduleRun>) -> Schedule {
     Schedule {
         next_slot: due_runs.next_slot,
+        waiting_slot: None,
         last_run: last_run.or(schedule.last_run.as_ref()).cloned(),
         missed_count: schedule.missed_count.saturating_add(due_runs.missed_count.into()),
         ..schedule.clone()
