@@ -13,8 +13,10 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::installation::InstallationStore;
+use belfry_core::ports::raw::ScanCursor;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::store_rules::collapse::collapse_groups_of;
+use belfry_core::system::SystemClock;
 use belfry_history::{
     ArchiveView, ChangeLog, CombinedStore, CombinedStoreDeps, Mover, Pairing, RecordHasher, RecordHashes,
 };
@@ -22,12 +24,14 @@ use belfry_service::accept::canonical::Secret;
 use belfry_service::request::address::recipient_hash;
 use belfry_store_postgres::{PostgresHistory, PostgresRecords};
 
-use super::components::{AppComponents, generate_secret};
+use super::components::{AppComponents, generate_secret, open_vault};
+use super::stores::RETRY_DELAY;
 use super::{Role, Stores};
 use crate::config::Config;
 
 /// How long a process that is ending waits to copy the change log.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+const SAMPLED_RECORD_COUNT: u16 = 1_000;
 
 impl Stores {
     /// If a history store is configured, replaces the record stores with ones that also read from it. Does not connect
@@ -84,6 +88,35 @@ impl Stores {
             Some(combined_store) => Arc::new(ArchiveView::new(combined_store.clone())),
             None => self.retention.clone(),
         }
+    }
+
+    /// Refuses to adopt a database for a new live store if this node cannot decrypt its runs and inboxes.
+    pub(super) async fn check_adopted_records(
+        &self,
+        config: &Config,
+        listener: &dyn StoreHealthListener,
+    ) -> anyhow::Result<()> {
+        let Some(records) = self.postgres_records.as_ref().filter(|_| config.history.adopt.is_some()) else {
+            return Ok(());
+        };
+        let secret = self.installation.get_or_init_secret(generate_secret()).await?;
+        if Pairing::new(self.documents.clone(), Arc::new(SystemClock), &secret, None).load().await?.is_some() {
+            return Ok(());
+        }
+        let sample = loop {
+            match records.scan(ScanCursor::default(), SAMPLED_RECORD_COUNT).await {
+                Err(StoreError::Unavailable(reason)) => listener.report(StoreHealthEvent::WaitingForServers { reason }),
+                page => break page?.entries,
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        };
+        let vault = open_vault(config, self).await?;
+        let Some(key) = sample.iter().find_map(|entry| vault.missing_key(&entry.stamp)) else { return Ok(()) };
+        anyhow::bail!(
+            "history.adopt: the database's workflow runs and inboxes are encrypted with key {key}, which this node \
+             lacks. Check history.url and encryption.keys_file. Only if the key was lost with the live store, delete \
+             them with `TRUNCATE belfry_items, belfry_list_entries, belfry_counters`"
+        )
     }
 
     /// Rebuilds the tombstones (deduplication entries) that a restored backup lacks. Waits for the history store if it

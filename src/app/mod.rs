@@ -154,6 +154,7 @@ pub async fn start_with_callback(
     // Must run before this node can claim any delivery.
     restore_hold::init_restore_hold(&stores, clock.as_ref(), startup_monitor.as_ref(), options.after_restore).await?;
     if options.after_restore {
+        stores.check_adopted_records(&config, startup_monitor.as_ref()).await?;
         stores.rebuild_tombstones(startup_monitor.as_ref()).await?;
     } else {
         stores.refuse_lost_store(startup_monitor.as_ref()).await;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::key::{Key, KeyKind, NotificationId, derive_key};
 use crate::notification::Notification;
+use crate::time::UnixMs;
 
 /// How a notification's Message-IDs are derived. It is stored at accept, so that an upgrade between two attempts does
 /// not change the id. Never change an existing derivation; add a version.
@@ -22,6 +23,8 @@ pub enum MessageIdVersion {
     /// request and its code, the retry gets a new code. Its email needs a different Message-ID, or mail stores would
     /// hide it as a duplicate of the email with the invalid code.
     V2LoginCode,
+    /// Like version 2, for the replacement of a lost notification that was accepted in the previous time bucket.
+    V2PreviousBucket,
 }
 
 impl MessageIdVersion {
@@ -52,8 +55,16 @@ impl Notification {
         };
         match self.message_id_version {
             MessageIdVersion::V1 => self.id.message_key_v1(send_number),
-            MessageIdVersion::V2 => v2_key(&[]),
+            MessageIdVersion::V2 | MessageIdVersion::V2PreviousBucket => v2_key(&[]),
             MessageIdVersion::V2LoginCode => v2_key(&[self.expires_at.0.to_be_bytes().as_slice()]),
+        }
+    }
+
+    /// Gives a replacement the keys of its original, which was accepted less than a deduplication window earlier.
+    pub fn inherit_message_keys(&mut self, accepted_at: UnixMs) {
+        if self.message_id_version == MessageIdVersion::V2 && self.time_bucket(accepted_at) < self.accept_time_bucket()
+        {
+            self.message_id_version = MessageIdVersion::V2PreviousBucket;
         }
     }
 
@@ -62,7 +73,11 @@ impl Notification {
     /// reuse always falls in a later bucket. A retry of a request that the store lost nearly always falls in the same
     /// bucket.
     fn accept_time_bucket(&self) -> i64 {
+        self.time_bucket(self.created_at) - i64::from(self.message_id_version == MessageIdVersion::V2PreviousBucket)
+    }
+
+    fn time_bucket(&self, at: UnixMs) -> i64 {
         let window_ms = self.dedup_until.0.saturating_sub(self.created_at.0).max(1);
-        self.created_at.0.div_euclid(window_ms)
+        at.0.div_euclid(window_ms)
     }
 }

@@ -111,6 +111,14 @@ impl Delivery {
             && !self.failed_over_after_unknown_outcome()
     }
 
+    /// Like [`Self::unknown_since`], but allows for the notification's `send_at` and for a lost original.
+    #[must_use]
+    pub fn earliest_unknown_call(&self, send_at: Option<UnixMs>) -> UnixMs {
+        // Only the first send waits for `send_at`; a `send-again` may start earlier.
+        let scheduled_at = send_at.filter(|_| self.send == 1).unwrap_or(self.created_at);
+        self.earliest_lost_call().unwrap_or_else(|| self.unknown_since().max(scheduled_at))
+    }
+
     /// Returns a lower bound on the start time of the current send's calls with an unknown outcome.
     #[must_use]
     pub fn unknown_since(&self) -> UnixMs {

@@ -477,6 +477,7 @@ impl TransitionBuilder<'_> {
             // Store the stage's start before any call. If a lease expires before that write, no call was made.
             EscalationDecision::Escalate => {
                 self.updated.escalation_stage.iter_mut().for_each(|stage| stage.started_at = Some(self.context.now));
+                self.updated.maybe_sent |= self.updated.earliest_lost_call().is_some();
                 self.updated.timeline.push(self.context.now, TimelineEvent::Escalated);
                 self.telemetry.push(StepTelemetry::Escalated);
                 self.requeue();

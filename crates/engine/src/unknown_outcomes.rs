@@ -9,9 +9,7 @@ use crate::attempt::Attempt;
 impl Attempt<'_> {
     /// Returns the earliest time at which a call with an unknown outcome can have started.
     pub(super) fn earliest_unknown_call(&self, delivery: &Delivery) -> UnixMs {
-        // Only the first send waits for `send_at`; a `send-again` may start earlier.
-        let scheduled_at = self.claim.notification.send_at.filter(|_| delivery.send == 1);
-        delivery.unknown_since().max(scheduled_at.unwrap_or(delivery.created_at))
+        delivery.earliest_unknown_call(self.claim.notification.send_at)
     }
 
     /// Whether the provider's idempotency window for the earlier call has passed. Checked right before the call rather

@@ -99,6 +99,10 @@ impl WorkflowService {
 
 #[async_trait]
 impl RunEraser for WorkflowService {
+    fn has_separate_store(&self) -> bool {
+        self.recovery.get().is_some()
+    }
+
     async fn erase_runs(&self, owner: &Owner, recipient: &str, retention: &dyn RetentionStore) -> Result<bool> {
         // Erase the person from triggers first, so that none of them creates a run afterwards.
         Ok(self.erase_from_fan_outs(owner, recipient).await?

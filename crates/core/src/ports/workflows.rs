@@ -18,6 +18,9 @@ pub struct ActorErasurePage {
 /// Erases a recipient's workflow runs on behalf of the service crate, which cannot read them itself.
 #[async_trait]
 pub trait RunEraser: Send + Sync + 'static {
+    /// Whether runs are outside the live store, so that restoring it does not undo their erasure.
+    fn has_separate_store(&self) -> bool;
+
     /// Erases a bounded part of a recipient's runs and triggers, and returns whether nothing is left. From then on
     /// the runs create no notification, even if a worker is in the middle of a step.
     async fn erase_runs(

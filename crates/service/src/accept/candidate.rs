@@ -3,7 +3,7 @@
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{Class, Lane, NotificationId, UnixMs};
+use belfry_domain::{Lane, NotificationId};
 
 use super::submission::Refusal;
 use crate::request::fields::FieldProblem;
@@ -39,15 +39,6 @@ impl Candidate {
     /// Also treats a stored intent with this fingerprint as the same request.
     pub(crate) fn with_legacy_fingerprint(self, legacy_fingerprint: Option<Fingerprint>) -> Self {
         Self { legacy_fingerprint, ..self }
-    }
-
-    /// Makes the notification stand in for one that was accepted at `accepted_at`, and that the store has lost.
-    #[must_use]
-    pub fn replacing_lost(mut self, class: &Class, accepted_at: UnixMs) -> Self {
-        for delivery in self.plan.iter_mut().flatten().flat_map(|planned| &mut planned.deliveries) {
-            delivery.replace_lost(class, accepted_at);
-        }
-        self
     }
 
     /// Returns the problems for which the request is refused; empty if it is valid.

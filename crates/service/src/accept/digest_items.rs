@@ -134,7 +134,7 @@ pub(super) fn to_request_problem(problem: FieldProblem) -> FieldProblem {
 }
 
 /// Returns the key shared by items that go into the same digest. A stored device keeps its key when its token changes.
-fn digest_group_key(notification: &Notification, delivery: &Delivery) -> Key {
+pub(super) fn digest_group_key(notification: &Notification, delivery: &Delivery) -> Key {
     let or_empty = |name: &Option<String>| name.clone().unwrap_or_default();
     let template = notification.template.as_ref();
     let [template_name, version, locale] = [
@@ -192,10 +192,9 @@ impl Intake {
             else {
                 continue;
             };
-            // The replacement of a lost item keeps its due time, so that a post-restore hold covers it.
             let deliveries = new_notification.deliveries.iter().enumerate();
             for (delivery_index, delivery) in
-                deliveries.filter(|(_, delivery)| delivery.state.is_waiting() && !delivery.maybe_sent)
+                deliveries.filter(|(_, delivery)| delivery.state.is_waiting() && delivery.digest_membership.is_none())
             {
                 delivery_positions.push((batch_index, delivery_index, class));
                 join_requests.push(join_request(notification, delivery, rules));

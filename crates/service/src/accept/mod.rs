@@ -20,6 +20,7 @@ mod provider_limits;
 pub mod push_schema;
 pub mod regions;
 mod render_cache;
+pub mod replacement;
 pub mod request;
 pub mod response;
 pub(crate) mod rollout;

@@ -35,6 +35,7 @@ impl ErasureStep<'_> {
             self.privacy.topics.erase_recipient_topics(&self.owner, recipient_id).await?;
         }
         if let (Some(runs), Some(recipient_id)) = (&self.privacy.runs, &self.subject.recipient)
+            && (self.erased_at.is_none() || !runs.has_separate_store())
             && !runs.erase_runs(&self.owner, recipient_id, &*self.privacy.retention).await?
         {
             return Ok(ErasureStage::Recipient);

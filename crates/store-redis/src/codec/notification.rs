@@ -165,6 +165,7 @@ pub fn encode_notification_body(notification: &Notification) -> Vec<u8> {
             MessageIdVersion::V1 => None,
             MessageIdVersion::V2 => Some(2),
             MessageIdVersion::V2LoginCode => Some(3),
+            MessageIdVersion::V2PreviousBucket => Some(4),
         },
         digest_item_ids: Some(notification.digest_items.iter().copied().map(encode_notification_id).collect())
             .filter(|items: &Vec<_>| !items.is_empty()),
@@ -218,6 +219,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
             None => MessageIdVersion::V1,
             Some(2) => MessageIdVersion::V2,
             Some(3) => MessageIdVersion::V2LoginCode,
+            Some(4) => MessageIdVersion::V2PreviousBucket,
             // Reject an unknown version: guessing could give two attempts of one send different Message-IDs.
             Some(_) => return Err(NEWER_RECORD),
         },

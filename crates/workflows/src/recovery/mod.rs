@@ -26,9 +26,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
 /// How long before a checkpoint the check begins, to allow for clock skew and for a failover during its write.
 const CHECKPOINT_MARGIN: Duration = Duration::from_secs(120);
-/// The time between the first check and the final one. By then, every worker that was between accepting a notification
+/// The time between the first check and the second. By then, every worker that was between accepting a notification
 /// and recording its step has finished or timed out.
 pub const SETTLE_TIME: Duration = Duration::from_secs(90);
+/// How long a replacement is retried if it fails for a temporary cause, such as a class or key that this node lacks.
+const RETRY_PERIOD: Duration = Duration::from_secs(3_600);
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Tells what the live store may have lost.
 #[async_trait]
@@ -52,6 +55,7 @@ pub(crate) struct Recovery {
 struct Checkpoint {
     era: String,
     at: UnixMs,
+    shard_count: usize,
 }
 
 impl Document for Checkpoint {
@@ -79,16 +83,19 @@ impl Shards {
         checkpoint_eras.eq(self.eras.iter().map(Some))
     }
 
-    /// Returns `None` if a shard has no checkpoint.
+    /// Returns `None` if a shard has lost its checkpoint. One that a store copy has added never had one.
     fn oldest_checkpoint(&self) -> Option<UnixMs> {
-        self.checkpoints.iter().map(|checkpoint| Some(checkpoint.as_ref()?.at)).min().flatten()
+        let shard_count = self.checkpoints.iter().flatten().map(|checkpoint| checkpoint.shard_count).min()?;
+        self.checkpoints.iter().take(shard_count).map(|checkpoint| Some(checkpoint.as_ref()?.at)).min().flatten()
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Pass {
     First,
-    /// Gives up on a notification that cannot be built.
+    /// Gives up on a notification that cannot be built, unless the cause is temporary.
+    Settled,
+    /// Gives up whatever the cause.
     Final,
 }
 
@@ -117,8 +124,14 @@ impl WorkflowService {
     pub async fn recover_after_restore(&self) -> Result<()> {
         let Some(recovery) = self.recovery.get() else { return Ok(()) };
         let shards = self.read_shards(recovery).await?;
-        self.check_steps_since(recovery, &shards, Pass::Final, || ()).await?;
-        self.write_checkpoints(&shards).await
+        let postponed_runs = self.scan_steps(recovery, &shards, Pass::Settled, || ()).await;
+        if postponed_runs.is_empty() && self.read_shards(recovery).await?.eras == shards.eras {
+            return self.write_checkpoints(&shards).await;
+        }
+        // No shard has this era, so the workers continue from the same time.
+        let read_at = shards.oldest_checkpoint().unwrap_or(UnixMs(0));
+        self.write_checkpoints(&Shards { read_at, eras: vec!["unfinished".to_owned(); shards.eras.len()], ..shards })
+            .await
     }
 
     async fn check_shards(&self, recovery: &Recovery, context: &WorkerContext) -> Result<()> {
@@ -127,38 +140,86 @@ impl WorkflowService {
             Some(at) if shards.are_intact() && shards.read_at.since(at) < CHECKPOINT_INTERVAL => return Ok(()),
             Some(_) if shards.are_intact() => {}
             None if self.list_keys(List::runs_by_last_send(), None, 1).await?.items.is_empty() => {}
-            _ => {
-                self.check_steps_since(recovery, &shards, Pass::First, || context.report_progress()).await?;
-                let settles_at = self.records.clock.monotonic() + SETTLE_TIME;
-                while self.records.clock.monotonic() < settles_at {
-                    context.sleep(POLL_INTERVAL).await;
-                    if recovery.detector.eras().await.is_ok_and(|eras| eras != shards.eras) {
-                        return Ok(());
-                    }
+            _ if self.recover(recovery, &shards, context).await => {
+                // A further loss may have taken the replacements.
+                if self.read_shards(recovery).await?.eras != shards.eras {
+                    return Ok(());
                 }
-                self.check_steps_since(recovery, &shards, Pass::Final, || context.report_progress()).await?;
             }
+            _ => return Ok(()),
         }
         self.write_checkpoints(&shards).await
+    }
+
+    /// Runs all passes. Returns `false` if an era changes between them.
+    async fn recover(&self, recovery: &Recovery, shards: &Shards, context: &WorkerContext) -> bool {
+        let report_progress = || context.report_progress();
+        self.scan_steps(recovery, shards, Pass::First, report_progress).await;
+        if !self.wait_in_same_eras(recovery, shards, SETTLE_TIME, context).await {
+            return false;
+        }
+        let mut pass = Pass::Settled;
+        let mut postponed_runs = self.scan_steps(recovery, shards, pass, report_progress).await;
+        let deadline = self.records.clock.monotonic() + RETRY_PERIOD;
+        while !postponed_runs.is_empty() && pass != Pass::Final {
+            if !self.wait_in_same_eras(recovery, shards, RETRY_INTERVAL, context).await {
+                return false;
+            }
+            if self.records.clock.monotonic() >= deadline {
+                pass = Pass::Final;
+            }
+            for runs in std::mem::take(&mut postponed_runs).chunks(MAX_PAGE_SIZE.into()) {
+                let check = || self.replace_lost_sends(recovery, runs, self.start_of_check(shards), pass);
+                postponed_runs.extend(self.retry(check, report_progress).await);
+            }
+        }
+        true
+    }
+
+    /// Returns `false` as soon as an era changes.
+    async fn wait_in_same_eras(
+        &self,
+        recovery: &Recovery,
+        shards: &Shards,
+        duration: Duration,
+        context: &WorkerContext,
+    ) -> bool {
+        let until = self.records.clock.monotonic() + duration;
+        while self.records.clock.monotonic() < until {
+            context.sleep(POLL_INTERVAL).await;
+            if recovery.detector.eras().await.is_ok_and(|eras| eras != shards.eras) {
+                return false;
+            }
+        }
+        true
     }
 
     async fn read_shards(&self, recovery: &Recovery) -> Result<Shards> {
         let read_at = self.now();
         let eras = recovery.detector.eras().await?;
-        let keys = (0..=u16::MAX).take(eras.len()).map(checkpoint_key).collect();
-        let checkpoints = self.records.vault.get_each(keys).await.into_iter();
-        let checkpoints = checkpoints.map(|read| read.or_else(StoreError::absent_if_missing_key));
-        let checkpoints = checkpoints.collect::<Result<_>>()?;
+        let mut checkpoints = self.read_checkpoints(eras.len()).await?;
+        // After a copy to fewer shards, the one that lost writes may be gone.
+        let stored_count = checkpoints.iter().flatten().map(|checkpoint| checkpoint.shard_count).max();
+        if let Some(count) = stored_count.filter(|count| *count > eras.len()) {
+            checkpoints = self.read_checkpoints(count).await?;
+        }
         // Reading the checkpoints may be what makes the store notice a loss.
         Ok(Shards { read_at, eras: recovery.detector.eras().await?, checkpoints })
     }
 
+    async fn read_checkpoints(&self, shard_count: usize) -> Result<Vec<Option<Checkpoint>>> {
+        let keys = (0..=u16::MAX).take(shard_count).map(checkpoint_key).collect();
+        let reads = self.records.vault.get_each(keys).await;
+        reads.into_iter().map(|read| read.or_else(StoreError::absent_if_missing_key)).collect()
+    }
+
     /// Advances the checkpoints that are still as they were read. One that has gone back since must stay there.
     async fn write_checkpoints(&self, shards: &Shards) -> Result<()> {
-        for ((shard, era), expected) in (0..=u16::MAX).zip(&shards.eras).zip(&shards.checkpoints) {
+        // Added shards come first, while the others still have the old shard count.
+        for ((shard, era), expected) in (0..=u16::MAX).zip(&shards.eras).zip(&shards.checkpoints).rev() {
             let advance = |stored: &mut Option<Checkpoint>| {
                 if stored == expected {
-                    *stored = Some(Checkpoint { era: era.clone(), at: shards.read_at });
+                    *stored = Some(Checkpoint { era: era.clone(), at: shards.read_at, shard_count: shards.eras.len() });
                 }
             };
             self.records.vault.replace(checkpoint_key(shard).into(), advance).await?;
@@ -166,21 +227,47 @@ impl WorkflowService {
         Ok(())
     }
 
-    async fn check_steps_since(
+    /// No step is replaced after half its deduplication window.
+    fn start_of_check(&self, shards: &Shards) -> UnixMs {
+        let policy = (self.deps.intake.deps().policy)();
+        let longest_window = policy.classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
+        let limit = shards.read_at.minus(longest_window / 2);
+        shards.oldest_checkpoint().map_or(limit, |at| at.minus(CHECKPOINT_MARGIN).max(limit))
+    }
+
+    /// Checks the steps since the oldest checkpoint, and returns the runs to check again.
+    async fn scan_steps(
         &self,
         recovery: &Recovery,
         shards: &Shards,
         pass: Pass,
-        report_progress: impl Fn() + Send,
-    ) -> Result<()> {
-        let since = shards.oldest_checkpoint().map_or(UnixMs(0), |at| at.minus(CHECKPOINT_MARGIN));
+        report_progress: impl Fn() + Copy + Send,
+    ) -> Vec<Key> {
+        let since = self.start_of_check(shards);
         let mut cursor = Some(Cursor::oldest_first_from(since));
+        let mut postponed_runs = Vec::new();
         while cursor.is_some() {
-            let page = self.list_keys(List::runs_by_last_send(), cursor, MAX_PAGE_SIZE).await?;
-            self.replace_lost_sends(recovery, page.items, since, pass).await?;
-            report_progress();
+            let list = || self.list_keys(List::runs_by_last_send(), cursor, MAX_PAGE_SIZE);
+            let page = self.retry(list, report_progress).await;
+            let check = || self.replace_lost_sends(recovery, &page.items, since, pass);
+            postponed_runs.extend(self.retry(check, report_progress).await);
             cursor = page.next_cursor;
         }
-        Ok(())
+        postponed_runs
+    }
+
+    /// Repeats `call` until it succeeds, so that an outage does not restart a long scan.
+    async fn retry<T, F>(&self, call: impl Fn() -> F + Send, report_progress: impl Fn() + Send) -> T
+    where
+        F: Future<Output = Result<T>> + Send,
+    {
+        loop {
+            report_progress();
+            match call().await {
+                Ok(value) => return value,
+                Err(error) => self.records.report(error),
+            }
+            self.records.clock.sleep_until(self.records.clock.monotonic() + POLL_INTERVAL).await;
+        }
     }
 }

@@ -1,5 +1,7 @@
 //! Replaces the notifications that runs have recorded and the live store has lost; see [`crate::recovery`].
 
+use std::time::Duration;
+
 use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::records::Result;
@@ -7,49 +9,79 @@ use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
 use belfry_domain::{Key, UnixMs};
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
+use belfry_service::accept::replacement::LostOriginal;
 use belfry_service::accept::response::AcceptOutcome;
 use futures::{StreamExt as _, stream};
+use jiff::tz::Offset;
 
 use super::erasure::NO_FINGERPRINT;
 use super::preparation::SendPreparer;
 use super::record::Run;
-use super::sends::PendingSend;
+use super::sends::{PendingSend, retry_period};
 use crate::WorkflowService;
 use crate::recovery::{Pass, Recovery};
+use crate::triggers::record::Program;
+
+const EARLIEST_ZONE: Offset = Offset::constant(14);
+
+impl PendingSend {
+    /// Returns the deduplication window that the step's class had when the trigger was accepted.
+    fn original_window(&self) -> Duration {
+        let trigger = &self.run.trigger.state;
+        let seconds = self.send_step().and_then(|(_, step)| trigger.shorter_windows.get(&step.class));
+        seconds.copied().map_or(trigger.window, Duration::from_secs)
+    }
+
+    fn earliest_local_send_at(&self) -> Option<UnixMs> {
+        let Program::Notification(notification) = &self.run.trigger.content.program else { return None };
+        let send_at: serde_json::Value = serde_json::from_str(notification.members.get("send_at")?).ok()?;
+        let local_time = send_at["local"].as_str()?.parse().ok()?;
+        Some(UnixMs(EARLIEST_ZONE.to_timestamp(local_time).ok()?.as_millisecond()))
+    }
+}
 
 impl WorkflowService {
-    /// Checks the steps that these runs took from `since` on. An unreadable run is reported and skipped.
+    /// Checks the steps that these runs took from `since` on, and returns the runs to check again. A damaged run is
+    /// reported and skipped.
     pub(crate) async fn replace_lost_sends(
         &self,
         recovery: &Recovery,
-        runs: Vec<Key>,
+        runs: &[Key],
         since: UnixMs,
         pass: Pass,
-    ) -> Result<()> {
-        let checks: Vec<_> = runs.into_iter().map(|key| self.check_sends_of_run(recovery, key, since, pass)).collect();
-        let mut results = stream::iter(checks).buffered(MAX_CONCURRENT_RENDERS);
-        while let Some(result) = results.next().await {
+    ) -> Result<Vec<Key>> {
+        let checks: Vec<_> = runs.iter().map(|key| self.check_sends_of_run(recovery, *key, since, pass)).collect();
+        let mut results = stream::iter(checks).buffered(MAX_CONCURRENT_RENDERS).enumerate();
+        let mut postponed_runs = Vec::new();
+        while let Some((index, result)) = results.next().await {
             match result {
-                Ok(()) => {}
-                Err(StoreError::Unavailable(_)) => return result,
-                Err(error) => self.records.report(error),
+                Ok(true) => {}
+                Ok(false) => postponed_runs.push(runs[index]),
+                Err(error @ StoreError::Unavailable(_)) => return Err(error),
+                Err(error) => {
+                    postponed_runs.extend(error.is_newer_or_missing_key().then_some(runs[index]));
+                    self.records.report(error);
+                }
             }
         }
-        Ok(())
+        Ok(postponed_runs)
     }
 
-    async fn check_sends_of_run(&self, recovery: &Recovery, key: Key, since: UnixMs, pass: Pass) -> Result<()> {
+    /// Returns `false` if a replacement has to be retried.
+    async fn check_sends_of_run(&self, recovery: &Recovery, key: Key, since: UnixMs, pass: Pass) -> Result<bool> {
         let records = self.records.get_all::<Run>(vec![key]).await?;
-        let Some(run) = self.attach_triggers(records).await?.pop() else { return Ok(()) };
+        let Some(run) = self.attach_triggers(records).await?.pop() else { return Ok(true) };
         let recent_sends: Vec<_> = run.record.value.accepted_sends().filter(|(_, at)| *at >= since).collect();
+        let mut is_done = true;
         for (step, accepted_at) in recent_sends {
             let Some(definition) = run.trigger.workflow.step(step) else { continue };
             let id = run.id().notification_id(&definition.name);
             if recovery.detector.is_lost(id).await? {
-                self.replace_send(recovery, PendingSend { run: run.clone(), step, id }, accepted_at, pass).await?;
+                is_done &=
+                    self.replace_send(recovery, PendingSend { run: run.clone(), step, id }, accepted_at, pass).await?;
             }
         }
-        Ok(())
+        Ok(is_done)
     }
 
     async fn replace_send(
@@ -58,23 +90,34 @@ impl WorkflowService {
         send: PendingSend,
         accepted_at: UnixMs,
         pass: Pass,
-    ) -> Result<()> {
+    ) -> Result<bool> {
         let intake = &self.deps.intake;
         let policy = (intake.deps().policy)();
         let class = send.send_step().and_then(|(_, step)| policy.classes.get(&step.class));
-        let window = class.map_or(send.run.trigger.state.window, |class| class.dedup_window);
+        let window = class.map_or(Duration::MAX, |class| class.dedup_window).min(send.original_window());
         // An older notification may simply have expired. Half the window allows for clock skew.
         if self.now().since(accepted_at) >= window / 2 {
-            return Ok(());
+            return Ok(true);
         }
         let caller = send.run.trigger.caller();
-        let (recipients, templates) = self.load_send_inputs(&caller, std::slice::from_ref(&send)).await?;
-        let candidate = SendPreparer { intake, caller: &caller, recipients, templates }.prepare(&send).await;
-        let replacement = candidate.zip(class).map(|(candidate, class)| candidate.replacing_lost(class, accepted_at));
+        let candidate = match self.load_send_inputs(&caller, std::slice::from_ref(&send)).await {
+            Ok((recipients, templates)) => {
+                SendPreparer { intake, caller: &caller, recipients, templates }.prepare(&send).await
+            }
+            Err(error) if pass == Pass::Final && error.is_newer_or_missing_key() => None,
+            Err(error) => return Err(error),
+        };
+        let problems = candidate.as_ref().map(|candidate| candidate.problems().to_vec()).unwrap_or_default();
+        if pass != Pass::Final && !retry_period(&problems, intake.should_await_rollout(&problems).await).is_zero() {
+            return Ok(false);
+        }
+        let restored_at = self.deps.holds.active_hold().await?;
+        let original = LostOriginal { accepted_at, earliest_send_at: send.earliest_local_send_at(), restored_at };
+        let replacement = class.and(candidate).map(|candidate| candidate.replacing_lost(&policy, original));
         let outcome = match intake.accept(&caller, Vec::from_iter(replacement)).await?.pop() {
             Some(AcceptOutcome::Created(_)) if class.is_some_and(|class| class.is_at_most_once()) => "unknown",
             Some(AcceptOutcome::Created(_)) => "accepted_again",
-            Some(AcceptOutcome::Refused(_)) | None if pass == Pass::Final => {
+            Some(AcceptOutcome::Refused(_)) | None if pass != Pass::First => {
                 let tombstone = Tombstone {
                     id: send.id,
                     fingerprint: NO_FINGERPRINT.to_owned(),
@@ -84,10 +127,10 @@ impl WorkflowService {
                 recovery.retention.insert_tombstones_if_absent(vec![tombstone]).await?;
                 "unrecoverable"
             }
-            _ => return Ok(()),
+            _ => return Ok(true),
         };
         let event = WorkflowEvent::SendLost { run: send.run.id(), notification: send.id, outcome };
         self.records.telemetry.record(&TelemetryEvent::Workflow(event));
-        Ok(())
+        Ok(true)
     }
 }

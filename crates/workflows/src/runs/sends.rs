@@ -276,15 +276,8 @@ impl WorkflowService {
         if self.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
             return Ok(Some(self.record_result(send.run, ActionResult::Accepted)));
         }
-        let result = refusal_result(&problems);
-        let retry_period = match result {
-            _ if problems.iter().any(|problem| problem.timed_out) => SLOW_TEMPLATE_RETRY_PERIOD,
-            // Like a delivery, a run waits for its class even if no running node has it.
-            ActionResult::Failed(error) if is_rolling_out || error == RunError::UnknownClass => ROLLOUT_RETRY_PERIOD,
-            _ => Duration::ZERO,
-        };
-        let may_retry = send.is_within(retry_period, self.now());
-        Ok((!may_retry).then(|| self.record_result(send.run, result)))
+        let may_retry = send.is_within(retry_period(&problems, is_rolling_out), self.now());
+        Ok((!may_retry).then(|| self.record_result(send.run, refusal_result(&problems))))
     }
 
     fn record_result(&self, mut run: ActiveRun, result: ActionResult) -> ActiveRun {
@@ -294,6 +287,16 @@ impl WorkflowService {
             self.schedule_progress_check(&mut run, now);
         }
         run
+    }
+}
+
+/// Returns how long a refused step is retried; zero if the cause is permanent.
+pub(super) fn retry_period(problems: &[FieldProblem], is_rolling_out: bool) -> Duration {
+    match refusal_result(problems) {
+        _ if problems.iter().any(|problem| problem.timed_out) => SLOW_TEMPLATE_RETRY_PERIOD,
+        // Like a delivery, a run waits for its class even if no running node has it.
+        ActionResult::Failed(error) if is_rolling_out || error == RunError::UnknownClass => ROLLOUT_RETRY_PERIOD,
+        _ => Duration::ZERO,
     }
 }
 

@@ -245,7 +245,9 @@ impl WorkflowService {
     ) -> TriggerState {
         let (owner, now, policy) = (caller.owner(), self.now(), (self.deps.intake.deps().policy)());
         let classes = workflow.sends().map(|(_, send)| &send.class).chain([&workflow.definition.class]);
-        let window = classes.filter_map(|class| policy.classes.get(class)).map(|class| class.dedup_window).max();
+        let mut classes: Vec<_> = classes.filter_map(|class| policy.classes.get(class)).collect();
+        let window = classes.iter().map(|class| class.dedup_window).max();
+        classes.retain(|class| Some(class.dedup_window) < window && self.recovery.get().is_some());
         let people = content.actor.iter().chain(&content.only_recipient);
         let lists = (people.map(|person| List::triggers_of_person(&owner, person)))
             .chain(request.cancel_key.map(|key| List::triggers_with_cancel_key(&owner, &workflow.name, &key)))
@@ -256,6 +258,7 @@ impl WorkflowService {
             workflow: workflow.name.clone(),
             created_at: now,
             window: window.unwrap_or(policy.record_retention),
+            shorter_windows: classes.iter().map(|class| (class.name.clone(), class.dedup_window.as_secs())).collect(),
             lists: lists.map(|list| list.key).collect(),
             phase: Phase::FanOut(request.audience),
             due_at: now,

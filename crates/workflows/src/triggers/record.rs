@@ -46,6 +46,9 @@ pub(crate) struct TriggerState {
     /// The longest deduplication window of the workflow's classes.
     #[serde(with = "duration_ms")]
     pub window: Duration,
+    /// The classes whose window was shorter, with that window in seconds. Kept only in a separate record store.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shorter_windows: BTreeMap<String, u64>,
     /// The lists that the trigger is in: those of its people, its cancel key, its workflow and an erased actor, in order.
     pub lists: Vec<Key>,
     pub phase: Phase,

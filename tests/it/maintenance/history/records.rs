@@ -183,15 +183,19 @@ fn after_a_restore_lost_steps_are_held_or_unknown() {
     app.add_recipient("new");
     let [ids, ..] = ["ann", "erased", "new"].map(|name| app.run_workflow(name, name));
     assert_eq!(app.erase("erased").0, 200);
+    app.add_recipient("erased");
+    app.run_workflow("later", "erased");
     app.server.stop();
     restore(&app.redis);
 
     app.server.restart_after_restore(&config(&app.postgres.url()));
     assert_eq!(app.redis_record_count(), 2);
     let metrics = app.server.metrics();
-    for (outcome, count) in [("accepted_again", 1), ("unknown", 1), ("unrecoverable", 2)] {
+    for (outcome, count) in [("accepted_again", 1), ("unknown", 1), ("unrecoverable", 4)] {
         assert!(metrics.contains(&format!("workflow_lost_sends_total{{outcome=\"{outcome}\"}} {count}")), "{outcome}");
     }
+    let export = app.server.post("/v1/exports", "key", &json!({"recipient": "erased"}));
+    assert_eq!(export["runs"].as_array().map(Vec::len), Some(1), "the replayed erasure keeps the later run");
     let hold = app.server.get("/v1/restore");
     assert!(hold["held"] == 1 && app.outbox().is_empty(), "{hold}");
     assert_eq!(run_cli_json(&app.server, &["restored", "release", "--yes"]).0, 0);
@@ -217,4 +221,24 @@ fn after_redis_loses_writes_only_steps_that_are_in_neither_store_are_replaced() 
     wait_until("the steps are replaced", TIMEOUT, || record_exists(&app.server, &ids[1]).then_some(()));
     assert_eq!(app.final_states(&ids), ["accepted", "unknown"]);
     assert_eq!((app.outbox().len(), app.redis_record_count()), (1, 2));
+}
+
+#[test]
+fn a_database_whose_records_need_the_lost_secret_is_not_adopted() {
+    let mut app = Installation::with_records();
+    app.run_workflow("first", "ann");
+    app.server.stop();
+    app.redis.query::<()>(&["FLUSHALL"]);
+    let start_error = |code: Option<&str>| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_belfry"));
+        command.current_dir(app.server.dir.path()).env_clear().envs(code.map(|code| ("BELFRY__HISTORY__ADOPT", code)));
+        command.args(["serve", "--after-restore", "--port", "0", "--config", "belfry.toml"]);
+        String::from_utf8(command.output().unwrap().stderr).unwrap()
+    };
+    let error = start_error(None);
+    let code = error.rsplit("history.adopt = ").next().unwrap().split('"').nth(1).expect(&error).trim_end_matches('\\');
+    let error = start_error(Some(code));
+    app.postgres.sql(error.split('`').find(|part| part.starts_with("TRUNCATE")).expect(&error));
+    app.server.restart_after_restore(&format!("{}adopt = '{code}'\n", config(&app.postgres.url())));
+    assert_eq!(app.erase("ann").0, 200);
 }

@@ -43,9 +43,12 @@ async fn an_accepted_intent_round_trips(h: Harness) {
 }
 
 async fn the_message_key_is_the_same_at_accept_read_and_claim(h: Harness) {
-    for (nonce, key, version) in
-        [(1, "old", MessageIdVersion::V1), (2, "new", MessageIdVersion::V2), (3, "code", MessageIdVersion::V2LoginCode)]
-    {
+    for (nonce, key, version) in [
+        (1, "old", MessageIdVersion::V1),
+        (2, "new", MessageIdVersion::V2),
+        (3, "code", MessageIdVersion::V2LoginCode),
+        (4, "replacement", MessageIdVersion::V2PreviousBucket),
+    ] {
         let mut original = intent(&h, key);
         original.notification.message_id_version = version;
         let expected = original.notification.message_key(1);
