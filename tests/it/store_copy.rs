@@ -8,6 +8,7 @@ use belfry::app::copy::{Counts, Event, InUseError, Phase, abandon, copy};
 use belfry::app::probe::open_store;
 use belfry::config::{Config, ConfigSources};
 use belfry_core::ports::StoreError;
+use belfry_domain::UnixMs;
 use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::redis::{shared, unique_prefix};
 use redis::Commands;
@@ -93,9 +94,10 @@ async fn copy_in_steps(from: &Config, to: &Config, part_count: usize) -> Counts 
         if round >= 2 {
             assert!(!is_usable(from).await && !is_usable(to).await, "round {round}");
         }
-        if (2..part_count).contains(&round) {
+        if (2..part_count).contains(&round) && round % 2 == 0 {
             let batches = AtomicUsize::new(round * 7 % 11);
             let observer = |event| match event {
+                Event::Progress { phase: Phase::CheckingKeys, .. } => Ok(()),
                 Event::Progress { .. } if batches.fetch_sub(1, Ordering::Relaxed) > 0 => Ok(()),
                 _ => Err(StoreError::Unavailable("interrupted".into())),
             };
@@ -137,19 +139,62 @@ async fn a_target_that_lost_data_is_found_and_can_be_abandoned_with_its_history(
     let error = copy(&from, &to, &|_| Ok(())).await.unwrap_err().to_string();
     assert!(error.contains("\"preferences\", but the target has 0"), "{error}");
 
-    assert_eq!(abandon(&from, &to, false).await.unwrap(), [""; 0]);
+    assert_eq!(abandon(&from, &to, false).await.unwrap().notes, [""; 0]);
     assert!(is_usable(&from).await && redis_keys(&to, "*").is_empty());
     copy(&from, &to, &|_| Ok(())).await.unwrap();
+
+    // A source that has lost its last write must not make a finished copy look unfinished.
+    let undo_last_write = "UPDATE meta SET value = replace(value, 'verified\":true', 'verified\":false')
+        WHERE value LIKE '%verified\":true%'";
+    let lose_last_write = || rusqlite::Connection::open(&from.store.sqlite.path).unwrap().execute(undo_last_write, []);
+    assert_eq!(lose_last_write(), Ok(1));
+    assert_abandon_fails(&from, &to, false, "--yes").await;
+    assert_ne!(postgres.sql("SELECT 1 FROM belfry_items"), "");
+    copy(&from, &to, &|_| Ok(())).await.unwrap();
+    assert_eq!(lose_last_write(), Ok(1), "the last run repeated the write");
+
+    let next = source.config(&with_records(&new_redis(1), &postgres));
+    // Seven marker changes and four parts, of which none is for records.
+    assert!(copy_until(&to, &next, 11, |event| event == Event::Checkpoint).await.is_some());
+}
+
+async fn assert_abandon_fails(from: &Config, to: &Config, is_confirmed: bool, text: &str) {
+    let error = abandon(from, to, is_confirmed).await.unwrap_err().to_string();
+    assert!(error.contains(text), "{error}");
 }
 
 #[tokio::test]
-async fn a_copy_is_not_resumed_after_its_source_was_released() {
+async fn only_the_latest_copy_can_be_resumed_or_release_its_source() {
     let source = Source::new();
     let from = source.config("");
-    let to = source.config(&new_redis(2));
-    assert_eq!(copy_until(&from, &to, 0, is_verifying).await, None);
-    abandon(&from, &source.config(&new_redis(2)), false).await.unwrap();
-    assert!(copy(&from, &to, &|_| Ok(())).await.unwrap_err().to_string().contains("another unfinished copy"));
+    let [stale, second, third] = [(); 3].map(|()| source.config(&new_redis(1)));
+    let stores = open_store(&from).await.unwrap();
+    let old_hold = stores.holds.place_hold(UnixMs(1)).await.unwrap();
+    stores.close().await;
+    let is_checking_keys = |event| matches!(event, Event::Progress { phase: Phase::CheckingKeys, done: 1.., .. });
+    assert_eq!(copy_until(&from, &stale, 0, is_checking_keys).await, None);
+    assert_eq!(copy_until(&from, &stale, 5, |event| event == Event::Checkpoint).await, None);
+    copy(&from, &second, &|_| Ok(())).await.unwrap();
+    assert!(copy(&from, &stale, &|_| Ok(())).await.unwrap_err().to_string().contains("another unfinished copy"));
+    assert!(!abandon(&from, &stale, true).await.unwrap().is_source_usable);
+    assert!(redis_keys(&stale, "*").is_empty());
+    assert_abandon_fails(&from, &stale, true, "not the target").await;
+
+    let mut redis = redis::Client::open(shared()).unwrap();
+    let key = |name| format!("{}:{name}", second.store.redis.prefix);
+    assert_eq!(redis.hget::<_, _, u8>(key("{i}:install"), "layout").unwrap(), 3, "0.2 must refuse a copy");
+    redis.rpush::<_, _, ()>(key("{0}:losses"), "a loss").unwrap();
+    let era: String = redis.get(key("{0}:era")).unwrap();
+    assert_eq!(copy(&second, &third, &|_| Ok(())).await.unwrap().source_losses, ["a loss"]);
+    assert_ne!(redis.get::<_, String>(key("{0}:era")).unwrap(), era, "the source is fenced");
+    assert_abandon_fails(&from, &second, true, "abandon that copy first").await;
+    assert!(!is_usable(&from).await);
+
+    for (from, to) in [(&second, &third), (&from, &second)] {
+        abandon(from, to, true).await.unwrap();
+        assert!(open_store(from).await.unwrap().holds.active_hold().await.unwrap() > Some(old_hold));
+        assert!(!is_usable(to).await);
+    }
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! Checks that Redis still holds the installation this node started on. Someone may have flushed the server or
-//! initialized another installation on it.
+//! Checks that Redis still holds the installation this node started on. Someone may have flushed the server,
+//! initialized another installation on it, or copied the store while this node was unreachable.
 
 use std::sync::atomic::Ordering;
 use std::sync::{PoisonError, Weak};
@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use belfry_core::history_status::EMPTY_STORE_MESSAGE;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::markers::Marker;
 use belfry_core::worker::WorkerContext;
 use redis::Value;
 
@@ -17,6 +18,8 @@ use crate::store::{LAYOUT_VERSION, LAYOUT_WITH_MARKERS, RedisStore, SUPPORTED_LA
 
 /// Interval between installation checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+const MOVED_MESSAGE: &str = "the store's data was moved after this node started; restart it with the new configuration";
 
 impl RedisStore {
     /// Spawns a task that checks the installation every second for as long as the store exists.
@@ -39,9 +42,19 @@ impl RedisStore {
             .run_admin_unchecked("stand", args, WaitFor::Executed)
             .await?
             .ok_or_else(|| corrupt("a script reply"))?;
-        let [has_templates, layout, shards, stored_secret] = replies::into_array(reply)?;
+        let [has_templates, marker_names, layout, shards, stored_secret] = replies::into_array(reply)?;
         if must_have_templates && replies::parse_i64(&has_templates)? == 0 {
-            self.was_emptied.store(true, Ordering::SeqCst);
+            self.stop_reason.get_or_init(|| EMPTY_STORE_MESSAGE);
+        }
+        if let Some(at_join) = self.markers_at_join.get() {
+            let names = replies::into_list(marker_names)?;
+            let is_set = |marker: Marker| names.contains(&Value::BulkString(marker.name().into()));
+            if is_set(Marker::Retired)
+                || is_set(Marker::CopyInProgress)
+                || is_set(Marker::RecordsInHistory) != at_join.contains_key(&Marker::RecordsInHistory)
+            {
+                self.stop_reason.get_or_init(|| MOVED_MESSAGE);
+            }
         }
         let stored_secret = replies::into_optional_bytes(stored_secret)?.unwrap_or_default();
         let is_same_installation = SUPPORTED_LAYOUTS.contains(&replies::parse_i64(&layout)?.unsigned_abs())
@@ -54,8 +67,8 @@ impl RedisStore {
     /// # Errors
     /// [`StoreError::Unavailable`] if Redis now holds a different installation from the one this node started on.
     pub(super) fn ensure_same_installation(&self) -> Result<()> {
-        if self.was_emptied.load(Ordering::SeqCst) {
-            return Err(StoreError::Unavailable(EMPTY_STORE_MESSAGE.into()));
+        if let Some(&reason) = self.stop_reason.get() {
+            return Err(StoreError::Unavailable(reason.into()));
         }
         if self.installation_replaced.load(Ordering::SeqCst) {
             let message = "another installation was initialized on this Redis after this node started; restore the previous \

@@ -65,6 +65,7 @@ impl RedisStore {
     /// other nodes' and, if `is_worker`, shares the shards with them. It accepts and claims nothing until its first
     /// heartbeat is answered.
     pub async fn join(&self, node: &str, is_worker: bool) {
+        self.markers_at_join.get_or_init(|| self.known_markers.lock().unwrap_or_else(PoisonError::into_inner).clone());
         self.lock_clock_comparison().status = NodeClockStatus::NotCompared;
         let action = if is_worker { PresenceAction::Heartbeat } else { PresenceAction::ClockOnly };
         // A failed heartbeat is retried within a second.

@@ -3,11 +3,13 @@
 //! them.
 
 use std::collections::BTreeMap;
+use std::sync::PoisonError;
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::markers::Marker;
 use belfry_core::ports::recipients::{
     DeadToken, DeadTokensPage, Device, DeviceRef, MAX_DEVICES, MAX_RECIPIENT_PAGE_SIZE, NewDevice, Profile, Recipient,
     RecipientPage, RecipientStore, RegisterDeviceResult,
@@ -140,8 +142,9 @@ impl RecipientStore for RedisStore {
         // byte, so this suffix does not change where the next page starts. Cursors from before 0.3 lack it.
         let [high, low] = self.key_names.shard_count().to_be_bytes();
         let suffix = [0, high, low];
+        let is_copy = self.known_markers.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&Marker::Copied);
         let is_valid = |(_, member): &(u16, Vec<u8>)| {
-            member.get(NAME_DIGEST_LEN..).is_some_and(|name| name.ends_with(&suffix) || !name.contains(&0))
+            member.get(NAME_DIGEST_LEN..).is_some_and(|name| name.ends_with(&suffix) || !is_copy && !name.contains(&0))
         };
         let (first_shard, mut after) = after
             .and_then(parse_shard_cursor)

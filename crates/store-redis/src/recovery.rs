@@ -112,6 +112,11 @@ impl RedisStore {
         let snapshot = shard_state.recent_writes.snapshot();
         let (lost_ids, newest_surviving_at) = self.replay_recent_writes(shard, &snapshot).await?;
         shard_state.recent_writes.forget_accepts(&lost_ids);
+        // A copy starts a new era to make a node that it could not see read the markers.
+        if self.markers_at_join.get().is_some() {
+            self.verify_installation().await?;
+            self.ensure_same_installation()?;
+        }
         // The shard may have lost the restore hold too, and claims resume once it is recovered. So the shard stays
         // unavailable until it is known whether a hold is active.
         if let Some(held_at) = self.installation_hold().await? {

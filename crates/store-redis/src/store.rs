@@ -123,8 +123,10 @@ pub struct RedisStore {
     pub(super) installation_replaced: AtomicBool,
     /// Whether a history store is in use, so that changes are logged.
     pub(super) has_history: AtomicBool,
-    /// Whether Redis lost all its data while a history store was in use. Only a restart clears it.
-    pub(super) was_emptied: AtomicBool,
+    /// Why this node must not use the store until it is restarted.
+    pub(super) stop_reason: OnceLock<&'static str>,
+    /// The markers when this node joined the others. Commands never join.
+    pub(super) markers_at_join: OnceLock<Markers>,
     pub(super) announcement_listener: OnceLock<AnnouncementListener>,
 }
 
@@ -209,7 +211,8 @@ impl RedisStore {
             initialized: AtomicBool::new(false),
             installation_replaced: AtomicBool::new(false),
             has_history: AtomicBool::new(false),
-            was_emptied: AtomicBool::new(false),
+            stop_reason: OnceLock::new(),
+            markers_at_join: OnceLock::new(),
             announcement_listener: OnceLock::new(),
         });
         for (shard, receiver) in (0..).zip(accept_receivers) {

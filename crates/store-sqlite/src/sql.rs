@@ -48,6 +48,7 @@ statements! {
     ATTACHED_CONTENT = "SELECT content FROM attachments WHERE digest = ?1";
     ATTACHED_TO = "SELECT a.digest, a.content FROM attached h JOIN attachments a ON a.id = h.attachment
         WHERE h.holder = ?1";
+    ATTACHED_DIGESTS = "SELECT a.digest FROM attached h JOIN attachments a ON a.id = h.attachment WHERE h.holder = ?1";
     DETACH = "DELETE FROM attached WHERE holder = ?1 RETURNING attachment";
     DROP_ATTACHMENT = "DELETE FROM attachments WHERE id = ?1
         AND NOT EXISTS (SELECT 1 FROM attached WHERE attachment = ?1)";

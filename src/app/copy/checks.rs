@@ -9,7 +9,7 @@ use belfry_core::system::SystemClock;
 use belfry_history::Pairing;
 use belfry_store_postgres::{PostgresHistory, PostgresRecords};
 
-use super::Run;
+use super::{Event, Phase, Run};
 use crate::app::probe::check_pairing;
 
 impl Run<'_> {
@@ -60,12 +60,15 @@ impl Run<'_> {
             if has_moved_records { self.source.with_history(self.to).await? } else { self.source.stores.clone() };
         let scanner = stores.reencryptor(self.to).await?;
         let mut next = Some(Cursor::default());
+        let mut done = 0;
         while let Some(cursor) = next {
             let page = scanner.run_page(Options { dry_run: true, ..Options::default() }, cursor).await?;
             let page = page.map_err(anyhow::Error::msg)?;
             if let Some(key) = page.found.keys().flatten().find(|key| !scanner.vault.key_ids().contains(key)) {
                 bail!("--to: encryption.keys_file lacks key {key}, which the source's data needs");
             }
+            done += page.found.values().sum::<u64>() as usize;
+            (self.observer)(Event::Progress { phase: Phase::CheckingKeys, done, total: None })?;
             next = page.next;
         }
         Ok(())

@@ -101,6 +101,17 @@ impl Endpoint {
         Ok(())
     }
 
+    /// Stops the nodes that [`Self::ensure_no_nodes`] cannot see. The store must have a marker that they refuse.
+    pub async fn fence(&self) -> Result<(), StoreError> {
+        let Ok(redis) = self.redis(&[]) else { return Ok(()) };
+        redis.start_new_era().await
+    }
+
+    pub async fn losses(&self) -> Result<Vec<String>, StoreError> {
+        let Ok(redis) = self.redis(&[]) else { return Ok(Vec::new()) };
+        redis.losses().await
+    }
+
     pub async fn secret(&self) -> Result<[u8; 32], StoreError> {
         self.stores.installation.get_or_init_secret(generate_secret()).await
     }

@@ -23,6 +23,7 @@ pub type Counts = BTreeMap<Kind, usize>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
+    CheckingKeys,
     Checking,
     Copying,
     Verifying,
@@ -45,6 +46,16 @@ pub struct Report {
     pub in_place: bool,
     /// What was read back from the target. Empty if an earlier run did that.
     pub verified: Counts,
+    /// The source's reports of lost writes, which are not copied.
+    pub source_losses: Vec<String>,
+}
+
+#[derive(Debug)]
+pub struct Abandoned {
+    /// False if the source belongs to another copy.
+    pub is_source_usable: bool,
+    /// What the operator must still do.
+    pub notes: Vec<String>,
 }
 
 /// A node or another copy is using a store.
@@ -72,19 +83,20 @@ pub async fn copy(from: &Config, to: &Config, observer: Observer<'_>) -> anyhow:
     let mut run = Run::open(from, to, observer).await?;
     let result = async {
         run.open_target(false).await?;
+        let source_losses = run.source.losses().await?;
         let verified = if run.is_in_place { run.move_records().await? } else { run.copy_store().await? };
-        Ok(Report { in_place: run.is_in_place, verified })
+        Ok(Report { in_place: run.is_in_place, verified, source_losses })
     }
     .await;
     run.close().await;
     result
 }
 
-/// Makes the source usable again, and deletes an unfinished copy. Returns what the operator must still do.
+/// Makes the source usable again, and deletes an unfinished copy.
 ///
 /// # Errors
 /// The source is unavailable, or the copy has finished and `is_confirmed` is false.
-pub async fn abandon(from: &Config, to: &Config, is_confirmed: bool) -> anyhow::Result<Vec<String>> {
+pub async fn abandon(from: &Config, to: &Config, is_confirmed: bool) -> anyhow::Result<Abandoned> {
     let mut run = Run::open(from, to, &|_| Ok(())).await?;
     let result = run.abandon(is_confirmed).await;
     run.close().await;

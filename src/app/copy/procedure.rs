@@ -19,13 +19,13 @@ impl Run<'_> {
         }
         let retired = source.copy_state(Marker::Retired).await?;
         let resumed = self.find_unfinished_copy(retired.as_ref()).await?;
-        if let Some(retired) = retired.filter(|retired| retired.is_verified && resumed.is_none()) {
-            ensure!(
-                self.has_finished_target().await?,
-                "--from: this store has already been copied to {}",
-                retired.target
-            );
-            return Ok(Counts::new());
+        if let Some(retired) = retired.filter(|_| resumed.is_none()) {
+            if self.is_target_complete(&retired).await? {
+                // The source may have lost this write.
+                self.save_state(&self.source, Marker::Retired, &CopyState { is_verified: true, ..retired }).await?;
+                return Ok(Counts::new());
+            }
+            ensure!(!retired.is_verified, "--from: this store has already been copied to {}", retired.target);
         }
         if resumed.is_none() {
             self.ensure_empty_target().await?;
@@ -35,6 +35,7 @@ impl Run<'_> {
         let verified = self.transfer(&mut state, database, total).await?;
         self.copy_settings().await?;
         self.switch_records(&state).await?;
+        self.set_marker(self.destination(), Marker::Copied, Some(state.id.to_string())).await?;
         self.save_state(&self.source, Marker::Retired, &state).await?;
         self.set_marker(self.destination(), Marker::CopyInProgress, None).await?;
         Ok(verified)
@@ -66,17 +67,17 @@ impl Run<'_> {
         let Some(target) = &self.target else { return Ok(None) };
         let Some(state) = target.stores.copy_state(Marker::CopyInProgress).await? else { return Ok(None) };
         ensure!(
-            retired.is_some_and(|retired| retired.id == state.id),
+            retired.is_some_and(|retired| retired.id == state.id && !retired.is_abandoned),
             "--to: {} holds another unfinished copy; remove it by running that command with --abandon",
             target.location
         );
         Ok(Some(state))
     }
 
-    /// Whether the target holds the same installation as the source.
-    pub(super) async fn has_finished_target(&self) -> anyhow::Result<bool> {
+    /// Whether the target has received everything from this copy.
+    pub(super) async fn is_target_complete(&self, state: &CopyState) -> anyhow::Result<bool> {
         let Some(target) = &self.target else { return Ok(false) };
-        Ok(!target.redis(&[])?.is_empty().await? && target.shares_secret_with(&self.source).await?)
+        Ok(target.stores.installation.get_markers().await?.get(&Marker::Copied) == Some(&state.id.to_string()))
     }
 
     async fn ensure_empty_target(&self) -> anyhow::Result<()> {
@@ -111,7 +112,7 @@ impl Run<'_> {
                 "--to: the history database holds other workflow runs or inboxes; see docs/store-copy.md#go-back"
             );
         }
-        let total = self.count_source().await?;
+        let total = self.count_source(state.moves_records).await?;
         if !self.is_in_place {
             self.open_target(true).await?;
             self.ensure_empty_target().await?;
@@ -129,6 +130,7 @@ impl Run<'_> {
     ) -> anyhow::Result<Counts> {
         // A node may have started before the markers were set.
         self.source.ensure_no_nodes(self.to).await?;
+        self.source.fence().await?;
         let transfer = Transfer::new(self, database).await?;
         transfer.copy_remaining_parts(state, total).await?;
         let verified = transfer.verify(state.is_verified, total).await?;
@@ -146,7 +148,7 @@ impl Run<'_> {
             target.stores.holds.place_hold(held_at).await?;
         }
         for (marker, value) in source.installation.get_markers().await? {
-            if marker != Marker::Retired {
+            if !matches!(marker, Marker::Retired | Marker::Copied) {
                 self.set_marker(target, marker, Some(value)).await?;
             }
         }

@@ -1,5 +1,5 @@
 //! How far a copy has come. The source keeps this in [`Marker::Retired`], and the store that is being written in
-//! [`Marker::CopyInProgress`].
+//! [`Marker::CopyInProgress`]. A complete target keeps the copy's id in [`Marker::Copied`].
 
 use anyhow::bail;
 use belfry_core::ports::StoreError;
@@ -23,6 +23,8 @@ pub(super) struct CopyState {
     pub moves_records: bool,
     pub parts_done: usize,
     pub is_verified: bool,
+    /// Whether `--abandon` has begun to delete what was copied.
+    pub is_abandoned: bool,
 }
 
 impl Stores {
@@ -53,6 +55,7 @@ impl Run<'_> {
             moves_records,
             parts_done: 0,
             is_verified: false,
+            is_abandoned: false,
         }
     }
 

@@ -5,9 +5,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use anyhow::ensure;
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
+use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::copy::{Export, Import, Item, Section};
 use belfry_core::ports::markers::Marker;
+use belfry_domain::NotificationId;
 use belfry_history::RecordHasher;
 use belfry_service::accept::canonical::Secret;
 use belfry_store_postgres::PostgresRecords;
@@ -58,6 +60,10 @@ impl Import for Tally<'_> {
     async fn import(&self, items: Vec<Item>) -> Result<(), StoreError> {
         self.add(&items)
     }
+
+    fn needs_content(&self, _: NotificationId, _: AttachmentId) -> bool {
+        false
+    }
 }
 
 fn parts(store: &dyn Export, sections: &[Section]) -> Vec<(Section, usize)> {
@@ -65,13 +71,22 @@ fn parts(store: &dyn Export, sections: &[Section]) -> Vec<(Section, usize)> {
 }
 
 impl Run<'_> {
-    const fn sections(&self) -> &'static [Section] {
-        if self.is_in_place { RECORD_SECTIONS } else { ALL_SECTIONS }
+    /// Returns the sections that the target's live store holds.
+    const fn target_sections(&self) -> &'static [Section] {
+        if self.to.history.records { &[Section::Live] } else { ALL_SECTIONS }
     }
 
-    pub(super) async fn count_source(&self) -> anyhow::Result<usize> {
-        let tally =
-            Tally::new(self, Phase::Checking, None).read(&*self.source.exporter().await?, self.sections()).await?;
+    const fn source_sections(&self, moves_records: bool) -> &'static [Section] {
+        match (self.is_in_place, moves_records) {
+            (true, _) => RECORD_SECTIONS,
+            (false, true) => ALL_SECTIONS,
+            (false, false) => self.target_sections(),
+        }
+    }
+
+    pub(super) async fn count_source(&self, moves_records: bool) -> anyhow::Result<usize> {
+        let sections = self.source_sections(moves_records);
+        let tally = Tally::new(self, Phase::Checking, None).read(&*self.source.exporter().await?, sections).await?;
         Ok(tally.into_counts().values().sum())
     }
 
@@ -83,6 +98,7 @@ impl Run<'_> {
 pub(super) struct Transfer<'a> {
     run: &'a Run<'a>,
     source: Arc<dyn Export>,
+    sections: &'static [Section],
     redis: Option<RedisCopy>,
     /// Takes the record store, if it moves.
     database: Option<Arc<PostgresRecords>>,
@@ -95,6 +111,7 @@ impl<'a> Transfer<'a> {
         Ok(Self {
             run,
             source: run.source.exporter().await?,
+            sections: run.source_sections(database.is_some()),
             redis: match &run.target {
                 Some(target) => Some(target.redis(&run.source.owners().await?)?),
                 None => None,
@@ -107,7 +124,7 @@ impl<'a> Transfer<'a> {
 
     pub async fn copy_remaining_parts(&self, state: &mut CopyState, total: Option<usize>) -> anyhow::Result<()> {
         let tally = Tally::new(self.run, Phase::Copying, total);
-        for (section, part) in parts(&*self.source, self.run.sections()).into_iter().skip(state.parts_done) {
+        for (section, part) in parts(&*self.source, self.sections).into_iter().skip(state.parts_done) {
             self.source.export(section, part, &Writer { transfer: self, section, tally: &tally }).await?;
             state.parts_done += 1;
             self.run.save_state(self.run.destination(), Marker::CopyInProgress, state).await?;
@@ -123,14 +140,14 @@ impl<'a> Transfer<'a> {
     pub async fn verify(&self, was_verified: bool, total: Option<usize>) -> anyhow::Result<Counts> {
         let mut tally = Tally::new(self.run, Phase::Verifying, total);
         if let Some(redis) = &self.redis {
-            tally = tally.read(redis, ALL_SECTIONS).await?;
+            tally = tally.read(redis, self.run.target_sections()).await?;
         }
         if let Some(database) = &self.database {
             tally = tally.read(&**database, RECORD_SECTIONS).await?;
         }
         let found = tally.into_counts();
         // The source is read last, so whatever has expired in the target has expired there too.
-        let expected = Tally::new(self.run, Phase::Checking, total).read(&*self.source, self.run.sections()).await?;
+        let expected = Tally::new(self.run, Phase::Checking, total).read(&*self.source, self.sections).await?;
         let expected = expected.into_counts();
         for kind in expected.keys().chain(found.keys()) {
             let in_source = expected.get(kind).unwrap_or(&0);
@@ -184,5 +201,9 @@ impl Import for Writer<'_> {
             redis.import(items).await?;
         }
         Ok(())
+    }
+
+    fn needs_content(&self, notification: NotificationId, attachment: AttachmentId) -> bool {
+        self.transfer.redis.as_ref().is_some_and(|redis| redis.needs_content(notification, attachment))
     }
 }

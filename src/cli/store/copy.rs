@@ -8,7 +8,7 @@ use belfry_core::ports::StoreError;
 use clap::Args;
 use serde_json::json;
 
-use crate::app::copy::{self, Event, InUseError, Phase, Report};
+use crate::app::copy::{self, Abandoned, Event, InUseError, Phase, Report};
 use crate::cli::CommandContext;
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::progress::Progress;
@@ -35,11 +35,18 @@ pub async fn run(context: &CommandContext, args: &CopyArgs) -> anyhow::Result<Ex
     let from = load_config(context, &args.from).context("--from")?;
     let to = load_config(context, &args.to).context("--to")?;
     if args.abandon {
-        let notes = copy::abandon(&from, &to, args.yes).await.map_err(with_exit_code)?;
+        let Abandoned { is_source_usable, notes } =
+            copy::abandon(&from, &to, args.yes).await.map_err(with_exit_code)?;
         match context.output.format {
-            Format::Json => print_json(&json!({ "abandoned": true, "notes": notes }))?,
+            Format::Json => {
+                print_json(&json!({ "abandoned": true, "source_usable": is_source_usable, "notes": notes }))?
+            }
             Format::Table => {
-                print(&format!("Nodes can use {} again.\n", args.from.display()))?;
+                if is_source_usable {
+                    print(&format!("Nodes can use {} again.\n", args.from.display()))?;
+                } else {
+                    print("The unfinished copy is deleted.\n")?;
+                }
                 notes.iter().try_for_each(|note| print(&format!("{note}\n")))?;
             }
         }
@@ -57,6 +64,10 @@ pub async fn run(context: &CommandContext, args: &CopyArgs) -> anyhow::Result<Ex
     if !rows.is_empty() {
         print(&format_table(&context.output, &["KIND", "VERIFIED"], &rows))?;
     }
+    report
+        .source_losses
+        .iter()
+        .try_for_each(|loss| print(&format!("Before the copy, the source reported: {loss}\n")))?;
     let outcome =
         if report.in_place { "The records are in Postgres" } else { "The store is copied, and the source is retired" };
     print(&format!("{outcome}. Start the nodes with {}.\n", args.to.display()))?;
@@ -85,6 +96,7 @@ async fn copy_with_progress(from: &Config, to: &Config) -> anyhow::Result<Report
         let (shown_phase, progress) = &mut *shown.lock().unwrap_or_else(PoisonError::into_inner);
         if shown_phase.replace(phase) != Some(phase) {
             let unit = match phase {
+                Phase::CheckingKeys => "items checked for their encryption key",
                 Phase::Checking => "items checked in the source",
                 Phase::Copying => "items copied",
                 Phase::Verifying => "items verified in the target",

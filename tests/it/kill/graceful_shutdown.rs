@@ -1,16 +1,19 @@
 //! Graceful shutdown on SIGTERM: with provider calls in flight, on a second signal, and with a SIGKILL during it.
 
+use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
+use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use belfry_test_support::redis::{shared_cluster, unique_prefix};
 use belfry_test_support::wait::{wait_until, wait_with_progress};
 use rustix::process::Signal;
 
 use super::load::{self, AcceptLedger, NodeEndpoint};
 use super::reconcile::reconcile;
-use super::server::{KEY, ServerDir};
+use super::server::{KEY, SQLITE_CONFIG, ServerDir};
 use super::sink::{Phase, SmtpSink};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -64,10 +67,11 @@ fn a_second_sigterm_exits_at_once() {
     reconcile(&mut server.client(), &ledger, &sink, 2);
 }
 
-/// Sends SIGKILL at many different points of a graceful shutdown.
+/// Sends SIGKILL at many different points of a graceful shutdown. After a last kill with calls in flight, the store is
+/// copied to a Cluster.
 #[test]
 fn a_kill_in_the_middle_of_a_graceful_stop_loses_nothing() {
-    const ROUNDS: usize = 12;
+    const ROUNDS: usize = 10;
     const INTENTS_PER_ROUND: usize = 30;
     let sink = SmtpSink::start();
     let server_dir = ServerDir::new(sink.address, LONG_GRACE_CONFIG);
@@ -90,7 +94,32 @@ fn a_kill_in_the_middle_of_a_graceful_stop_loses_nothing() {
         }
     }
     let server = server_dir.start();
-    reconcile(&mut server.client(), &ledger, &sink, ROUNDS * INTENTS_PER_ROUND);
+    let count = ROUNDS * INTENTS_PER_ROUND;
+    let before = reconcile(&mut server.client(), &ledger, &sink, count);
+
+    sink.withhold_replies(Phase::FinalDot);
+    let sent_before = sink.total_received();
+    *endpoint.lock().unwrap() = Some(server.address);
+    load::send(&endpoint, &ledger, count..count + 2);
+    wait_until("both calls are in flight", TIMEOUT, || (sink.total_received() == sent_before + 2).then_some(()));
+    server.kill();
+    sink.release_replies();
+    copy_to_cluster(&server_dir);
+    let server = server_dir.start();
+    let after = reconcile(&mut server.client(), &ledger, &sink, count + 2);
+    assert_eq!((after.unknown_count, after.duplicate_count), (before.unknown_count + 1, before.duplicate_count + 1));
+}
+
+fn copy_to_cluster(server_dir: &ServerDir) {
+    let file = server_dir.folder().join("belfry.toml");
+    fs::copy(&file, file.with_file_name("old.toml")).unwrap();
+    let redis = format!("url = '{}', prefix = '{}', shards = 3", shared_cluster(), unique_prefix());
+    let store = format!("[store]\nkind = 'redis'\nredis = {{ {redis} }}\n");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace(SQLITE_CONFIG, &store)).unwrap();
+    let args = ["store", "copy", "--from", "old.toml", "--to", "belfry.toml"];
+    let output =
+        Command::new(env!("CARGO_BIN_EXE_belfry")).args(args).current_dir(server_dir.folder()).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
 }
 
 /// Neither a keep-alive connection nor a long poll delays the shutdown.

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use belfry_domain::broadcast::Broadcast;
 use belfry_domain::digest::DigestSlot;
 use belfry_domain::notification::Tombstone;
-use belfry_domain::{DeliveryId, Key, UnixMs};
+use belfry_domain::{DeliveryId, Key, NotificationId, UnixMs};
 
 use super::StoreError;
 use super::api_keys::ApiKey;
@@ -22,6 +22,7 @@ use super::raw::RawValue;
 use super::recipients::{DeadToken, Device};
 use super::records::{CounterChange, Due, ListEntry};
 use super::suppressions::SuppressionEntry;
+use crate::message::attachments::AttachmentId;
 
 /// An export ends a batch at about this many items or bytes.
 pub const BATCH_ITEMS: usize = 512;
@@ -183,6 +184,11 @@ impl Item {
 pub trait Import: Send + Sync {
     /// Stores a batch. Importing an item again changes nothing.
     async fn import(&self, items: Vec<Item>) -> Result<(), StoreError>;
+
+    /// Whether a notification must bring this attachment's content. An export asks once, in the order of its items.
+    fn needs_content(&self, _notification: NotificationId, _attachment: AttachmentId) -> bool {
+        true
+    }
 }
 
 #[async_trait]

@@ -15,13 +15,16 @@ pub enum Marker {
     CopyInProgress,
     /// The data was copied to another store, which replaces this one.
     Retired,
+    /// The data came from another store, so notifications have positions that 0.2 would misread.
+    Copied,
 }
 
 /// The markers that are set, each with a text that its feature defines.
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    const ALL: [Self; 4] = [Self::InboxRecords, Self::RecordsInHistory, Self::CopyInProgress, Self::Retired];
+    const ALL: [Self; 5] =
+        [Self::InboxRecords, Self::RecordsInHistory, Self::CopyInProgress, Self::Retired, Self::Copied];
 
     /// Returns the stored name, which must never change.
     #[must_use]
@@ -31,6 +34,7 @@ impl Marker {
             Self::RecordsInHistory => "records_in_history",
             Self::CopyInProgress => "copy_in_progress",
             Self::Retired => "retired",
+            Self::Copied => "copied",
         }
     }
 

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::copy::{BATCH_ITEMS, Export, Section};
-use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PurgeRequest};
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification, PurgeRequest};
 use belfry_core::ports::journal::JournalEntry;
+use belfry_core::ports::markers::Marker;
 use belfry_core::ports::records::{CounterChange, Transaction};
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::topics::SubscriberChanges;
@@ -45,6 +47,7 @@ async fn copies(harness: &Harness, mut source: Arc<dyn Export>) -> Vec<Harness> 
             }
         }
         target.finish_import().await.unwrap();
+        assert!(!store.eras().await.unwrap().contains(&String::new()), "the era of a source that never restarted");
         copies.push(Harness::with_store(store, &harness.clock));
         source = Arc::new(target);
     }
@@ -199,5 +202,28 @@ async fn a_recipient_cursor_starts_over_with_another_shard_count() {
     let cursor = copies[0].store.list_recipients(&acme(), None, 3).await.unwrap().next_cursor;
     for (copy, count) in copies.iter().zip([1, 4]) {
         assert_eq!(copy.store.list_recipients(&acme(), cursor.as_deref(), 9).await.unwrap().recipients.len(), count);
+    }
+    let cursor_of_0_2 = cursor.as_deref().unwrap().strip_suffix("000003");
+    for (marker, count) in [(None, 1), (Some("1".into()), 4)] {
+        copies[0].store.set_marker(Marker::Copied, marker).await.unwrap();
+        assert_eq!(copies[0].store.list_recipients(&acme(), cursor_of_0_2, 9).await.unwrap().recipients.len(), count);
+    }
+}
+
+#[tokio::test]
+async fn every_notification_keeps_a_shared_attachment() {
+    let (source, export) = new_source();
+    let blob = AttachmentBlob::new(&acme(), b"terms".to_vec());
+    let with_blob =
+        |number: u64| NewNotification { attachments: vec![blob.clone()], ..intent(&source, &number.to_string()) };
+    for number in 0..12 {
+        source.create(with_blob(number)).await;
+        source.claim_and_finish(number, State::Delivered).await;
+    }
+    for copy in copies(&source, export).await {
+        let moved = copy.move_all_finished().await;
+        let contents: Vec<_> =
+            moved.iter().map(|whole| &*whole.content.as_ref().unwrap().attachments[0].content).collect();
+        assert_eq!(contents, [b"terms"; 12]);
     }
 }

@@ -26,17 +26,12 @@ impl Export for RedisCopy {
 
     async fn export(&self, section: Section, part: usize, target: &dyn Import) -> Result<()> {
         let slot = self.slots().swap_remove(part);
+        if section == Section::Records {
+            return self.export_keys(&slot, section, slot.find_keys("record_keys", Vec::new()).await?, target).await;
+        }
         let mut scan = slot.scan(if section == Section::Live { "" } else { "wf:" });
         while let Some(keys) = scan.next_batch().await? {
-            for (family, keys) in group_by_family(&slot, section, keys)? {
-                let mut reader = slot.read(keys);
-                while let Some(mut entries) = reader.next_batch().await? {
-                    for entry in &mut entries {
-                        entry.key.drain(..slot.root.len() + FAMILIES[family].name.len());
-                    }
-                    self.export_entries(&slot, family, entries, target).await?;
-                }
-            }
+            self.export_keys(&slot, section, keys, target).await?;
         }
         Ok(())
     }
@@ -60,6 +55,25 @@ fn group_by_family(slot: &Slot<'_>, section: Section, keys: Vec<Vec<u8>>) -> Res
 }
 
 impl RedisCopy {
+    async fn export_keys(
+        &self,
+        slot: &Slot<'_>,
+        section: Section,
+        keys: Vec<Vec<u8>>,
+        target: &dyn Import,
+    ) -> Result<()> {
+        for (family, keys) in group_by_family(slot, section, keys)? {
+            let mut reader = slot.read(keys);
+            while let Some(mut entries) = reader.next_batch().await? {
+                for entry in &mut entries {
+                    entry.key.drain(..slot.root.len() + FAMILIES[family].name.len());
+                }
+                self.export_entries(slot, family, entries, target).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Each entry's key is only the part after the family's name.
     async fn export_entries(
         &self,

@@ -1,14 +1,18 @@
 //! Writes batches of items.
 
+use std::collections::BTreeMap;
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::copy::{Import, Item};
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::ports::journal::JournalStore;
 use belfry_core::ports::pauses::PauseStore;
 use belfry_core::ports::records::{CommitResult, RecordStore};
+use belfry_domain::NotificationId;
 use futures::future::try_join_all;
 
 use super::RedisCopy;
@@ -20,6 +24,8 @@ use crate::store::ShardCall;
 
 /// Long enough that registering one sink forgets no other.
 const SINK_TTL: Duration = Duration::from_secs(3_650 * 86_400);
+/// Bounds the memory of a copy. A forgotten content is sent again.
+const MAX_REMEMBERED_CONTENTS: usize = 100_000;
 
 /// Most writes are not durable on return.
 #[async_trait]
@@ -31,13 +37,7 @@ impl Import for RedisCopy {
             batch.add(store, item)?;
         }
         self.encode_counters(&mut batch).await?;
-        let mut calls = Vec::new();
-        for (root, args) in batch.entries {
-            let script = &store.scripts.copy_entries;
-            let call = ScriptCall { script, keys: vec![root], args, wait_for: WaitFor::Executed, generation: None };
-            calls.push(store.client.run(call));
-        }
-        try_join_all(calls).await?;
+        self.write_entries(batch.entries).await?;
         let mut calls = Vec::new();
         for ((shard, operation), call) in batch.notifications {
             calls.push(self.run_notifications_op(shard, operation, call.keys, call.args));
@@ -57,6 +57,14 @@ impl Import for RedisCopy {
         let calls: Vec<_> = batch.pauses.iter().map(|pause| store.save_pause(pause)).collect();
         try_join_all(calls).await.map(drop)
     }
+
+    fn needs_content(&self, notification: NotificationId, attachment: AttachmentId) -> bool {
+        let mut sent = self.sent_contents.lock().unwrap_or_else(PoisonError::into_inner);
+        if sent.len() == MAX_REMEMBERED_CONTENTS {
+            sent.clear();
+        }
+        sent.insert((self.store.key_names.shard_of(&notification.0), attachment))
+    }
 }
 
 impl RedisCopy {
@@ -68,7 +76,18 @@ impl RedisCopy {
         for shard in 0..self.store.key_names.shard_count() {
             while self.run_notifications_op(shard, "unstage", Vec::new(), Vec::new()).await? > 0 {}
         }
-        Ok(())
+        // The copied workflow checkpoints must not match, because the source may have lost steps since.
+        self.start_new_era().await
+    }
+
+    pub(super) async fn write_entries(&self, entries: BTreeMap<Vec<u8>, Vec<Vec<u8>>>) -> Result<()> {
+        let mut calls = Vec::new();
+        for (root, args) in entries {
+            let script = &self.store.scripts.copy_entries;
+            let call = ScriptCall { script, keys: vec![root], args, wait_for: WaitFor::Executed, generation: None };
+            calls.push(self.store.client.run(call));
+        }
+        try_join_all(calls).await.map(drop)
     }
 
     /// Gives the group's own shard the part of each total that records have not brought to other shards.

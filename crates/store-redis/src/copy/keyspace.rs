@@ -88,6 +88,11 @@ impl Slot<'_> {
             .collect()
     }
 
+    /// Runs an operation that returns keys.
+    pub async fn find_keys(&self, operation: &str, args: Vec<Vec<u8>>) -> Result<Vec<Vec<u8>>> {
+        replies::into_list(self.run(operation, args).await?)?.into_iter().map(replies::into_bytes).collect()
+    }
+
     async fn run(&self, operation: &str, args: Vec<Vec<u8>>) -> Result<Value> {
         self.store.run_copy_op(&self.root, operation, args).await
     }

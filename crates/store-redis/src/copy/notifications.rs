@@ -1,6 +1,6 @@
 //! Exports notifications with their deliveries, claims and attachments.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use belfry_core::message::attachments::{AttachmentId, DIGEST_LEN};
 use belfry_core::ports::StoreError;
@@ -28,10 +28,14 @@ impl RedisCopy {
         target: &dyn Import,
     ) -> Result<()> {
         let mut keys = Vec::new();
+        let mut content_keys = Vec::new();
         for entry in &entries {
             keys.extend([slot.key("r", &entry.key), slot.key("i", &entry.key)]);
             keys.extend(delivery_keys(slot, entry).unwrap_or_default());
+            let digests = codec::attachment_digests(&entry.value).unwrap_or_default();
+            content_keys.extend(digests.chunks(DIGEST_LEN).map(|digest| slot.key("att", digest)));
         }
+        let stored_contents: HashSet<_> = slot.find_keys("with_content", content_keys).await?.into_iter().collect();
         let mut related = RelatedValues::new();
         for entry in slot.read_all(keys).await? {
             related.entry(entry.key).or_default().push(entry.value);
@@ -44,7 +48,13 @@ impl RedisCopy {
                 StoreError::Corrupt(what) => StoreError::Corrupt(format!("{what}, in notification {id}")),
                 error => error,
             };
-            let contents = self.read_attachments(id, &entry.value).await.map_err(name_record)?;
+            let mut contents = AttachmentContents::new();
+            for digest in codec::attachment_digests(&entry.value).map_err(name_record)?.as_chunks::<DIGEST_LEN>().0 {
+                if stored_contents.contains(&slot.key("att", digest)) && !contents.contains_key(digest) {
+                    let content = self.read_content(id, AttachmentId::from_bytes(*digest), target).await;
+                    contents.insert(*digest, content.map_err(name_record)?.into());
+                }
+            }
             items.push(decode(slot, entry, &mut related, &contents).map_err(name_record)?);
             attachment_bytes += contents.values().map(|content| content.len()).sum::<usize>();
             if attachment_bytes >= BATCH_BYTES {
@@ -55,13 +65,13 @@ impl RedisCopy {
         target.import(items).await
     }
 
-    async fn read_attachments(&self, id: NotificationId, value: &[u8]) -> Result<AttachmentContents> {
-        let mut contents = AttachmentContents::new();
-        for digest in codec::attachment_digests(value)?.as_chunks::<DIGEST_LEN>().0 {
-            let content = self.store.read_attachment_contents(id, &[AttachmentId::from_bytes(*digest)]).await?.pop();
-            contents.extend(content.flatten().map(|content| (*digest, content.into())));
+    /// Returns an empty content if the target does not need it.
+    async fn read_content(&self, id: NotificationId, attachment: AttachmentId, target: &dyn Import) -> Result<Vec<u8>> {
+        if !target.needs_content(id, attachment) {
+            return Ok(Vec::new());
         }
-        Ok(contents)
+        let content = self.store.read_attachment_contents(id, &[attachment]).await?.pop();
+        content.flatten().ok_or_else(|| corrupt("an attachment"))
     }
 }
 

@@ -57,6 +57,25 @@ function verbs.scores()
   return scores
 end
 
+-- ARGV: attachment keys. Returns those that have a content.
+function verbs.with_content()
+  local found = {}
+  for at = 2, #ARGV do
+    if call('HEXISTS', ARGV[at], 'content') == 1 then found[#found + 1] = ARGV[at] end
+  end
+  return found
+end
+
+-- Returns the keys of the shard's records and lists, as workflow_keys.lua names them.
+function verbs.record_keys()
+  local found = { KEYS[1] .. 'wf:r' }
+  for bucket = 0, 4095 do
+    local key = KEYS[1] .. 'wf:l' .. struct.pack('>I2', bucket)
+    if call('EXISTS', key) == 1 then found[#found + 1] = key end
+  end
+  return found
+end
+
 function verbs.delete()
   for at = 2, #ARGV do call('UNLINK', ARGV[at]) end
 end

@@ -54,7 +54,8 @@ local function insert_record(key, at, fence_floor)
     insert_delivery(delivery_id(raw, nth), ARGV[from], ARGV[from + 1], fence_floor)
   end
   for from = deliveries_at + 2 * deliveries, record_args_end(at) - 1, 2 do
-    call('HSETNX', root .. 'att' .. ARGV[from], 'content', ARGV[from + 1])
+    -- A copy leaves a content empty if it has already sent it.
+    call(ARGV[from + 1] == '' and 'HSETNX' or 'HSET', root .. 'att' .. ARGV[from], 'content', ARGV[from + 1])
     call('HSET', root .. 'att' .. ARGV[from], nid, '')
   end
 end

@@ -23,7 +23,7 @@ const INSTALL_KEY: &str = "belfry:{i}:install";
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Creates a node's store without initialising it.
-fn new_store(server: &RedisServer) -> Arc<RedisStore> {
+pub fn new_store(server: &RedisServer) -> Arc<RedisStore> {
     let clocks = Clocks { node: Arc::new(SystemClock), store: StoreClock::Server };
     let client = RedisClient::from_url(&server.url()).unwrap();
     RedisStore::new(

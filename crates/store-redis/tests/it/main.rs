@@ -5,6 +5,7 @@
 mod caps;
 mod client;
 mod clock_skew;
+mod copy;
 mod durability;
 mod errors;
 mod failover;

@@ -4,8 +4,9 @@ mod inventory;
 mod queries;
 
 use async_trait::async_trait;
-use belfry_core::message::attachments::AttachmentBlob;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::copy::{BATCH_BYTES, BATCH_ITEMS, Export, Import, Item, Section};
+use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_domain::UnixMs;
 use rusqlite::params_from_iter;
 use rusqlite::types::Value;
@@ -32,7 +33,7 @@ impl Export for SqliteStore {
         let mut cursor = Some(vec![Value::Integer(i64::MIN); query.key.split(',').count()]);
         while let Some(after) = cursor {
             let (items, next) = self.executor.read(move |reads, now| read_batch(reads, now, query, &after)).await?;
-            target.import(items).await?;
+            self.import_with_contents(items, target).await?;
             cursor = next;
         }
         Ok(())
@@ -74,19 +75,44 @@ fn read_batch(
 
 fn bytes_from_other_tables(item: &Item) -> usize {
     const TYPICAL_DELIVERY_BYTES: usize = 1_000;
-    let bytes_of = |attachments: &[AttachmentBlob]| attachments.iter().map(|blob| blob.content.len()).sum::<usize>();
     match item {
         Item::Notification(copied) => {
             let content = copied.whole.content.as_ref();
-            content.map_or(0, |content| content.inputs.len() + bytes_of(&content.attachments))
-                + copied.fences.len() * TYPICAL_DELIVERY_BYTES
+            content.map_or(0, |content| content.inputs.len()) + copied.fences.len() * TYPICAL_DELIVERY_BYTES
         }
-        Item::TemplateSnapshot { value, .. } => bytes_of(&value.attachments),
+        Item::TemplateSnapshot { value, .. } => value.attachments.iter().map(|blob| blob.content.len()).sum(),
         _ => 0,
     }
 }
 
 impl SqliteStore {
+    /// Passes items to `target`, with the attachment contents that it needs.
+    async fn import_with_contents(&self, items: Vec<Item>, target: &dyn Import) -> StoreResult<()> {
+        let mut batch = Vec::new();
+        let mut byte_count = 0;
+        for mut item in items {
+            if let Item::Notification(copied) = &mut item
+                && let Some(content) = &mut copied.whole.content
+            {
+                let id = copied.whole.record.notification.id;
+                for blob in &mut content.attachments {
+                    if target.needs_content(id, blob.id) {
+                        let stored = self.get_attachments(id, vec![blob.id]).await?.pop().flatten();
+                        blob.content =
+                            stored.ok_or_else(|| StoreError::Corrupt(format!("an attachment of {id}")))?.into();
+                        byte_count += blob.content.len();
+                    }
+                }
+            }
+            batch.push(item);
+            if byte_count >= BATCH_BYTES {
+                target.import(std::mem::take(&mut batch)).await?;
+                byte_count = 0;
+            }
+        }
+        target.import(batch).await
+    }
+
     /// Empties the record store, after it has been copied elsewhere.
     ///
     /// # Errors

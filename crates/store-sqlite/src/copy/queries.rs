@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use belfry_core::message::attachments::{AttachmentBlob, AttachmentId};
 use belfry_core::ports::broadcasts::ChunkId;
 use belfry_core::ports::copy::{CopiedNotification, Item, Section};
 use belfry_core::ports::deliveries::{CollapseGroup, Owner};
@@ -177,8 +178,14 @@ const COUNTERS: &[Query] = &[query("workflow_counters", "t.grp, t.name", "", |ro
     Ok(Some(Item::Counter { group: row.key("grp")?, name: row.get("name")?, total: row.get("value")? }))
 })];
 
+/// Leaves the attachments' contents empty.
 fn notification(row: &ExportedRow<'_, '_>) -> Result<Option<Item>> {
-    let Some(whole) = row.reads.load_whole_record(row.get("seq")?)? else { return Ok(None) };
+    let seq: i64 = row.get("seq")?;
+    let mut attachments = Vec::new();
+    for digest in row.reads.conn.prepare_cached(sql::ATTACHED_DIGESTS)?.query_map([seq], |found| found.get(0))? {
+        attachments.push(AttachmentBlob { id: AttachmentId::from_bytes(digest?), content: Vec::new().into() });
+    }
+    let Some(whole) = row.reads.load_whole_record(seq, attachments)? else { return Ok(None) };
     let mut fence_query = row.reads.conn.prepare_cached(sql::DELIVERY_FENCE)?;
     let mut claim_query = row.reads.conn.prepare_cached(sql::DELIVERY_CLAIM)?;
     let mut fences = Vec::new();

@@ -7,6 +7,7 @@ mod tombstones;
 use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
+use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::ports::changes::{Change, ChangeEntry, ChangeLogHead, ChangePosition};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::history::{
@@ -136,16 +137,13 @@ impl ReadQueries<'_> {
         if self.finished_revision(seq)?.is_none() {
             return Ok(None);
         }
-        self.load_whole_record(seq)
+        self.load_whole_record(seq, self.attached_to(seq)?)
     }
 
-    pub(crate) fn load_whole_record(&self, seq: i64) -> Result<Option<WholeRecord>> {
+    pub(crate) fn load_whole_record(&self, seq: i64, attachments: Vec<AttachmentBlob>) -> Result<Option<WholeRecord>> {
         let Some(record) = self.load_record(seq)? else { return Ok(None) };
         let id = record.notification.id;
-        let content = match self.inputs(id)? {
-            Some(inputs) => Some(RecordContent { inputs, attachments: self.attached_to(seq)? }),
-            None => None,
-        };
+        let content = self.inputs(id)?.map(|inputs| RecordContent { inputs, attachments });
         let duplicates = if record.duplicate_count > 0 { self.duplicates(id)? } else { Vec::new() };
         Ok(Some(WholeRecord { position: unsigned(seq), record, content, duplicates }))
     }
