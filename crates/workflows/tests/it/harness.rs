@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
+use belfry_core::history_status::HistoryFault;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
@@ -148,7 +149,7 @@ impl RecordStore for FailingStore {
         if is_applied {
             self.inner.commit_records(transactions).await?;
         }
-        Err(StoreError::Unavailable("injected".into()))
+        Err(HistoryFault::Outage.error("injected"))
     }
 
     async fn get_records(&self, keys: Vec<Key>) -> Vec<Result<Vec<u8>, StoreError>> {
@@ -185,6 +186,11 @@ pub struct Harness {
     pub policy: watch::Sender<Arc<Policy>>,
 }
 
+/// Lets virtual time pass, stopping at each timer of the running workers.
+pub async fn run_workers_for(duration: Duration) {
+    tokio::time::sleep(duration).await;
+}
+
 fn caller() -> Caller {
     Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "key_1".into() }
 }
@@ -217,7 +223,19 @@ impl Harness {
     }
 
     pub async fn with_templates(steps: &[Value], templates: TemplateCatalog) -> Self {
-        let clock = Arc::new(VirtualClock(tokio::time::Instant::now()));
+        Self::build(steps, templates, None).await
+    }
+
+    /// Returns a service with the same records, clock and policy, whose live store has lost everything else.
+    pub async fn with_new_live_store(&self, steps: &[Value]) -> Self {
+        let harness = Self::build(steps, TemplateCatalog::built_in().unwrap(), Some(self)).await;
+        harness.policy.send_replace(self.policy.borrow().clone());
+        harness
+    }
+
+    async fn build(steps: &[Value], templates: TemplateCatalog, previous: Option<&Self>) -> Self {
+        let clock =
+            Arc::new(VirtualClock(previous.map_or_else(tokio::time::Instant::now, |previous| previous.clock.0)));
         let (store, telemetry_spy, policy) = (
             SqliteStore::in_memory(clock.clone()),
             Arc::new(TelemetrySpy::default()),
@@ -239,7 +257,7 @@ impl Harness {
             policy: Arc::new(move || current_policy.borrow().clone()),
         };
         let records = Arc::new(FailingStore {
-            inner: store.clone(),
+            inner: previous.map_or(&store, |previous| &previous.records.inner).clone(),
             commit_count: AtomicU64::new(0),
             failure: Mutex::new(None),
             is_slow: AtomicBool::new(false),
