@@ -83,6 +83,7 @@
     // The unread messages beyond the loaded page.
     #unlisted = 0;
     #hasMore = false;
+    #loadedId = 0;
     #access;
     #life;
     #trouble;
@@ -153,6 +154,7 @@
       this.#messages = new Map(page.data.reverse().map((message) => [message.id, message]));
       this.#unlisted = Math.max(0, page.unread - this.#unread().length);
       this.#hasMore = page.has_more;
+      this.#loadedId = Number(page.last_event_id);
       this.#draw();
       return page.last_event_id;
     }
@@ -171,13 +173,14 @@
         let isStale = false;
         for await (const { event, id, data } of events(stream.body, heard)) {
           const told = data && JSON.parse(data);
-          if (event === "message") this.#messages.set(told.id, told);
-          if (event === "removed") this.#messages.delete(told.id);
-          // An event does not say where a message beyond the loaded page belongs.
-          if (event === "reset" || (this.#hasMore && ["message", "removed"].includes(event))) isStale = true;
+          if (event === "reset") isStale = true;
+          if (event === "message" && !this.#hasMore) this.#messages.set(told.id, told);
+          if (event === "removed" && !this.#hasMore) this.#messages.delete(told.id);
           if (event !== "unread") continue;
+          // An event does not say where a message beyond the loaded page belongs.
+          if (this.#hasMore) isStale ||= Number(id) > this.#loadedId;
           // An inbox in the format of version 0.2 has no events for removals.
-          isStale ||= told.unread !== this.#unread().length + this.#unlisted || (id === "0" && this.#messages.size > 0);
+          else isStale ||= told.unread !== this.#unread().length + this.#unlisted || this.#messages.size > (id === "0" ? 0 : 200);
           if (isStale) await this.#load(signal);
           isStale = false;
           works();
@@ -191,8 +194,7 @@
     }
 
     #markAll() {
-      const isLarge = this.#hasMore || this.#messages.size > 200;
-      return this.#mark(this.#unread(), "read", isLarge ? [...this.#messages.keys()].at(-1) : undefined);
+      return this.#mark(this.#unread(), "read", this.#hasMore ? [...this.#messages.keys()].at(-1) : undefined);
     }
 
     async #mark(messages, state, upTo) {

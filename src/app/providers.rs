@@ -79,6 +79,7 @@ impl ProviderFactory {
             login_code_rules: config.codes.rules(),
             inbox_origins: config.inbox_origins(),
             inbox_environments: config.inbox_environments(),
+            outbox_beside_inbox: config.outbox.beside_inbox,
             cors_origins: config.http.cors_origins.clone(),
             integrations: config.integrations.to_settings(config.engine.legacy_email_format),
             regions: config.region.clone(),

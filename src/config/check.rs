@@ -277,7 +277,11 @@ impl ConfigValidator<'_> {
         let key = format!("environments.{name}");
         match (&environment.allow, environment.outbox) {
             (Some(_), true) => self.report(&key, "has both allow and outbox = true; set only one"),
-            (None, false) if environment.inbox || self.has_problem(&key) => {}
+            (None, false) if (environment.inbox && name == "test") || self.has_problem(&key) => {}
+            (None, false) if environment.inbox => self.report(
+                &key,
+                "has only inbox = true; add allow = [...] or outbox = true, or remove the section to send everything",
+            ),
             (None, false) => self.report(&key, "is empty; set allow = [...] or outbox = true"),
             (Some(_), false) if name == "test" => {
                 self.report(&format!("{key}.allow"), "\"test\" always goes to the outbox");

@@ -177,6 +177,8 @@ pub struct OutboxConfig {
     /// Whether the API may inject failures into the outbox. If unset, allowed only when listening on loopback.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault_injection: Option<bool>,
+    /// Whether escalations keep their other steps while only the inbox has a provider.
+    pub beside_inbox: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]

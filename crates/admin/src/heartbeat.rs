@@ -14,7 +14,7 @@ use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::logs::{LogKind, LogLine};
-use crate::rollout::{ConfigFingerprint, NodeConfiguration, SILENT_AFTER, running_configurations};
+use crate::rollout::{ConfigFingerprint, NodeConfiguration, OlderNodes, SILENT_AFTER};
 use crate::{Admin, Result, document_key, lock, with_timeout};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
@@ -87,8 +87,7 @@ impl Document for ReloadNonce {
 #[derive(Default)]
 pub(super) struct HeartbeatState {
     pub heartbeat: Option<Heartbeat>,
-    /// When a node of a release before 0.3 was last found running.
-    pub older_node_seen_at: Option<UnixMs>,
+    pub older_nodes: OlderNodes,
     configuration: Option<NodeConfiguration>,
     counters: Counters,
     /// Log lines not yet stored. They are buffered through a store outage, which is when they tend to be produced.
@@ -201,6 +200,7 @@ impl Admin {
             self.reload_requested.notify_one();
         }
         self.store_heartbeat().await?;
+        lock(&self.heartbeat_state).older_nodes.record_own_heartbeat(self.deps.clock.now());
         self.add_counters(&heartbeat.counters).await?;
         let pending_lines = lock(&self.heartbeat_state).pending_lines.clone();
         for (log_kind, line) in pending_lines {
@@ -266,14 +266,15 @@ impl Admin {
                 heartbeat => heartbeats.extend(heartbeat?),
             }
         }
-        for expired_heartbeat in
-            Vec::from_iter(heartbeats.extract_if(.., |heartbeat| self.deps.clock.now().since(heartbeat.at) > NODE_TTL))
-        {
-            self.deps.vault.remove(heartbeat_key(&expired_heartbeat.node)).await?;
-        }
         let now = self.deps.clock.now();
-        if running_configurations(&heartbeats, now).iter().any(Option::is_none) {
-            lock(&self.heartbeat_state).older_node_seen_at = Some(now);
+        for heartbeat in heartbeats.iter().filter(|heartbeat| heartbeat.configuration.is_none()) {
+            lock(&self.heartbeat_state).older_nodes.record_heartbeat(heartbeat.at, now);
+        }
+        for expired in Vec::from_iter(heartbeats.extract_if(.., |heartbeat| now.since(heartbeat.at) > NODE_TTL)) {
+            // After a long outage, the other nodes must find an older node's heartbeat too.
+            if expired.configuration.is_some() || !lock(&self.heartbeat_state).older_nodes.may_be_running(now) {
+                vault.remove(heartbeat_key(&expired.node)).await?;
+            }
         }
         Ok(heartbeats)
     }

@@ -29,8 +29,37 @@ pub(crate) struct NodeConfiguration {
     pub loaded_at: UnixMs,
 }
 
+/// Whether a node of a release before 0.3 may be running.
+#[derive(Default)]
+pub(crate) struct OlderNodes {
+    assumed_until: Option<UnixMs>,
+    /// The first and the last of this node's heartbeats since it was last silent.
+    contact: Option<(UnixMs, UnixMs)>,
+}
+
+impl OlderNodes {
+    fn in_contact_since(&self, now: UnixMs) -> UnixMs {
+        self.contact.filter(|(_, last)| now.since(*last) <= SILENT_AFTER).map_or(now, |(first, _)| first)
+    }
+
+    pub fn record_own_heartbeat(&mut self, now: UnixMs) {
+        self.contact = Some((self.in_contact_since(now), now));
+    }
+
+    /// Notes an older node's stored heartbeat. After a store outage, a running node's heartbeat can have any age, so
+    /// the node first gets time to store another.
+    pub fn record_heartbeat(&mut self, at: UnixMs, now: UnixMs) {
+        let until = at.plus(OLDER_NODE_GRACE_PERIOD).max(self.in_contact_since(now).plus(SILENT_AFTER));
+        self.assumed_until = self.assumed_until.max(Some(until));
+    }
+
+    pub fn may_be_running(&self, now: UnixMs) -> bool {
+        self.assumed_until.is_some_and(|until| now < until)
+    }
+}
+
 /// Returns the running nodes' configurations. Releases before 0.3 report none.
-pub(crate) fn running_configurations(heartbeats: &[Heartbeat], now: UnixMs) -> Vec<Option<&NodeConfiguration>> {
+fn running_configurations(heartbeats: &[Heartbeat], now: UnixMs) -> Vec<Option<&NodeConfiguration>> {
     let running = heartbeats.iter().filter(|heartbeat| now.since(heartbeat.at) <= SILENT_AFTER);
     running.map(|heartbeat| heartbeat.configuration.as_ref()).collect()
 }
@@ -62,15 +91,25 @@ impl RolloutMonitor for Admin {
     }
 
     fn has_older_nodes(&self) -> bool {
-        lock(&self.heartbeat_state)
-            .older_node_seen_at
-            .is_some_and(|at| self.deps.clock.now().since(at) < OLDER_NODE_GRACE_PERIOD)
+        lock(&self.heartbeat_state).older_nodes.may_be_running(self.deps.clock.now())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_older_node_is_gone_only_after_it_has_had_time_to_reconnect() {
+        let mut nodes = OlderNodes::default();
+        // The store is down before 60 s, and between 80 s and 900 s.
+        for (seconds, expected) in [(60, true), (70, true), (80, true), (900, true), (910, true), (915, false)] {
+            let now = UnixMs(seconds * 1_000);
+            nodes.record_heartbeat(UnixMs(0), now);
+            assert_eq!(nodes.may_be_running(now), expected, "after {seconds} s");
+            nodes.record_own_heartbeat(now);
+        }
+    }
 
     #[test]
     fn a_rollout_lasts_until_the_nodes_agree_or_an_hour_has_passed() {

@@ -463,6 +463,9 @@ impl<'a> Attempt<'a> {
                 Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::ShutDown) }
             }
         };
+        if let Some(stop_request) = call.stop_request.get() {
+            return DeliveryEvent::Admitted(AdmissionVerdict::Stop(stop_request.clone()));
+        }
         if let Some(event) = self.defer_for_store_error(&call, &outcome, &claimed.delivery) {
             return event;
         }

@@ -11,7 +11,7 @@ use belfry_domain::Key;
 use belfry_domain::inbox::{Inbox, InboxEntry, MessageState};
 use futures::future::try_join_all;
 
-use crate::{Changes, Event, Group, Message, Page, PageQuery};
+use crate::{AddResult, Changes, Event, Group, Message, Page, PageQuery};
 
 #[derive(Clone)]
 pub(crate) struct DocumentInboxes {
@@ -43,7 +43,12 @@ impl DocumentInboxes {
         Ok(entries.iter().zip(contents).filter_map(|(entry, content)| Some(to_message(entry, content?))).collect())
     }
 
-    pub async fn add(&self, inbox: Key, message: &Message, may_commit: &(dyn Fn() -> bool + Sync)) -> Result<bool> {
+    pub async fn add(
+        &self,
+        inbox: Key,
+        message: &Message,
+        may_commit: &(dyn Fn() -> bool + Sync),
+    ) -> Result<AddResult> {
         let content = InboxMessageContent {
             notification: message.notification,
             class: message.group.class.clone(),
@@ -57,7 +62,7 @@ impl DocumentInboxes {
             .update(message.id.into(), |stored| stored.get_or_insert_with(|| content.clone()).expires_at)
             .await?;
         if !may_commit() {
-            return Ok(false);
+            return Ok(AddResult::NotAllowed);
         }
         let add = |document: &mut Option<Inbox>| {
             document.get_or_insert_default().add(message.id, message.delivery, expires_at, self.clock.now())
@@ -66,7 +71,7 @@ impl DocumentInboxes {
             // A failure is ignored, because the evicted message is also deleted when it expires.
             self.vault.remove(evicted_id.into()).await.ok();
         }
-        Ok(true)
+        Ok(AddResult::Added)
     }
 
     pub async fn find(&self, inbox: Key, ids: &[Key]) -> Result<Vec<Message>> {

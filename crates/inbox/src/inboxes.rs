@@ -1,6 +1,8 @@
 //! The operations that work on both formats.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
@@ -21,7 +23,7 @@ use tokio::sync::Notify;
 use crate::documents::DocumentInboxes;
 use crate::format::FormatSwitch;
 use crate::{
-    Changes, Filter, Folder, MAX_PAGE_SIZE, Message, NewMessage, Page, PageQuery, RecordInboxes, Removal,
+    AddResult, Changes, Filter, Folder, MAX_PAGE_SIZE, Message, NewMessage, Page, PageQuery, RecordInboxes, Removal,
     StreamPosition,
 };
 
@@ -57,7 +59,12 @@ impl Inboxes {
         let records = Records { store, vault, clock, telemetry, urgent_work: Notify::new(), bulk_work: Notify::new() };
         Arc::new(Self {
             format: FormatSwitch::new(installation, keep_rollback),
-            records: RecordInboxes { records, documents: documents.clone(), watchers: Arc::default() },
+            records: RecordInboxes {
+                records,
+                documents: documents.clone(),
+                watchers: Arc::default(),
+                retention_secs: 0.into(),
+            },
             documents,
         })
     }
@@ -65,6 +72,11 @@ impl Inboxes {
     /// Must be called before the first use on a shared store. Only the first call has an effect.
     pub fn attach_rollout_monitor(&self, monitor: Weak<dyn RolloutMonitor>) {
         self.format.monitor.get_or_init(|| monitor);
+    }
+
+    /// Makes withdrawals outlast messages with this retention, which may be in a document that is converted later.
+    pub fn keep_withdrawals_for(&self, retention: Duration) {
+        self.records.retention_secs.fetch_max(retention.as_secs(), Ordering::Relaxed);
     }
 
     /// Returns the operations that documents lack, or `None` while inboxes must stay documents.
@@ -91,14 +103,14 @@ impl Inboxes {
     }
 
     /// Adds a message, unless it was added or withdrawn before. Calls `may_commit` right before the write that shows
-    /// the message, and returns `false` if that refuses. A document holds 200 messages, whatever the `capacity`.
+    /// the message. A document holds 200 messages, whatever the `capacity`.
     pub async fn add(
         &self,
         recipient: &RecipientRef,
         new: &NewMessage,
         capacity: u32,
         may_commit: &(dyn Fn() -> bool + Sync),
-    ) -> Result<bool> {
+    ) -> Result<AddResult> {
         if self.format.try_switch().await? {
             return self.records.add(recipient, new, capacity, may_commit).await;
         }
@@ -139,6 +151,15 @@ impl Inboxes {
     pub async fn find(&self, recipient: &RecipientRef, ids: &[Key]) -> Result<Vec<Message>> {
         self.run(self.documents.find(recipient.inbox_key(), ids).boxed(), self.records.find(recipient, ids).boxed())
             .await
+    }
+
+    /// Returns when the recipient first saw one of the messages.
+    pub async fn seen_at(&self, recipient: &RecipientRef, ids: &[Key]) -> Result<Option<UnixMs>> {
+        let on_document = async {
+            let messages = self.documents.find(recipient.inbox_key(), ids).await?;
+            Ok(messages.iter().filter(|message| message.state != MessageState::Unread).map(Message::changed_at).min())
+        };
+        self.run(on_document.boxed(), self.records.seen_at(recipient, ids).boxed()).await
     }
 
     /// Sets the state of messages, ignoring unknown ids. Returns the unread count.

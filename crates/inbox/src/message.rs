@@ -44,7 +44,7 @@ impl From<MessageState> for Folder {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     /// The key of the send that added the message.
     pub id: Key,
@@ -53,14 +53,10 @@ pub struct Message {
     pub group: Group,
     /// JSON text.
     pub payload: String,
-    #[serde(rename = "at")]
     pub created_at: UnixMs,
-    #[serde(rename = "until")]
     pub expires_at: UnixMs,
     pub state: MessageState,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snoozed_until: Option<UnixMs>,
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub completed_actions: BTreeSet<String>,
     /// The inbox's version at the message's last change, which is about the time of that change in milliseconds.
     pub version: u64,
@@ -70,6 +66,10 @@ impl Message {
     #[must_use]
     pub fn folder(&self) -> Folder {
         if self.snoozed_until.is_some() { Folder::Snoozed } else { self.state.into() }
+    }
+
+    pub(crate) fn changed_at(&self) -> UnixMs {
+        UnixMs(self.version.cast_signed())
     }
 
     pub(crate) fn set_state(&mut self, state: MessageState) {
@@ -87,6 +87,16 @@ pub struct NewMessage {
     pub sources: MessageSources,
     /// Until when the delivery may be repeated.
     pub retry_until: UnixMs,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AddResult {
+    /// By this call or an earlier one.
+    Added,
+    /// Before it was ever shown.
+    Withdrawn,
+    /// The caller did not allow the commit.
+    NotAllowed,
 }
 
 /// The number of messages in each folder of each group that has any.

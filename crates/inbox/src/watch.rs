@@ -69,12 +69,17 @@ impl Watchers {
     }
 
     async fn publish(self: Arc<Self>, announcer: Arc<dyn Announcer>, context: WorkerContext) {
+        let mut failures = 0_usize;
         loop {
             context.idle(self.has_unannounced.notified()).await;
-            let inboxes = Vec::from_iter(self.lock().unannounced.replace(BTreeSet::new()).unwrap_or_default());
+            let mut inboxes = Vec::from_iter(self.lock().unannounced.replace(BTreeSet::new()).unwrap_or_default());
+            // The first key selects the shard that publishes the batch, and that shard may be down.
+            let first = failures.checked_rem(inboxes.len()).unwrap_or(0);
+            inboxes.rotate_left(first);
             if announcer.announce(&inboxes).await.is_ok() {
                 context.sleep(ANNOUNCEMENT_INTERVAL).await;
             } else {
+                failures += 1;
                 inboxes.into_iter().for_each(|inbox| self.announce(inbox));
                 context.sleep(FAST_POLL_INTERVAL).await;
             }

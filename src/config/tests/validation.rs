@@ -139,6 +139,7 @@ const INVALID_CONFIGS: &[(&str, &[&str])] = &[
     ("[http]\ntrusted_proxies = ['proxy']", &["http.trusted_proxies: each must be an IP address"]),
     ("[providers.p]\nkind = 'webhook'\nallow_networks = ['inside']", &["providers.p.allow_networks: each must be"]),
     ("[providers.p]\nkind = 'webhook'\nhosts = ['*example.com']", &["providers.p.hosts: each must be"]),
+    ("[environments.live]\ninbox = true", &["environments.live: has only inbox = true"]),
     ("[http]\ncors_origins = ['app.example.com']", &["http.cors_origins: each must be"]),
     ("[providers.p]\nkind = 'inbox'\norigins = ['https://example.com/']", &["providers.p.origins: each must be"]),
     ("[transports.t]\nurl = 'amqp://me:secret@localhost'", &["transports.t.url: must not contain a password"]),

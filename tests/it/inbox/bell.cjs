@@ -23,6 +23,30 @@ const shop = createServer(async (request, answer) => {
     <script src="${belfry}/inbox.js"></script>`);
 });
 
+// Runs in the page. Streams new messages to a bell that shows 200, and returns how often it reloads them.
+function countReloads([hasMore, eventIds]) {
+  const message = (id) => ({ id, state: "read", created_at: new Date(), content: { title: id } });
+  const event = (name, id, data) => `event: ${name}\nid: ${id}\ndata: ${JSON.stringify(data)}\n\n`;
+  let stream = eventIds.map((id) => event("message", id, message(`new ${id}`)) + event("unread", id, { unread: 0 })).join("");
+  let loads = 0;
+  return new Promise((resolve) => {
+    window.fetch = async (url) => {
+      if (url === "/token") return Response.json({ recipient: "ann", token: "t" });
+      if (url.search) {
+        const data = Array.from({ length: 200 }, (_, index) => message(`old ${index}`));
+        return Response.json({ data, unread: 0, has_more: hasMore, last_event_id: loads++ ? "9" : "1" });
+      }
+      // Each of the two connections starts with a load.
+      if (!stream) resolve(loads - 2);
+      const response = new Response(stream);
+      stream = "";
+      return response;
+    };
+    const element = document.querySelector("belfry-inbox");
+    element.replaceWith(element.cloneNode());
+  });
+}
+
 async function visit(browser) {
   const context = await browser.newContext({ viewport: { width: 480, height: 480 } });
   const errors = [];
@@ -58,6 +82,8 @@ async function visit(browser) {
   await page.getByText("Order 42").waitFor({ state: "detached" });
   await page.keyboard.press("Escape");
   await page.getByRole("dialog").waitFor({ state: "hidden" });
+  assert.equal(await page.evaluate(countReloads, [false, [2]]), 1, "a full document evicts without an event");
+  assert.equal(await page.evaluate(countReloads, [true, [2, 3, 9]]), 1, "one load covers the buffered events");
   assert.deepEqual(errors, []);
 }
 

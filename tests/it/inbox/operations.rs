@@ -10,6 +10,7 @@ use super::{
     CONFIG, INBOX_PATH, TIMEOUT, concatenated_titles, inbox_request, open_stream, read_until_unread_count, redis_store,
     send_to_inbox,
 };
+use crate::regions::region_config;
 use crate::server::LiveServer;
 
 fn postgres_store(redis: &RedisServer, postgres: &PostgresServer) -> String {
@@ -126,7 +127,9 @@ fn a_sender_withdraws_by_any_id_or_key_that_it_has() {
             wait_for_titles(server, "bob", left_for_bob);
         }
         withdraw(server, &json!({"idempotency_key": "a"}));
-        for title in ["a", "b", "c"] {
+        let blocked = server.wait_until_terminal(&send_to_inbox(server, "a"));
+        assert!(blocked.to_string().contains("Cancelled: withdrawn."), "{blocked}");
+        for title in ["b", "c"] {
             server.wait_until_terminal(&send_to_inbox(server, title));
         }
         withdraw(server, &json!({"idempotency_key": "b"}));
@@ -185,6 +188,31 @@ fn the_starter_configuration_has_real_inboxes_in_test_and_staging() {
         });
     }
     assert_eq!(server.get(INBOX_PATH)["unread"], 0);
+}
+
+#[test]
+fn the_starter_configuration_keeps_escalation_steps_that_have_no_provider() {
+    let escalation =
+        "[classes.security.escalation]\nfirst = 'inbox'\nthen = [{ after = '1h', unless = 'seen', channel = 'email' }]";
+    let starter = include_str!("../../../config/starter.toml.in").replace("{provider}", "") + escalation;
+    let request = json!({"class": "security", "to": {"recipient": "ann", "email": "ann@example.com"},
+        "content": {"subject": "S", "text": "T", "push": {"title": "a"}}});
+    for (config, steps) in [(starter.replace("beside_inbox = true", ""), 1), (starter, 2)] {
+        let server = LiveServer::start(Runtime::new().unwrap(), &config, &[]);
+        let notification = server.get(&format!("/v1/notifications/{}", server.send("k", &request)));
+        assert_eq!(notification["deliveries"].as_array().unwrap().len(), steps);
+    }
+}
+
+#[test]
+fn a_tenant_that_has_moved_withdraws_here_and_is_sent_on_to_its_region() {
+    let mut server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
+    server.wait_until_terminal(&send_to_inbox(&server, "a"));
+    let token = server.post(&format!("{INBOX_PATH}/token"), "k", &json!({}))["token"].take();
+    let regions = region_config("eu", "https://us.example.com", "tenants = { default = 'us' }");
+    server.restart(&format!("{CONFIG}{regions}"));
+    assert_eq!(server.call("POST", "/v1/withdrawals", None, Some(&json!({"idempotency_key": "a"}))).0, 421);
+    assert_eq!(server.call_with_api_key(token.as_str().unwrap(), "GET", INBOX_PATH, (None, None)).1["unread"], 0);
 }
 
 #[test]

@@ -70,13 +70,13 @@ impl NewWithdrawal {
             is_done &= api.services.inbox.withdraw(inboxes, caller, id).await?;
         }
         if let Some(id) = self.trigger {
-            api.deps.workflows.cancel_trigger(&owner, id).await?;
             is_done &= inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;
+            api.deps.workflows.cancel_trigger(&owner, id).await?;
         }
         if let Some((workflow, cancel_key)) = self.workflow.zip(self.cancel_key) {
             let source = WorkflowService::cancel_key_source(&owner, &workflow, &cancel_key);
-            api.deps.workflows.cancel(&owner, &workflow, &CancelRequest { cancel_key, recipients: None }).await?;
             is_done &= inboxes.withdraw(&owner, source, WithdrawalScope::EarlierRequests).await?;
+            api.deps.workflows.cancel(&owner, &workflow, &CancelRequest { cancel_key, recipients: None }).await?;
         }
         Ok(is_done)
     }
@@ -104,5 +104,14 @@ pub(super) async fn withdraw(
 ) -> Result<Json<Withdrawal>, Problem> {
     let withdrawal = api.parse_fields(request, NewWithdrawal::validate).await?;
     let inboxes = record_inboxes(&api).await?;
-    Ok(Json(Withdrawal { done: api.call_store("inbox", withdrawal.apply(&api, inboxes, &auth.caller)).await? }))
+    let done = api.call_store("inbox", withdrawal.apply(&api, inboxes, &auth.caller)).await?;
+    // A tenant that has changed region has messages in both.
+    let Some(home) = (api.deps.policy)().regions.tenant_home(&auth.caller.tenant) else {
+        return Ok(Json(Withdrawal { done }));
+    };
+    let detail = format!(
+        "The withdrawal is stored here. The tenant belongs to region {}; send it to {} too.",
+        home.region, home.url
+    );
+    Err(Problem::misdirected_with_detail(home, detail))
 }

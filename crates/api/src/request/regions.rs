@@ -34,13 +34,14 @@ const TENANT_ROUTES: [&str; 14] = [
     "/v1/withdrawals",
 ];
 /// Routes whose region check is left to the accept path, which recognises duplicates of requests accepted before the
-/// tenant changed region, and checks each item of a batch separately.
-const SEND_ROUTES: [&str; 5] = [
+/// tenant changed region, and checks each item of a batch separately. A withdrawal applies here before its check.
+const SEND_ROUTES: [&str; 6] = [
     "/v1/notifications",
     "/v1/notifications/batch",
     "/v1/codes",
     "/v1/workflows/{name}/trigger",
     "/v1/topics/{topic}/notifications",
+    "/v1/withdrawals",
 ];
 
 /// Whether the route can respond with 421.
@@ -59,6 +60,10 @@ impl Problem {
             "The request belongs to region {}. No action was taken here; send it to {}.",
             home.region, home.url
         );
+        Self::misdirected_with_detail(home, detail)
+    }
+
+    pub(crate) fn misdirected_with_detail(home: HomeRegion, detail: String) -> Self {
         Self { home_region: Some(Box::new(home)), ..Self::new(Code::Misdirected, detail) }
     }
 

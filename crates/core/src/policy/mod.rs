@@ -60,6 +60,8 @@ pub struct Policy {
     pub inbox_origins: Vec<String>,
     /// The environments whose inbox messages are delivered, whatever their rule says.
     pub inbox_environments: BTreeSet<String>,
+    /// Whether the outbox serves the other channels while only the inbox has a provider.
+    pub outbox_beside_inbox: bool,
     /// Origins that may call every route that accepts a recipient's token (CORS); `*` allows any.
     pub cors_origins: Vec<String>,
     pub integrations: integrations::IntegrationSettings,
@@ -184,6 +186,9 @@ impl Policy {
     /// because the outbox would accept its message, and that would count as a successful delivery.
     #[must_use]
     pub fn served_channels(&self, channels: &[ChannelKind]) -> Vec<ChannelKind> {
+        if self.outbox_beside_inbox && self.routes.keys().eq([&ChannelKind::Inbox]) {
+            return channels.to_vec();
+        }
         let is_served = |channel: &ChannelKind| self.routes.contains_key(channel);
         channels.iter().copied().filter(|channel| is_served(channel) || !channels.iter().any(is_served)).collect()
     }

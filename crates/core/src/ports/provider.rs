@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_domain::Notification;
+use belfry_domain::delivery::StopRequest;
 use belfry_domain::endpoint::EndpointRules;
 use belfry_domain::outcome::{DuplicateProtection, ProviderLookup};
 use belfry_domain::report::DeliveryReport;
@@ -42,6 +43,8 @@ pub struct CallContext {
     /// Set by a provider that delivers to Belfry's own store, if that failed. The delivery then waits, and the call
     /// counts as an attempt only if it is the first with an unknown outcome.
     pub store_error: OnceLock<StoreError>,
+    /// Set by a provider that finds the message withdrawn. The delivery then ends, whatever the call's outcome.
+    pub stop_request: OnceLock<StopRequest>,
     /// The notification of an inbox message.
     pub notification: Option<Box<Notification>>,
     /// Sent to a webhook's receiver: this call's trace context if it is traced, otherwise the caller's.
@@ -58,6 +61,7 @@ impl CallContext {
             committed: Arc::new(AtomicBool::new(false)),
             response_body: OnceLock::new(),
             store_error: OnceLock::new(),
+            stop_request: OnceLock::new(),
             notification: None,
             traceparent: None,
             endpoint_headers: HeaderMap::new(),

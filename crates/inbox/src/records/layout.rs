@@ -11,6 +11,7 @@ use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
 
 use super::mark_all::MarkAll;
+use super::stored_item::StoredItem;
 use super::withdrawal::Withdrawal;
 use crate::{Counts, Folder, Group, Message, Removal};
 
@@ -21,7 +22,9 @@ pub(super) const MIN_TOMBSTONE_LIFETIME: Duration = Duration::from_secs(3_600);
 #[serde(rename_all = "snake_case")]
 pub(super) enum Entry {
     Head(Head),
+    #[serde(rename = "i")]
     Item(Box<Item>),
+    #[serde(rename = "t")]
     Tombstone(Tombstone),
     MarkAll(MarkAll),
     Withdrawal(Withdrawal),
@@ -47,6 +50,7 @@ pub(super) struct Head {
 
 /// A message with its place in an inbox.
 #[derive(Clone, Serialize, Deserialize)]
+#[serde(from = "StoredItem", into = "StoredItem")]
 pub(super) struct Item {
     pub inbox: Key,
     pub message: Message,
@@ -57,38 +61,61 @@ pub(super) struct Item {
     /// The version at which it got its position.
     pub added: u64,
     /// `None` until the first change. Streams find such a message in the unread folder.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edit: Option<Edit>,
+    /// When the recipient first changed it.
+    pub seen_at: Option<UnixMs>,
 }
 
 /// A record's entry in its inbox's [`edit_list`].
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Edit {
+    #[serde(rename = "l")]
     pub list: Key,
+    #[serde(rename = "p")]
     pub position: u32,
 }
 
 /// Takes a message's place, so that a repeated delivery adds nothing.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Tombstone {
+    #[serde(rename = "u")]
     pub until: UnixMs,
     /// `None` if the message never arrived, or could not be read.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "r", skip_serializing_if = "Option::is_none")]
     pub removed: Option<RemovedItem>,
+    /// Whether the message was withdrawn before it arrived.
+    #[serde(rename = "b", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_block: bool,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct RemovedItem {
+    #[serde(rename = "i")]
     pub id: Key,
+    #[serde(rename = "r")]
     pub reason: Removal,
+    #[serde(rename = "p")]
     pub position: u32,
+    #[serde(rename = "v")]
     pub version: u64,
+    #[serde(rename = "e")]
     pub edit: Edit,
+    #[serde(rename = "o", skip_serializing_if = "Option::is_none")]
+    pub seen_at: Option<UnixMs>,
 }
 
 impl Entry {
     pub fn item(&self) -> Option<&Item> {
         if let Self::Item(item) = self { Some(item) } else { None }
+    }
+
+    pub fn seen_at(&self) -> Option<UnixMs> {
+        if let Self::Tombstone(tombstone) = self { tombstone.removed.as_ref()?.seen_at } else { self.item()?.seen_at }
+    }
+
+    /// Whether it stands for a message whose list entries are unknown, so that some may remain.
+    pub fn is_placeholder(&self) -> bool {
+        matches!(self, Self::Tombstone(Tombstone { removed: None, is_block: false, .. }))
     }
 
     pub fn into_head(self) -> Head {

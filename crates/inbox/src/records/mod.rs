@@ -6,12 +6,14 @@ mod layout;
 mod mark_all;
 mod read;
 mod repair;
+mod stored_item;
 mod transaction;
 mod withdrawal;
 mod worker;
 mod write;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use belfry_core::records::Records;
 use belfry_domain::UnixMs;
@@ -26,6 +28,8 @@ pub struct RecordInboxes {
     pub(crate) records: Records,
     pub(crate) documents: DocumentInboxes,
     pub(crate) watchers: Arc<Watchers>,
+    /// The longest retention of any inbox provider.
+    pub(crate) retention_secs: AtomicU64,
 }
 
 impl RecordInboxes {

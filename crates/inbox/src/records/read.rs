@@ -3,7 +3,7 @@
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::{ListEntry, ListOrder, ListQuery};
 use belfry_core::records::Result;
-use belfry_domain::Key;
+use belfry_domain::{Key, UnixMs};
 use futures::future::try_join_all;
 
 use super::RecordInboxes;
@@ -87,6 +87,12 @@ impl RecordInboxes {
         Ok(messages.filter(|message| self.now() < message.expires_at).collect())
     }
 
+    pub(crate) async fn seen_at(&self, recipient: &RecipientRef, ids: &[Key]) -> Result<Option<UnixMs>> {
+        let inbox = self.convert(recipient).await?;
+        let records = self.records.get_all::<Entry>(item_keys(inbox, ids)).await?;
+        Ok(records.iter().filter_map(|record| record.value.seen_at()).min())
+    }
+
     pub async fn counts(&self, recipient: &RecipientRef, filter: &Filter) -> Result<Counts> {
         let inbox = self.convert(recipient).await?;
         Ok(filter.select(&self.head(inbox).await?.counts))
@@ -125,7 +131,7 @@ impl RecordInboxes {
             unread: query.filter.select(&head.counts).unread(),
             version: head.version,
         };
-        Ok((page, records.len() == entries.len()))
+        Ok((page, records.iter().filter(|record| !record.value.is_placeholder()).count() == entries.len()))
     }
 
     /// Returns the position at which a page starts. A cursor is a position, or a version if it came from a document.

@@ -77,19 +77,20 @@ impl RecordInboxes {
         head: &mut Head,
         on_unreadable: OnUnreadable,
     ) -> Result<()> {
-        let groups = stored.counts.0.iter().map(|(group, _)| Some(group));
+        let groups =
+            stored.counts.0.iter().filter(|(_, counts)| counts[folder as usize] > 0).map(|(group, _)| Some(group));
         let lists: Vec<Key> = [None].into_iter().chain(groups).map(|group| folder_list(inbox, folder, group)).collect();
         let mut after = None;
         loop {
-            let entries = self.merge(&lists[..1], ListOrder::Ascending, after, MAX_PAGE_SIZE).await?;
+            let entries = self.merge(&lists, ListOrder::Ascending, after, MAX_PAGE_SIZE).await?;
             if entries.is_empty() {
                 return Ok(());
             }
             let mut removals = Vec::new();
             for (entry, body) in entries.iter().zip(self.records.store.get_records(keys_of(&entries)).await) {
                 let body = body?;
-                match self.open(entry.key, &body, on_unreadable)? {
-                    Some(Entry::Item(item)) => {
+                match self.open(entry.key, &body, on_unreadable)?.filter(|record| !record.is_placeholder()) {
+                    Some(Entry::Item(item)) if item.position == entry.position && item.message.folder() == folder => {
                         head.counts.adjust(&item.message, 1);
                         head.sequence = head.sequence.max(item.position);
                     }
@@ -109,7 +110,8 @@ impl RecordInboxes {
     }
 
     fn plan_removal(&self, entry: ListEntry, body: &[u8], lists: &[Key]) -> Change {
-        let tombstone = Entry::Tombstone(Tombstone { until: self.now().plus(TOMBSTONE_LIFETIME), removed: None });
+        let tombstone =
+            Entry::Tombstone(Tombstone { until: self.now().plus(TOMBSTONE_LIFETIME), removed: None, is_block: false });
         let mut change = Change::default();
         self.put(&mut change, Tracked { stamp: version_stamp(body).to_vec(), ..Tracked::new(entry.key, tombstone) });
         change.leave_lists(lists.iter().map(|list| ListMembership { list: *list, position: entry.position }));

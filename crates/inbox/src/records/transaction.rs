@@ -170,8 +170,19 @@ impl Transaction<'_> {
             message.group.brand = None;
         }
         let position = self.next_position();
-        let item = Item { inbox: self.inbox, message, sources, retry_until, position, added: self.version, edit: None };
-        self.set(item_key(self.inbox, item.message.id), Entry::Item(item.into()));
+        let key = item_key(self.inbox, message.id);
+        let seen_at = self.get(key).and_then(Entry::seen_at);
+        let item = Item {
+            inbox: self.inbox,
+            message,
+            sources,
+            retry_until,
+            position,
+            added: self.version,
+            edit: None,
+            seen_at,
+        };
+        self.set(key, Entry::Item(item.into()));
     }
 
     /// Brings a snoozed message back as if it had just arrived.
@@ -188,22 +199,33 @@ impl Transaction<'_> {
         if message != item.message {
             message.version = self.version;
             let edit = Some(self.next_edit());
-            self.set(key, Entry::Item(Item { message, edit, ..item }.into()));
+            let seen_at = item.seen_at.or(Some(message.changed_at()));
+            self.set(key, Entry::Item(Item { message, edit, seen_at, ..item }.into()));
         }
     }
 
     pub fn remove(&mut self, key: Key, reason: Removal) {
-        let Some(Item { message, position, retry_until, .. }) = self.item(key).cloned() else { return };
-        let removed = RemovedItem { id: message.id, reason, position, version: self.version, edit: self.next_edit() };
+        let Some(Item { message, position, retry_until, seen_at, .. }) = self.item(key).cloned() else { return };
+        let removed =
+            RemovedItem { id: message.id, reason, position, version: self.version, edit: self.next_edit(), seen_at };
         let until = retry_until.max(self.now.plus(MIN_TOMBSTONE_LIFETIME));
         self.head.removed = self.version;
-        self.set(key, Entry::Tombstone(Tombstone { until, removed: Some(removed) }));
+        self.set(key, Entry::Tombstone(Tombstone { until, removed: Some(removed), is_block: false }));
+    }
+
+    /// Deletes a message for its recipient. Until the message would have expired, its tombstone says that it was seen.
+    pub fn dismiss(&mut self, key: Key) {
+        if let Some(Tracked { value: Entry::Item(item), .. }) = self.loaded.get_mut(&key) {
+            item.seen_at.get_or_insert(self.now);
+            item.retry_until = item.retry_until.max(item.message.expires_at);
+        }
+        self.remove(key, Removal::Deleted);
     }
 
     /// Keeps out a message that has not arrived.
     pub fn block(&mut self, key: Key, until: UnixMs) {
         if self.get(key).is_none() {
-            self.set(key, Entry::Tombstone(Tombstone { until, removed: None }));
+            self.set(key, Entry::Tombstone(Tombstone { until, removed: None, is_block: true }));
         }
     }
 

@@ -1,6 +1,7 @@
 //! Withdrawal by the sender. It is stored first, so that later deliveries add nothing, and then removes its source's
 //! messages from every inbox. A delivery in progress can miss it, so the removal is repeated at growing intervals.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
@@ -18,7 +19,7 @@ use super::layout::{Entry, withdrawal_key};
 use super::read::keys_of;
 use crate::Removal;
 
-const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3_600);
+const MIN_LIFETIME: Duration = Duration::from_secs(90 * 24 * 3_600);
 /// How much later than its withdrawal a request may be accepted, as when a queue reorders the two.
 const REORDERING_WINDOW: Duration = Duration::from_secs(3_600);
 const FIRST_REPEAT_DELAY: Duration = Duration::from_secs(1);
@@ -39,6 +40,7 @@ pub(super) struct Withdrawal {
     at: UnixMs,
     /// Requests that are accepted later are not affected.
     through: UnixMs,
+    until: UnixMs,
     /// The last message of an unfinished pass.
     after: Option<Key>,
 }
@@ -50,7 +52,7 @@ impl Withdrawal {
 
     pub fn due_at(&self, now: UnixMs) -> UnixMs {
         let delay = (now.since(self.at) * REPEAT_BACKOFF).max(FIRST_REPEAT_DELAY);
-        if self.after.is_some() { now } else { now.plus(delay).min(self.at.plus(LIFETIME)) }
+        if self.after.is_some() { now } else { now.plus(delay).min(self.until) }
     }
 }
 
@@ -63,7 +65,8 @@ impl RecordInboxes {
             WithdrawalScope::OneRequest => at.plus(REORDERING_WINDOW),
             WithdrawalScope::EarlierRequests => at,
         };
-        let withdrawal = Withdrawal { at, through, after: None };
+        let until = at.plus(MIN_LIFETIME.max(Duration::from_secs(self.retention_secs.load(Ordering::Relaxed))));
+        let withdrawal = Withdrawal { at, through, until, after: None };
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let value = Entry::Withdrawal(withdrawal.clone());
             let record = self.records.get(key).await?.unwrap_or_else(|| Tracked::new(key, value.clone()));
@@ -78,7 +81,7 @@ impl RecordInboxes {
     pub async fn withdraw_messages(&self, recipient: &RecipientRef, ids: &[Key]) -> Result<()> {
         let update = self.update_by_id(recipient, ids, |transaction, key| {
             transaction.remove(key, Removal::Withdrawn);
-            transaction.block(key, transaction.now.plus(LIFETIME));
+            transaction.block(key, transaction.now.plus(MIN_LIFETIME));
         });
         update.await.map(drop)
     }
@@ -108,7 +111,7 @@ impl RecordInboxes {
                 return Err(error);
             }
         }
-        let is_needed = after.is_some() || self.now().since(withdrawal.at) < LIFETIME;
+        let is_needed = after.is_some() || self.now() < withdrawal.until;
         Ok(is_needed.then_some(Withdrawal { after, ..withdrawal }))
     }
 }

@@ -5,10 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
-use belfry_core::ports::records::{TakeDueRequest, WorkQueue};
+use belfry_core::ports::StoreError;
+use belfry_core::ports::documents::version_stamp;
+use belfry_core::ports::records::{Due, RecordWrite, StoredRecord, TakeDueRequest, Transaction, WorkQueue};
 use belfry_core::records::{Result, Tracked};
+use belfry_core::stored::MAX_NEWER_RETRY_DELAY;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::Key;
+use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 
 use super::RecordInboxes;
@@ -18,6 +22,8 @@ use crate::{Inboxes, MAX_PAGE_SIZE, Removal, SeenRecorder};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Work that has failed, or whose node has died, is repeated after this time.
 const LEASE: Duration = Duration::from_secs(15);
+/// A record that cannot be read is kept, because its encryption key may come back.
+const UNREADABLE_RETRY_DELAY: Duration = Duration::from_secs(3_600);
 const CONCURRENCY: usize = 32;
 
 impl Inboxes {
@@ -53,18 +59,22 @@ impl Inboxes {
         let now = inboxes.now();
         let request = TakeDueRequest { queue: WorkQueue::Inbox, limit: MAX_PAGE_SIZE };
         let due = inboxes.records.store.take_due_records(vec![request], now, now.plus(LEASE)).await?;
-        let mut items_by_inbox: BTreeMap<Key, Vec<Key>> = BTreeMap::new();
+        let mut items_by_inbox: BTreeMap<Key, Vec<&StoredRecord>> = BTreeMap::new();
         let mut tasks = Vec::new();
         for stored in &due.records {
             match inboxes.records.open(stored.key, &stored.body) {
-                Ok(Tracked { value: Entry::Item(item), key, .. }) => {
-                    items_by_inbox.entry(item.inbox).or_default().push(key)
+                Ok(Tracked { value: Entry::Item(item), .. }) => {
+                    items_by_inbox.entry(item.inbox).or_default().push(stored)
                 }
-                record => tasks.push(async move { inboxes.advance(record?, seen).await }.boxed()),
+                record => {
+                    let work = async move { inboxes.advance(record?, seen).await };
+                    tasks.push(inboxes.postpone_if_unreadable(vec![stored], work.boxed()).boxed());
+                }
             }
         }
-        for (inbox, keys) in items_by_inbox {
-            tasks.push(inboxes.expire_or_end_snooze(inbox, keys).boxed());
+        for (inbox, items) in items_by_inbox {
+            let work = inboxes.expire_or_end_snooze(inbox, items.iter().map(|item| item.key).collect());
+            tasks.push(inboxes.postpone_if_unreadable(items, work.boxed()).boxed());
         }
         let results: Vec<Result<()>> = stream::iter(tasks).buffer_unordered(CONCURRENCY).collect().boxed().await;
         results.into_iter().collect::<Result<()>>().map(|()| !due.records.is_empty())
@@ -72,6 +82,28 @@ impl Inboxes {
 }
 
 impl RecordInboxes {
+    /// Runs the work of one partition's due records. If it meets an unreadable record, they make way for the others.
+    async fn postpone_if_unreadable(&self, records: Vec<&StoredRecord>, work: BoxFuture<'_, Result<()>>) -> Result<()> {
+        let (error, delay) = match work.await {
+            Err(error @ StoreError::Corrupt(_)) => (error, UNREADABLE_RETRY_DELAY),
+            Err(error @ StoreError::Newer(_)) => (error, MAX_NEWER_RETRY_DELAY),
+            result => return result,
+        };
+        self.records.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "inbox", error });
+        let mut transaction = Transaction::default();
+        for StoredRecord { key, body } in records {
+            transaction.writes.push(RecordWrite {
+                key: *key,
+                expected_stamp: version_stamp(body).to_vec(),
+                body: body.clone(),
+                due: Some(Due { queue: WorkQueue::Inbox, at: self.now().plus(delay) }),
+                leave_lists: Vec::new(),
+                join_lists: Vec::new(),
+            });
+        }
+        self.records.store.commit_records(vec![transaction]).await.map(drop)
+    }
+
     async fn expire_or_end_snooze(&self, inbox: Key, keys: Vec<Key>) -> Result<()> {
         let update = self.update_each(inbox, &keys, |transaction, key| {
             let Some(item) = transaction.item(key) else { return };

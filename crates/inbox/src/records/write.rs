@@ -7,10 +7,10 @@ use belfry_domain::inbox::MessageState;
 use belfry_domain::{Key, UnixMs};
 
 use super::RecordInboxes;
-use super::layout::{item_key, item_keys, withdrawal_key};
+use super::layout::{Entry, item_key, item_keys, withdrawal_key};
 use super::read::keys_of;
 use super::transaction::Transaction;
-use crate::{Filter, Folder, MAX_PAGE_SIZE, NewMessage, Removal, SeenRecorder};
+use crate::{AddResult, Filter, Folder, MAX_PAGE_SIZE, NewMessage, Removal, SeenRecorder};
 
 const EVICTION_ORDER: [&[Folder]; 3] = [&[Folder::Read, Folder::Archived], &[Folder::Unread], &[Folder::Snoozed]];
 
@@ -21,7 +21,7 @@ impl RecordInboxes {
         new: &NewMessage,
         capacity: u32,
         may_commit: &(dyn Fn() -> bool + Sync),
-    ) -> Result<bool> {
+    ) -> Result<AddResult> {
         let inbox = recipient.inbox_key();
         let mut new = new.clone();
         new.sources.keys.iter_mut().for_each(|source| *source = withdrawal_key(&recipient.owner, *source));
@@ -47,10 +47,11 @@ impl RecordInboxes {
                 transaction.push(new.clone());
             }
             if !may_commit() {
-                return Ok(false);
+                return Ok(AddResult::NotAllowed);
             }
+            let is_blocked = matches!(transaction.get(key), Some(Entry::Tombstone(tombstone)) if tombstone.is_block);
             if transaction.commit().await? {
-                return Ok(true);
+                return Ok(if is_blocked { AddResult::Withdrawn } else { AddResult::Added });
             }
         }
         Err(contention_error())
@@ -107,7 +108,7 @@ impl RecordInboxes {
     /// Deletes messages for their recipient, and returns the unread count.
     pub async fn delete(&self, recipient: &RecipientRef, ids: &[Key], seen: &dyn SeenRecorder) -> Result<u32> {
         self.record_seen(recipient, ids, seen).await?;
-        self.remove(recipient, ids, Removal::Deleted).await
+        self.update_by_id(recipient, ids, |transaction, key| transaction.dismiss(key)).await
     }
 
     /// Hides messages until `until`, or ends their snooze if that has passed. Returns the unread count.

@@ -21,8 +21,8 @@ use belfry_core::records::Result;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::{DeliveryId, Key, KeyKind, NotificationId, UnixMs, derive_key};
 use belfry_inbox::{
-    Filter, Folder, Group, InboxDeps, Inboxes, MAX_CAPACITY, Message, NewMessage, Page, PageQuery, RecordInboxes,
-    SeenRecorder,
+    AddResult, Filter, Folder, Group, InboxDeps, Inboxes, MAX_CAPACITY, Message, NewMessage, Page, PageQuery,
+    RecordInboxes, SeenRecorder,
 };
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::clock::ShiftedClock;
@@ -123,7 +123,7 @@ impl Harness {
     pub async fn deliver(&self, node: &Inboxes, numbers: std::ops::Range<u64>) {
         for number in numbers {
             self.clock.advance(Duration::from_millis(1));
-            assert!(node.add(&ann(), &self.message(number), MAX_CAPACITY, &|| true).await.unwrap());
+            assert_eq!(node.add(&ann(), &self.message(number), MAX_CAPACITY, &|| true).await, Ok(AddResult::Added));
         }
     }
 

@@ -2,7 +2,10 @@
 
 #![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 
+mod announcements;
+mod format;
 mod harness;
 mod large;
+mod lifetimes;
 mod model;
 mod recovery;

@@ -8,7 +8,7 @@ use belfry_core::ports::raw::{Collection, RawValue};
 use belfry_domain::inbox::MessageState;
 use belfry_inbox::{PageQuery, WithdrawalScope};
 
-use crate::harness::{Harness, ann, id, numbers, person, query, records};
+use crate::harness::{HOUR, Harness, ann, id, numbers, person, query, records};
 
 #[tokio::test]
 async fn conversion_keeps_messages_cursors_and_event_ids() {
@@ -107,5 +107,34 @@ async fn an_erasure_that_is_repeated_after_a_restore_keeps_later_messages() {
         harness.deliver(&node, 2..3).await;
         node.repeat_clear(&ann(), erased_at).await.unwrap();
         assert_eq!(numbers(&node.page(&ann(), &query(9)).await.unwrap()), [2]);
+    }
+}
+
+#[tokio::test]
+async fn unreadable_records_make_way_and_expire_once_their_key_is_back() {
+    let harness = Harness::new();
+    harness.deliver(&harness.node_with("key", false), 0..1).await;
+    let with_key = harness.node_with("lost\nkey", false);
+    harness.deliver(&with_key, 1..2).await;
+    harness.work_after(&harness.node(), 4 * HOUR).await;
+    harness.clock.advance(HOUR / 2);
+    assert_eq!(harness.node().process_due(&*harness).await, Ok(false));
+    harness.work_after(&with_key, HOUR / 2).await;
+    assert_eq!(with_key.page(&ann(), &query(9)).await.unwrap().unread, 0);
+}
+
+#[tokio::test]
+async fn filtered_lists_are_repaired_once_after_an_unreadable_inbox_is_cleared() {
+    for delay in [HOUR, 400 * HOUR] {
+        let harness = Harness::new();
+        harness.deliver(&harness.node_with("lost", false), 0..3).await;
+        let node = harness.node();
+        node.clear(&ann()).await.unwrap();
+        harness.work_after(&node, delay).await;
+        harness.deliver(&node, 7..10).await;
+        let mut filtered = query(1);
+        filtered.filter.class = Some("c1".into());
+        let page = node.page(&ann(), &filtered).await.unwrap();
+        assert_eq!((numbers(&page), page.unread, page.next_cursor), (vec![7], 1, None));
     }
 }

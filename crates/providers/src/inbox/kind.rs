@@ -18,6 +18,7 @@ impl ProviderKind for InboxConfig {
     fn build(&self, context: &BuildContext<'_>) -> Result<BuiltProvider, ConfigError> {
         let inboxes =
             context.inboxes.clone().ok_or_else(|| config_error("kind", "an inbox provider requires the store"))?;
+        inboxes.keep_withdrawals_for(self.retention.0);
         let provider = InboxProvider {
             inboxes,
             max_messages: self.max_messages,

@@ -17,10 +17,11 @@ use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_core::records::contention_error;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_core::text::origin::{INVALID_ORIGINS_MESSAGE, is_origin_or_wildcard};
+use belfry_domain::delivery::StopRequest;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{Notification, Outcome, Reason, ReasonCode};
-use belfry_inbox::{Group, Inboxes, MAX_CAPACITY, Message, NewMessage};
+use belfry_inbox::{AddResult, Group, Inboxes, MAX_CAPACITY, Message, NewMessage};
 use belfry_provider_kit::setting::{ConfigError, config_error};
 use serde::{Deserialize, Serialize};
 
@@ -126,11 +127,16 @@ impl Provider for InboxProvider {
         };
         let not_accepted = |code| Outcome::NotAccepted { retry_after: None, reason: Reason::new(code) };
         match result.map_err(|error| call.store_error.get_or_init(|| error)) {
-            Ok(true) => Outcome::Accepted {
+            Ok(AddResult::Added) => Outcome::Accepted {
                 provider_ref: Some(outgoing.send_key.to_string()),
                 reason: Reason::new(ReasonCode::Ok),
             },
-            Ok(false) => not_accepted(ReasonCode::LeaseLost),
+            Ok(AddResult::Withdrawn) => {
+                call.stop_request
+                    .get_or_init(|| StopRequest::Cancel { cancelled_by: "sender".into(), reason: "withdrawn".into() });
+                not_accepted(ReasonCode::Ok)
+            }
+            Ok(AddResult::NotAllowed) => not_accepted(ReasonCode::LeaseLost),
             Err(error) if !call.is_committed() || *error == contention_error() => not_accepted(ReasonCode::Unreachable),
             Err(_) => Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::CutAfter) },
         }

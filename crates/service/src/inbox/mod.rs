@@ -7,9 +7,10 @@ use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS};
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::records::Result;
 use belfry_domain::timeline::ReceiptKind;
-use belfry_domain::{ChannelKind, DeliveryEvent, DeliveryId, Key, NotificationId};
+use belfry_domain::{ChannelKind, DeliveryEvent, DeliveryId, Key, NotificationId, UnixMs};
 use belfry_inbox::{Message, RecordInboxes, SeenRecorder, WithdrawalScope};
 use belfry_templates::inputs::INBOX_SLOT;
+use serde_json::Value;
 
 use crate::accept::Intake;
 use crate::deliveries::DeliveryService;
@@ -63,13 +64,27 @@ impl SeenRecorder for InboxService {
 }
 
 impl Intake {
-    /// Returns a notification's messages in its recipient's inbox.
-    pub async fn inbox_messages(&self, recipient: &RecipientRef, id: NotificationId) -> Result<Vec<Message>> {
-        let Some(inboxes) = self.inboxes() else { return Ok(Vec::new()) };
-        inboxes.find(recipient, &message_ids(id, SEARCHED_SENDS)).await
+    /// Returns when the recipient first saw a notification in their inbox.
+    pub async fn inbox_seen_at(&self, recipient: &RecipientRef, id: NotificationId) -> Result<Option<UnixMs>> {
+        let Some(inboxes) = self.inboxes() else { return Ok(None) };
+        inboxes.seen_at(recipient, &message_ids(id, SEARCHED_SENDS)).await
     }
 
-    /// Deletes those of a notification's inbox messages that have `actor` as a whole word.
+    /// Returns those of a notification's inbox messages that have `actor` as a whole word.
+    pub async fn inbox_messages_with_actor(
+        &self,
+        recipient: &RecipientRef,
+        id: NotificationId,
+        actor: &str,
+    ) -> Result<Vec<Message>> {
+        let Some(inboxes) = self.inboxes() else { return Ok(Vec::new()) };
+        let mut messages = inboxes.find(recipient, &message_ids(id, SEARCHED_SENDS)).await?;
+        messages
+            .retain(|message| serde_json::from_str(&message.payload).is_ok_and(|payload| mentions(&payload, actor)));
+        Ok(messages)
+    }
+
+    /// Deletes the [`Self::inbox_messages_with_actor`].
     pub async fn erase_actor_from_inbox(
         &self,
         recipient: &RecipientRef,
@@ -77,16 +92,25 @@ impl Intake {
         actor: &str,
     ) -> Result<()> {
         let Some(inboxes) = self.inboxes() else { return Ok(()) };
-        for message in self.inbox_messages(recipient, id).await? {
-            let text = message.payload.replace("\\n", " ");
-            let is_word_at = |start: usize| {
-                !text[..start].ends_with(char::is_alphanumeric)
-                    && !text[start + actor.len()..].starts_with(char::is_alphanumeric)
-            };
-            if text.match_indices(actor).any(|(start, _)| is_word_at(start)) {
-                inboxes.erase(recipient, &message).await?;
-            }
+        for message in self.inbox_messages_with_actor(recipient, id, actor).await? {
+            inboxes.erase(recipient, &message).await?;
         }
         Ok(())
+    }
+}
+
+fn mentions(value: &Value, word: &str) -> bool {
+    let has_word = |text: &str| {
+        text.match_indices(word).any(|(start, _)| {
+            !text[..start].ends_with(char::is_alphanumeric)
+                && !text[start + word.len()..].starts_with(char::is_alphanumeric)
+        })
+    };
+    match value {
+        Value::String(text) => has_word(text),
+        Value::Number(number) => number.to_string() == word,
+        Value::Array(items) => items.iter().any(|item| mentions(item, word)),
+        Value::Object(members) => members.iter().any(|(name, member)| has_word(name) || mentions(member, word)),
+        Value::Null | Value::Bool(_) => false,
     }
 }

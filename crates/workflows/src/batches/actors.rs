@@ -2,6 +2,7 @@
 //! actor. Every copy of a message must be the same, so that content is never edited: it is deleted once it was sent.
 //! So is an inbox message that shows the actor's id.
 
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::retention::{RecordVersion, RetentionStore};
@@ -15,7 +16,7 @@ use serde_json::json;
 
 use crate::WorkflowService;
 use crate::lists::{Cursor, List};
-use crate::runs::record::Run;
+use crate::runs::record::{ActiveRun, Run};
 use crate::triggers::record::TriggerState;
 
 /// Runs per page. The number is small because each may need several writes to both stores.
@@ -127,6 +128,24 @@ impl WorkflowService {
             }
         }
         Ok(false)
+    }
+
+    /// Returns when the last inbox message expires that follows the run's batch and shows its actor.
+    pub(crate) async fn expiry_of_actor_in_inbox(&self, run: &ActiveRun) -> Result<Option<UnixMs>> {
+        let trigger = &run.trigger;
+        let (Some(actor), Some(continuation)) = (&trigger.content.actor, run.record.value.merged_into()) else {
+            return Ok(None);
+        };
+        let recipient = RecipientRef { owner: trigger.state.owner(), recipient: run.recipient().to_owned() };
+        let mut expiry = None;
+        for id in notifications_after_batch(&trigger.workflow, continuation) {
+            match self.deps.intake.inbox_messages_with_actor(&recipient, id, actor).await {
+                // An inbox that cannot be read shows nothing.
+                Err(StoreError::Corrupt(_)) => {}
+                messages => expiry = expiry.max(messages?.iter().map(|message| message.expires_at).max()),
+            }
+        }
+        Ok(expiry)
     }
 
     /// Returns when the content that has the trigger's actor expires, given some of its ended runs. `None` if they

@@ -9,7 +9,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::records::Result;
 use belfry_domain::delivery::StateName;
-use belfry_domain::inbox::MessageState;
 use belfry_domain::workflow::{SendFact, SendProgress};
 use belfry_domain::{NotificationId, UnixMs};
 
@@ -63,13 +62,8 @@ impl WorkflowService {
         id: NotificationId,
     ) -> Result<SendProgress> {
         let recipient = RecipientRef { owner: owner.clone(), recipient: run.recipient().to_owned() };
-        let messages = self.deps.intake.inbox_messages(&recipient, id).await?;
         let now = self.now();
-        let seen =
-            messages.iter().find(|message| message.state != MessageState::Unread || message.snoozed_until.is_some());
-        if let Some(message) = seen {
-            // A message's version is the time of its last change.
-            let seen_at = i64::try_from(message.version).map_or(now, UnixMs);
+        if let Some(seen_at) = self.deps.intake.inbox_seen_at(&recipient, id).await? {
             return Ok(SendProgress::from_fact(SendFact::Seen, seen_at));
         }
         let tombstone = self.deps.intake.deps().deliveries.get_tombstone(id).await?;

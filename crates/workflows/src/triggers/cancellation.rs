@@ -9,6 +9,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::CommitResult;
 use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
+use belfry_core::store_deadline;
 use belfry_domain::workflow::{RunEnd, RunId, RunStatus, TriggerId};
 use belfry_domain::{Key, UnixMs};
 use belfry_service::request::fields::FieldProblem;
@@ -84,6 +85,7 @@ impl WorkflowService {
                         return Ok(CancelOutcome::Refused(FieldProblem::new("/recipients", detail)));
                     }
                 }
+                store_deadline::renew();
                 counts.triggers += 1;
                 match runs {
                     Some(runs) => {

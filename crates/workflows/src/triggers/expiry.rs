@@ -4,6 +4,7 @@
 use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
+use futures::future::try_join_all;
 
 use super::record::{Phase, TriggerContent, TriggerState, content_key};
 use crate::WorkflowService;
@@ -27,12 +28,10 @@ impl WorkflowService {
                 }
             }
             Phase::Scanning { after, last_end } => self.scan_run_ends(id, state, after, last_end).await?,
-            Phase::Expiring => {
-                if self.delete_run_page(id).await? {
-                    return self.delete_trigger(&record).await;
-                }
-                (Phase::Expiring, self.now())
-            }
+            Phase::Expiring => match self.delete_run_page(id).await? {
+                Some(due_at) => (Phase::Expiring, due_at),
+                None => return self.delete_trigger(&record).await,
+            },
         };
         (record.value.phase, record.value.due_at) = (phase, due_at);
         self.save_trigger(record).await.map(drop)
@@ -58,12 +57,18 @@ impl WorkflowService {
         })
     }
 
-    /// Deletes the first page of a trigger's runs, and returns whether none is left.
-    async fn delete_run_page(&self, id: TriggerId) -> Result<bool> {
+    /// Deletes the first page of a trigger's runs. Returns when to continue, or `None` if none is left.
+    async fn delete_run_page(&self, id: TriggerId) -> Result<Option<UnixMs>> {
         let page = self.list_keys(List::runs_of_trigger(id), None, MAX_PAGE_SIZE).await?;
         let runs = self.attach_triggers(self.records.get_all(page.items).await?).await?;
+        // An erasure finds an inbox message that shows the actor through these runs.
+        let lookups: Vec<_> = runs.iter().map(|run| self.expiry_of_actor_in_inbox(run)).collect();
+        if let Some(expiry) = try_join_all(lookups).await?.into_iter().flatten().max() {
+            return Ok(Some(expiry));
+        }
         let changes: Vec<Change> = runs.iter().map(|run| run.deletion()).collect();
-        Ok(self.records.commit_all(changes).await? && page.next_cursor.is_none())
+        let is_finished = self.records.commit_all(changes).await? && page.next_cursor.is_none();
+        Ok((!is_finished).then(|| self.now()))
     }
 
     async fn delete_trigger(&self, record: &Tracked<TriggerState>) -> Result<()> {

@@ -1,8 +1,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use belfry_core::store_deadline;
 use belfry_workflows::WORK_LEASE;
 use belfry_workflows::triggers::CancelCounts;
+use futures::FutureExt as _;
 use serde_json::json;
 
 use crate::harness::{Harness, MINUTE, counts, delay, send, to};
@@ -67,4 +69,23 @@ async fn a_run_cancelled_after_a_crash_still_shows_what_it_had_sent() {
     let run = harness.run(id, "ann").await;
     assert_eq!((run.state_name, run.notifications()), ("cancelled", vec![(0, harness.accepted_ids()[0])]));
     assert_eq!(harness.accepted_ids().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_trigger_of_a_cancel_key_has_its_own_store_deadline() {
+    let harness = reminder_harness().await;
+    for number in 0..10 {
+        harness.start(&number.to_string(), &to(&["ann"])).await;
+    }
+    harness.records.is_slow.store(true, Ordering::SeqCst);
+    let request = json!({"cancel_key": "all"});
+    let mut cancellation = Box::pin(store_deadline::run(5 * MINUTE, Box::pin(harness.cancel(&request))));
+    // Each commit takes a minute.
+    let counts = loop {
+        if let Some(counts) = (&mut cancellation).now_or_never() {
+            break counts;
+        }
+        tokio::time::advance(MINUTE).await;
+    };
+    assert_eq!(counts.unwrap().triggers, 10);
 }

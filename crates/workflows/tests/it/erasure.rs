@@ -1,15 +1,23 @@
 //! An erasure and a worker, each interrupted by the other after every store call.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::deliveries::DeliveryStore as _;
+use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::RecordStore as _;
 use belfry_core::ports::topics::TopicStore as _;
 use belfry_core::ports::workflows::RunEraser as _;
+use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::workflow::{RunId, TriggerId};
-use belfry_domain::{KeyKind, derive_key};
+use belfry_domain::{DeliveryId, KeyKind, derive_key};
+use belfry_inbox::{Group, InboxDeps, Inboxes, Message, NewMessage};
+use belfry_service::accept::Intake;
+use belfry_templates::inputs::INBOX_SLOT;
 use belfry_test_support::policy::DAY;
+use belfry_workflows::definitions::{Definitions, WorkflowFolder};
 use belfry_workflows::triggers::{TriggerOutcome, TriggerTarget};
+use belfry_workflows::{WorkflowDeps, WorkflowService};
 use serde_json::json;
 
 use crate::batches::{comment, comment_steps};
@@ -162,4 +170,64 @@ async fn an_actors_unsent_batches_are_reported_on_every_page_and_after_a_long_de
     assert_eq!(retained_ids.len(), 20);
     assert!(harness.accepted_ids().iter().all(|id| retained_ids.contains(&id.to_string())));
     assert_eq!(harness.batch_titles().await.len(), 20, "unsent messages keep their content");
+}
+
+fn attach_inboxes(harness: &mut Harness) -> Arc<Inboxes> {
+    let deps = harness.intake.deps();
+    let store = &harness.store;
+    let inboxes = Inboxes::new(InboxDeps {
+        records: store.clone(),
+        installation: store.clone(),
+        vault: deps.vault.clone(),
+        clock: deps.clock.clone(),
+        telemetry: deps.telemetry.clone(),
+        keep_rollback: false,
+    });
+    harness.service = WorkflowService::new(WorkflowDeps {
+        intake: Arc::new(Intake::new(deps.clone(), &[7; 32]).with_inboxes(inboxes.clone())),
+        definitions: Arc::new(Definitions::new(deps.vault.clone(), deps.clock.clone(), WorkflowFolder::default())),
+        workflows: store.clone(),
+        topics: store.clone(),
+        caps: store.clone(),
+        holds: store.clone(),
+        throttle_after_urgent: Duration::ZERO,
+    });
+    inboxes
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actor_is_erased_from_an_inbox_message_for_as_long_as_it_is_retained() {
+    let batch = json!({"name": "gather", "batch": {"window": "10m"}});
+    let mut harness = Harness::new(&[batch, send("in_app", "inbox", "digest")]).await;
+    let inboxes = attach_inboxes(&mut harness);
+    let by = |actor| json!({"to": {"recipients": ["ann"]}, "actor": actor, "data": {"title": "Plan"}});
+    harness.start("shown", &by("cy")).await;
+    let not_shown = harness.start("not shown", &by("bob")).await;
+    harness.advance_time(11 * MINUTE).await;
+    let notification = harness.accepted_ids()[0];
+    let delivery = DeliveryId::new(notification, "inbox", INBOX_SLOT);
+    let now = harness.intake.deps().clock.now();
+    let message = Message {
+        id: delivery.send_key(1),
+        notification,
+        delivery,
+        group: Group { brand: None, class: "digest".into() },
+        payload: json!({"title": "bobby and\tcy"}).to_string(),
+        created_at: now,
+        expires_at: now.plus(90 * DAY),
+        state: MessageState::Unread,
+        snoozed_until: None,
+        completed_actions: [].into(),
+        version: 0,
+    };
+    let new = NewMessage { message, sources: MessageSources { keys: Vec::new(), at: now }, retry_until: now };
+    let ann = RecipientRef { owner: owner(), recipient: "ann".into() };
+    inboxes.add(&ann, &new, 9, &|| true).await.unwrap();
+    for _ in 0..8 {
+        harness.advance_time(10 * DAY).await;
+    }
+    assert!(harness.service.trigger_status(&owner(), not_shown).await.unwrap().is_none());
+    erase(&harness, "cy").await;
+    harness.service.erase_actor(&owner(), "cy", None, &*harness.store).await.unwrap();
+    assert_eq!(inboxes.export(&ann, None).await.unwrap().messages, []);
 }
