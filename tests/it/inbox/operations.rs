@@ -206,11 +206,11 @@ fn the_starter_configuration_keeps_escalation_steps_that_have_no_provider() {
 
 #[test]
 fn a_tenant_that_has_moved_withdraws_here_and_is_sent_on_to_its_region() {
-    let mut server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
+    let server = LiveServer::start(Runtime::new().unwrap(), CONFIG, &[]);
     server.wait_until_terminal(&send_to_inbox(&server, "a"));
     let token = server.post(&format!("{INBOX_PATH}/token"), "k", &json!({}))["token"].take();
     let regions = region_config("eu", "https://us.example.com", "tenants = { default = 'us' }");
-    server.restart(&format!("{CONFIG}{regions}"));
+    server.reload(&format!("{CONFIG}{regions}"));
     assert_eq!(server.call("POST", "/v1/withdrawals", None, Some(&json!({"idempotency_key": "a"}))).0, 421);
     assert_eq!(server.call_with_api_key(token.as_str().unwrap(), "GET", INBOX_PATH, (None, None)).1["unread"], 0);
 }
