@@ -42,6 +42,8 @@ pub struct History {
 pub struct AcceptRates {
     /// Notifications, by class.
     pub notifications: BTreeMap<String, f64>,
+    /// Messages that providers accepted, by provider.
+    pub sends: BTreeMap<String, f64>,
     pub workflow_triggers: f64,
     pub workflow_runs: f64,
 }
@@ -108,6 +110,8 @@ impl History {
             let rate = *count as f64 / seconds;
             if let Some(class) = name.strip_prefix("in/") {
                 *rates.notifications.entry(class.to_owned()).or_insert(0.0) += rate;
+            } else if let Some(provider) = name.strip_prefix("call/").and_then(|rest| rest.strip_suffix("/accepted")) {
+                *rates.sends.entry(provider.to_owned()).or_insert(0.0) += rate;
             } else if name == WORKFLOW_TRIGGERS {
                 rates.workflow_triggers += rate;
             } else if name == WORKFLOW_RUNS {
@@ -136,12 +140,15 @@ mod tests {
     }
 
     #[test]
-    fn workflow_triggers_and_runs_have_their_own_rates() {
+    fn triggers_runs_and_sends_have_their_own_rates() {
         let mut bucket = Counters::default();
         bucket.add(WORKFLOW_TRIGGERS, 3_600);
         bucket.add(WORKFLOW_RUNS, 7_200);
+        bucket.add("call/bell/accepted", 10_800);
+        bucket.add("call/bell/unknown", 1);
         let rates = History { from: UnixMs(0), step_ms: MINUTE_MS, buckets: vec![bucket] }.accept_rates();
         assert_eq!(format!("{:.1} {:.1}", rates.workflow_triggers, rates.workflow_runs), "1.0 2.0");
+        assert_eq!(rates.sends, [("bell".to_owned(), 3.0)].into());
     }
 
     #[test]

@@ -48,7 +48,8 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
             CheckVerdict::Finding,
             format!(
                 "{problem}\nSending continues, but finished records stay in the store, and searches and requests about \
-                 moved records fail with 503"
+                 moved records fail with 503{}",
+                if config.history.records { ". So do triggers and inboxes, and workflow runs wait" } else { "" }
             ),
         ),
     };

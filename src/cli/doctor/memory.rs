@@ -1,4 +1,4 @@
-//! Estimates Redis's future memory use from the recent rate of notifications and workflows.
+//! Estimates Redis's future memory use from the recent rate of notifications, workflows and inbox messages.
 //! The sizes are explained in `docs/sizing.md`.
 
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use belfry_store_redis::client::ServerMemory;
 
 use super::host::format_size;
+use super::record_load::RecordLoad;
 use super::{CheckResult, CheckVerdict};
 use crate::app::{Stores, probe};
 use crate::config::{Config, PolicyParts};
@@ -14,11 +15,8 @@ const RECORD_BYTES_WITH_CONTENT: f64 = 1_700.0;
 const RECORD_BYTES_WITHOUT_CONTENT: f64 = 1_100.0;
 const BYTES_PER_TOMBSTONE: f64 = 65.0;
 const BYTES_PER_MOVED_RECORD: f64 = 60.0;
-/// Size of a trigger, excluding its runs.
-const BYTES_PER_TRIGGER: f64 = 1_670.0;
-const BYTES_PER_RUN: f64 = 230.0;
 /// The fraction of the memory limit above which `doctor` reports a problem. The remainder is headroom for backlogs, and
-/// for data that is not projected, such as recipients and inboxes.
+/// for data that is not projected, such as recipients.
 const MAX_MEMORY_FRACTION: f64 = 0.8;
 
 /// The notification rate and retention periods of one class.
@@ -28,31 +26,9 @@ struct ClassLoad {
     dedup_window: Duration,
 }
 
-/// Workflow triggers and runs, which stay in Redis with or without history.
-#[derive(Default)]
-struct WorkflowLoad {
-    triggers_per_second: f64,
-    runs_per_second: f64,
-    lifetime: Duration,
-}
-
-impl WorkflowLoad {
-    fn bytes_per_second(&self) -> f64 {
-        self.triggers_per_second * BYTES_PER_TRIGGER + self.runs_per_second * BYTES_PER_RUN
-    }
-
-    fn steady_state_bytes(&self) -> f64 {
-        self.bytes_per_second() * self.lifetime.as_secs_f64()
-    }
-
-    fn is_idle(&self) -> bool {
-        self.bytes_per_second() <= 0.0
-    }
-}
-
 struct MemoryProjection {
     class_loads: Vec<ClassLoad>,
-    workflows: WorkflowLoad,
+    records: RecordLoad,
     record_retention: Duration,
     /// How long a finished record stays in Redis before it moves to the history store.
     move_after: Duration,
@@ -81,14 +57,9 @@ pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<Che
     // Trigger rates are not broken down by class, so assume the longest deduplication window in use for all.
     let longest_window_in_use = class_loads.iter().map(|load| load.dedup_window).max();
     let lifetime = longest_window_in_use.or_else(|| classes.values().map(|class| class.dedup_window).max());
-    let workflows = WorkflowLoad {
-        triggers_per_second: rates.workflow_triggers,
-        runs_per_second: rates.workflow_runs,
-        lifetime: lifetime.unwrap_or_default(),
-    };
     let projection = MemoryProjection {
         class_loads,
-        workflows,
+        records: RecordLoad::new(config, &rates, lifetime.unwrap_or_default()),
         record_retention,
         move_after: config.history.move_after.0,
         has_history: config.history.url.is_some() && config.history.move_records,
@@ -111,7 +82,7 @@ impl MemoryProjection {
                 + time_as_tombstone.as_secs_f64() * tombstone_bytes;
             load.notifications_per_second * byte_seconds
         };
-        self.class_loads.iter().map(class_bytes).sum::<f64>() + self.workflows.steady_state_bytes()
+        self.class_loads.iter().map(class_bytes).sum::<f64>() + self.records.steady_state_redis_bytes()
     }
 
     fn bytes_without_history(&self) -> f64 {
@@ -123,7 +94,7 @@ impl MemoryProjection {
     }
 
     fn describe_required_memory(&self) -> String {
-        if self.class_loads.is_empty() && self.workflows.is_idle() {
+        if self.class_loads.is_empty() && self.records.is_idle() {
             return "No notifications were accepted in the last 24 hours.".into();
         }
         let [with_history, without_history] =
@@ -134,18 +105,9 @@ impl MemoryProjection {
         };
         // `abs` avoids printing "-0": an empty sum of floats is negative zero.
         let daily_count = self.notifications_per_second().abs() * 86_400.0;
-        if self.workflows.is_idle() {
-            return format!(
-                "At the recent rate of {daily_count:.0} notifications a day, they need about {required_size}."
-            );
-        }
-        format!(
-            "At the recent rate of {daily_count:.0} notifications, {:.0} workflow triggers and {:.0} runs a day, \
-             they need about {required_size}. Of that, {} is for the triggers and runs, which do not move to history.",
-            self.workflows.triggers_per_second * 86_400.0,
-            self.workflows.runs_per_second * 86_400.0,
-            format_size(self.workflows.steady_state_bytes() as u64)
-        )
+        let total =
+            format!("At the recent rate of {daily_count:.0} notifications a day, they need about {required_size}.");
+        if self.records.is_idle() { total } else { format!("{total} {}", self.records.describe()) }
     }
 
     fn assess(&self, servers: &[ServerMemory]) -> CheckResult {
@@ -160,7 +122,7 @@ impl MemoryProjection {
         // The estimate assumes that no record expires before memory is full.
         let time_to_fill = |bytes_per_notification: f64| {
             let bytes_per_second =
-                bytes_per_notification * self.notifications_per_second() + self.workflows.bytes_per_second();
+                bytes_per_notification * self.notifications_per_second() + self.records.redis_bytes_per_second();
             format_approximate_duration(limit.saturating_sub(used) as f64 / bytes_per_second)
         };
         let (required_bytes, bytes_per_notification, advice) = match self.has_history {
@@ -200,7 +162,10 @@ fn format_approximate_duration(seconds: f64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use belfry_admin::history::AcceptRates;
+
     use super::*;
+    use crate::config::ConfigSources;
 
     const DAY: Duration = Duration::from_secs(86_400);
     const MIB: u64 = 1 << 20;
@@ -213,7 +178,7 @@ mod tests {
                 content_retention: 3 * DAY,
                 dedup_window: 15 * DAY,
             }],
-            workflows: WorkflowLoad::default(),
+            records: RecordLoad::default(),
             record_retention: 15 * DAY,
             move_after: Duration::from_secs(60),
             has_history,
@@ -265,13 +230,27 @@ mod tests {
     }
 
     #[test]
-    fn triggers_and_runs_need_memory_even_with_history() {
-        let workflows = WorkflowLoad { triggers_per_second: 10.0, runs_per_second: 10.0, lifetime: 15 * DAY };
-        let result = MemoryProjection { workflows, ..projection_at_rate(10.0, true) }.assess(&[server(24, 1_024)]);
-        assert_result(&result, CheckVerdict::Finding, "864000 workflow triggers and 864000 runs a day");
-        assert_result(&result, CheckVerdict::Finding, "23.6 GiB with history");
-        assert_result(&result, CheckVerdict::Finding, "22.9 GiB is for the triggers and runs");
-        assert_result(&result, CheckVerdict::Finding, "run out in about 15 hours");
+    fn triggers_runs_and_inboxes_need_memory_unless_they_are_in_postgres() {
+        let sends = ["bell", "main"].map(|provider| (provider.to_owned(), 10.0)).into();
+        let rates = AcceptRates { workflow_triggers: 10.0, workflow_runs: 10.0, sends, ..AcceptRates::default() };
+        let env = [("BELFRY__PROVIDERS__BELL__KIND", "inbox"), ("BELFRY__PROVIDERS__BELL__RETENTION", "30d")];
+        let env = env.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let mut config = Config::load(&ConfigSources { file: None, env }).unwrap();
+        let assess = |config: &Config| {
+            let records = RecordLoad::new(config, &rates, 15 * DAY);
+            MemoryProjection { records, ..projection_at_rate(20.0, true) }.assess(&[server(24, 4_096)])
+        };
+        let in_redis = assess(&config);
+        assert_result(
+            &in_redis,
+            CheckVerdict::Finding,
+            "(864000 workflow triggers, 864000 runs, 864000 inbox messages a day)",
+        );
+        assert_result(&in_redis, CheckVerdict::Finding, "take up to 47.1 GiB");
+        assert_result(&in_redis, CheckVerdict::Finding, "48.5 GiB with history");
+        config.history.records = true;
+        assert_result(&assess(&config), CheckVerdict::Good, "1.5 GiB with history");
+        assert_result(&assess(&config), CheckVerdict::Good, "are in Postgres");
     }
 
     #[test]

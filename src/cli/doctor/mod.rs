@@ -15,6 +15,7 @@ mod encryption;
 mod history;
 mod host;
 mod memory;
+mod record_load;
 mod server;
 mod sources;
 mod store;
