@@ -4,7 +4,7 @@
   "use strict";
   if (customElements.get("belfry-inbox")) return;
   const HOME = new URL(".", document.currentScript?.src ?? location.href);
-  // The server says something every 20 seconds; a connection that a sleeping laptop has lost says nothing.
+  // The server says something every 25 seconds; a connection that a sleeping laptop has lost says nothing.
   const SILENCE_MS = 45_000;
   const WORDS = {
     title: "Notifications",

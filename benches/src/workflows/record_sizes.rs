@@ -8,7 +8,7 @@ use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
 use crate::sampling::per_item;
 
-const RECIPIENTS: usize = 10_000;
+const RECIPIENTS: usize = 4_000;
 const TOPIC_SIZE: usize = 5;
 
 /// Reports how much the stores have grown since the previous reading.

@@ -17,7 +17,7 @@ use crate::sampling::percentile_ms;
 
 const STREAMS: usize = 5_000;
 /// A multiple of the intervals of the keep-alives and of the fallback poll.
-const IDLE_SECONDS: usize = 60;
+const IDLE_SECONDS: usize = 100;
 const MESSAGES_PER_SAMPLE: usize = 100;
 const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
 const EVENT_TIMEOUT: Duration = Duration::from_secs(60);

@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 
 use crate::Inboxes;
 
-const POLL_INTERVAL: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_secs(100);
 /// The interval after a failed poll, and for documents, whose changes are not announced.
 const FAST_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Changes within this time of an announcement share the next one.

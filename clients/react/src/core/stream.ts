@@ -2,7 +2,7 @@ import { createParser } from "eventsource-parser";
 
 import type { Session } from "./session.js";
 
-/** Belfry sends a comment every 20 seconds. A connection that a sleeping laptop has lost sends nothing. */
+/** Belfry sends a comment every 25 seconds. A connection that a sleeping laptop has lost sends nothing. */
 const SILENCE_TIMEOUT_MS = 45_000;
 
 export interface Backoff {

@@ -21,8 +21,8 @@ use crate::request::auth::CanReadOrSend;
 use crate::server::slots::CountedAsStream;
 use crate::state::SharedApi;
 
-/// Clients reconnect after 45 seconds of silence.
-const KEEP_ALIVE_SECS: u64 = 20;
+/// Clients reconnect after 45 seconds of silence, and some proxies give up after 30.
+const KEEP_ALIVE_SECS: u64 = 25;
 
 struct InboxStream {
     api: SharedApi,
