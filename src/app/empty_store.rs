@@ -53,7 +53,7 @@ impl Stores {
         if config.store.kind == StoreKind::Redis && !self.is_in_memory() && path.exists() && self.is_empty().await? {
             let message = format!(
                 "this Redis is empty, and the keys, unsubscribes and waiting messages in {} are not used. To keep \
-                 them, stop this node and run `belfry store copy` to an empty Redis; see docs/store-copy.md",
+                 them, stop this node and run `belfry store copy` to another prefix; see docs/store-copy.md",
                 path.display()
             );
             telemetry.record(&TelemetryEvent::ConfigWarning { key: "store.kind".into(), message });

@@ -43,6 +43,7 @@ use belfry_api::server::ServerLimits;
 use belfry_core::observe::{StartupInfo, TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::clock::Clock;
+use belfry_core::ports::markers::Marker;
 use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
@@ -157,6 +158,7 @@ pub async fn start_with_callback(
         stores.check_adopted_records(&config, startup_monitor.as_ref()).await?;
         stores.rebuild_tombstones(startup_monitor.as_ref()).await?;
     } else {
+        stores.refuse_outdated_store().await?;
         stores.refuse_lost_store(startup_monitor.as_ref()).await;
     }
     stores.warn_of_unused_sqlite_file(&config, recorder.as_ref()).await?;
@@ -214,6 +216,7 @@ pub async fn start_with_callback(
     if options.after_restore {
         components.replay_changes(&api_deps.privacy, startup_monitor.as_ref()).await?;
         workflows::recover_steps(&workflows, startup_monitor.as_ref()).await?;
+        components.stores.installation.set_marker(Marker::Outdated, None).await?;
     }
     let engine = components.start_workers(&config, receipt_receiver, &api_deps.intake).await?;
     components.start_workflow_worker(workflows);

@@ -40,9 +40,16 @@ impl LocalDir {
         read_trimmed(&self.0.join(SERVER_URL_FILE))
     }
 
+    /// Keeps an earlier key under a numbered name, because it may be the only way into another store.
+    ///
     /// # Errors
     /// The folder or the file cannot be written.
     pub fn save_key(&self, key: &str) -> anyhow::Result<()> {
+        if let Some(earlier_key) = self.read_key() {
+            let mut names = (1..=u32::MAX).map(|number| format!("{API_KEY_FILE}.{number}"));
+            let unused_name = names.find(|name| !self.0.join(name).exists()).context("too many earlier keys")?;
+            self.write_atomically(&unused_name, &earlier_key)?;
+        }
         self.write_atomically(API_KEY_FILE, key)
     }
 
@@ -90,6 +97,19 @@ fn read_trimmed(path: &Path) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn earlier_keys_are_kept() {
+        let parent = tempfile::tempdir().unwrap();
+        let keys = ["first", "second", "third"];
+        for key in keys {
+            LocalDir(parent.path().to_owned()).save_key(key).unwrap();
+        }
+        assert_eq!(
+            ["api-key.1", "api-key.2", "api-key"].map(|name| read_trimmed(&parent.path().join(name)).unwrap()),
+            keys
+        );
+    }
 
     #[test]
     fn saved_files_are_readable_only_by_the_owner() {

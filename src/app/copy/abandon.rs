@@ -81,7 +81,8 @@ impl Run<'_> {
         if !self.is_in_place && (state.is_verified || is_found && !is_target_unfinished) {
             ensure!(
                 is_confirmed,
-                "the copy has finished, so going back loses what the target has accepted since; confirm with --yes"
+                "the copy has finished, so going back loses what the target has accepted since. Unless both stores \
+                 use history, that includes unsubscribes and revocations, so export them first; confirm with --yes"
             );
             if is_found {
                 self.retire_target(state).await?;
@@ -89,6 +90,7 @@ impl Run<'_> {
                 notes.push(not_retired_warning(&state.target));
             }
             self.hold_source().await?;
+            self.set_marker(&self.source, Marker::Outdated, Some(String::new())).await?;
             notes.push("Start the source with --after-restore, and review `belfry restored`.".into());
         } else if state.moves_records && is_found {
             // From here on, the copy can only start over.

@@ -33,6 +33,14 @@ impl Stores {
         markers.get(&marker).map(|text| stored::decode("a copy's progress", text.as_bytes())).transpose()
     }
 
+    /// Fails if an abandoned copy has served in this store's place, and no node has started with `--after-restore` since.
+    pub(in crate::app) async fn refuse_outdated_store(&self) -> anyhow::Result<()> {
+        if self.installation.get_markers().await?.contains_key(&Marker::Outdated) {
+            bail!("this store lacks what its abandoned copy has accepted; start the first node with --after-restore");
+        }
+        Ok(())
+    }
+
     /// Fails if this store is the source of a copy, or the target of an unfinished one.
     pub(in crate::app) async fn refuse_copied_store(&self) -> anyhow::Result<()> {
         match (self.copy_state(Marker::Retired).await?, self.copy_state(Marker::CopyInProgress).await?) {

@@ -68,8 +68,11 @@ pub async fn run(context: &CommandContext, args: &CopyArgs) -> anyhow::Result<Ex
         .source_losses
         .iter()
         .try_for_each(|loss| print(&format!("Before the copy, the source reported: {loss}\n")))?;
-    let outcome =
-        if report.in_place { "The records are in Postgres" } else { "The store is copied, and the source is retired" };
+    let outcome = if report.in_place {
+        "Both files name the same live store, and its records are in Postgres"
+    } else {
+        "The store is copied, and the source is retired"
+    };
     print(&format!("{outcome}. Start the nodes with {}.\n", args.to.display()))?;
     Ok(Exit::Ok)
 }

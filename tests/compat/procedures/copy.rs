@@ -145,7 +145,7 @@ fn records_to_postgres_in_place() {
     for store in [Store::Redis, Store::Sqlite] {
         let mut installation = open(store);
         prepare(&mut installation, add_postgres);
-        assert_says(&installation, COPY, 0, "The records are in Postgres");
+        assert_says(&installation, COPY, 0, "its records are in Postgres");
         assert!(redis_keys(&installation, "*:wf:*").is_empty());
         assert_says(&installation, "serve --port 0 --config old.toml", 1, "history.records is false");
         match store {
@@ -196,8 +196,12 @@ fn going_back_retires_the_target_and_holds_the_source() {
     assert_says(&installation, &format!("{COPY} --abandon"), 1, "--yes");
     installation.run(&format!("{COPY} --abandon --yes"), &[0]);
     assert_says(&installation, "serve --port 0 --config new.toml", 1, "is retired");
+    assert_says(&installation, "serve --port 0 --config old.toml", 1, "--after-restore");
 
     // The source is usable again, and its hold is copied too.
     installation.run("store copy --from old.toml --to third.toml", &[0]);
     assert_eq!(redis_keys(&installation, "resharded:*:hold").len(), 2);
+    assert_says(&installation, "serve --port 0 --config third.toml", 1, "--after-restore");
+    installation.start_server("--after-restore");
+    installation.restart();
 }

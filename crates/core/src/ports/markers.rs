@@ -17,14 +17,16 @@ pub enum Marker {
     Retired,
     /// The data came from another store, so notifications have positions that 0.2 would misread.
     Copied,
+    /// A copy of this store has served and was abandoned, so this store is like a backup that was just restored.
+    Outdated,
 }
 
 /// The markers that are set, each with a text that its feature defines.
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    const ALL: [Self; 5] =
-        [Self::InboxRecords, Self::RecordsInHistory, Self::CopyInProgress, Self::Retired, Self::Copied];
+    const ALL: [Self; 6] =
+        [Self::InboxRecords, Self::RecordsInHistory, Self::CopyInProgress, Self::Retired, Self::Copied, Self::Outdated];
 
     /// Returns the stored name, which must never change.
     #[must_use]
@@ -35,6 +37,7 @@ impl Marker {
             Self::CopyInProgress => "copy_in_progress",
             Self::Retired => "retired",
             Self::Copied => "copied",
+            Self::Outdated => "outdated",
         }
     }
 
