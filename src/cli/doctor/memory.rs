@@ -246,10 +246,10 @@ mod tests {
             CheckVerdict::Finding,
             "(864000 workflow triggers, 864000 runs, 864000 inbox messages a day)",
         );
-        assert_result(&in_redis, CheckVerdict::Finding, "take up to 47.1 GiB");
-        assert_result(&in_redis, CheckVerdict::Finding, "48.5 GiB with history");
+        assert_result(&in_redis, CheckVerdict::Finding, "take up to 51.2 GiB");
+        assert_result(&in_redis, CheckVerdict::Finding, "52.7 GiB with history");
         config.history.records = true;
-        assert_result(&assess(&config), CheckVerdict::Good, "1.5 GiB with history");
+        assert_result(&assess(&config), CheckVerdict::Good, "1.4 GiB with history");
         assert_result(&assess(&config), CheckVerdict::Good, "are in Postgres");
     }
 

@@ -10,8 +10,8 @@ use super::host::format_size;
 use crate::config::Config;
 
 /// Size of a trigger, excluding its runs.
-const BYTES_PER_TRIGGER: f64 = 1_670.0;
-const BYTES_PER_RUN: f64 = 230.0;
+const BYTES_PER_TRIGGER: f64 = 1_800.0;
+const BYTES_PER_RUN: f64 = 450.0;
 const BYTES_PER_INBOX_MESSAGE: f64 = 1_000.0;
 
 /// The steady flow of one kind of record.
