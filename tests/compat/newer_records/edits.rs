@@ -43,7 +43,8 @@ pub fn edits_for(store: Store) -> Vec<Edit> {
         Edit::field("newer-definition", "delay"),
         Edit::field("newer-trigger", "program"),
         Edit::field("\"items\"", "closes_at"),
-        Edit::field("\"unread\"", "delivery"),
+        // An inbox message, and its inbox's head.
+        Edit::field(r#"{"i":{"h":"#, "d"),
         Edit::field("\"epoch\"", "counts"),
         Edit::field("newer-schedule", "cron"),
         Edit::field("\"tried_at\"", "diverted"),
