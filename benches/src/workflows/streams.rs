@@ -20,15 +20,17 @@ const STREAMS: usize = 5_000;
 const IDLE_SECONDS: usize = 100;
 const MESSAGES_PER_SAMPLE: usize = 100;
 const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
+/// Time for the node to close the streams and move the last notifications.
+const SETTLE_TIME: Duration = Duration::from_secs(5);
 const EVENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })?;
-    for storage in [Storage::RedisAlone, Storage::RecordsInPostgres] {
-        eprintln!("  {}", storage.name());
-        report.add(measure_on(plan, storage).await?);
-    }
+    // Both are idle for most of the time, so they run side by side.
+    let (redis_rows, postgres_rows) =
+        tokio::try_join!(measure_on(plan, Storage::RedisAlone), measure_on(plan, Storage::RecordsInPostgres))?;
+    report.add(redis_rows.into_iter().chain(postgres_rows));
     Ok(())
 }
 
@@ -46,9 +48,7 @@ async fn measure_on(plan: &BenchPlan, storage: Storage) -> Result<[ReportRow; 2]
     for number in 0..count {
         streams.push(open_stream(&node.node.installation.nodes[1].address, number).await?);
     }
-    let added_ms = idle_cpu_ms_per_second(plan, &node).await? - baseline_ms;
-    let cpu_label = format!("added CPU per second, {count} idle streams, {}", storage.name());
-    let cpu_row = ReportRow::lower_is_better(&cpu_label, "ms", 10.0, 1.0).with_values([added_ms]);
+    let with_streams_ms = idle_cpu_ms_per_second(plan, &node).await?;
 
     let latency_label = format!("request → stream on another node, {}: p50", storage.name());
     let mut latency_row = ReportRow::lower_is_better(&latency_label, "ms", 30.0, 10.0);
@@ -66,6 +66,12 @@ async fn measure_on(plan: &BenchPlan, storage: Storage) -> Result<[ReportRow; 2]
         }
         latency_row.rounds.push((percentile_ms(&mut latencies, 50), 1.0));
     }
+    drop(streams);
+    sleep(SETTLE_TIME).await;
+    // The first baseline can include work that filling the inboxes has left, which would hide the streams' cost.
+    let added_ms = with_streams_ms - baseline_ms.min(idle_cpu_ms_per_second(plan, &node).await?);
+    let cpu_label = format!("added CPU per second, {count} idle streams, {}", storage.name());
+    let cpu_row = ReportRow::lower_is_better(&cpu_label, "ms", 10.0, 1.0).with_values([added_ms]);
     node.stop().await?;
     Ok([cpu_row, latency_row])
 }
@@ -75,7 +81,9 @@ async fn idle_cpu_ms_per_second(plan: &BenchPlan, node: &RecordNode) -> Result<f
     eprintln!("  idle for {duration:?}");
     let cpu_before = node.cpu_time()?;
     sleep(duration).await;
-    Ok(node.cpu_time()?.saturating_sub(cpu_before).div_duration_f64(duration) * 1e3)
+    let cpu_ms = node.cpu_time()?.saturating_sub(cpu_before).div_duration_f64(duration) * 1e3;
+    eprintln!("  {cpu_ms:.1} ms of CPU time a second");
+    Ok(cpu_ms)
 }
 
 async fn open_stream(address: &str, recipient: usize) -> Result<BufReader<TcpStream>> {
