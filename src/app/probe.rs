@@ -59,7 +59,11 @@ pub async fn open_store(config: &Config) -> Result<Stores, OpenStoreError> {
         Ok(stores) => {
             let stores = stores.with_history(config, false, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await;
             let stores = stores.map_err(OpenStoreError::Other)?;
-            stores.check_record_location(config).await.map_err(OpenStoreError::Other)?;
+            if let Err(error) = stores.check_record_location(config).await {
+                // A SQLite store that is only dropped releases its lock some time later.
+                stores.close().await;
+                return Err(OpenStoreError::Other(error));
+            }
             return Ok(stores);
         }
         Err(error) => error,

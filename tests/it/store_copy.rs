@@ -101,7 +101,8 @@ async fn copy_in_steps(from: &Config, to: &Config, part_count: usize) -> Counts 
                 Event::Progress { .. } if batches.fetch_sub(1, Ordering::Relaxed) > 0 => Ok(()),
                 _ => Err(StoreError::Unavailable("interrupted".into())),
             };
-            assert!(copy(from, to, &observer).await.unwrap_err().to_string().ends_with("interrupted"));
+            let error = copy(from, to, &observer).await.unwrap_err();
+            assert!(error.to_string().ends_with("interrupted"), "round {round}: {error:#}");
         }
     }
     panic!("the copy makes no progress");
