@@ -8,7 +8,9 @@ use super::*;
 
 #[test]
 fn log_messages() {
-    let attempt_events = OutcomeKind::ALL.iter().map(|outcome| attempt_event(*outcome, ReasonCode::TryLater));
+    let attempt_events = OutcomeKind::ALL
+        .iter()
+        .flat_map(|outcome| ReasonCode::ALL.iter().map(|reason| attempt_event(*outcome, *reason)));
     let mut events: Vec<TelemetryEvent> = (0..3_000).map(random_event).chain(attempt_events).collect();
     // The misconfiguration message quotes its reason, so replace the random reason with one that really occurs.
     for event in &mut events {
