@@ -15,7 +15,7 @@ use super::stored_item::StoredItem;
 use super::withdrawal::Withdrawal;
 use crate::{Counts, Folder, Group, Message, Removal};
 
-/// A stream that resumes within this time is told of each removal.
+/// A stream that resumes within this time receives every `removed` event.
 pub(super) const MIN_TOMBSTONE_LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Serialize, Deserialize)]
