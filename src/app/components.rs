@@ -6,9 +6,11 @@ use belfry_api::request::budget::BodyBudget;
 use belfry_api::request::rate_limit::CurrentRateLimit;
 use belfry_api::{ApiLimits, Deps, Drain};
 use belfry_core::crypto::vault::Vault;
+use belfry_core::format_switch::FormatSwitch;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Rng;
+use belfry_core::ports::markers::Marker;
 use belfry_core::ports::provider::Receipt;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::system::{SystemClock, SystemRng, SystemTasks};
@@ -91,7 +93,6 @@ impl AppComponents {
         let secret = self.stores.installation.get_or_init_secret(generate_secret()).await?;
         let policy = self.policy_manager.effective.subscribe();
         let policy: PolicySource = Arc::new(move || policy.borrow().clone());
-        let intake_deps = self.intake_deps(&policy);
         let [metrics_recorder, circuits_recorder, flows_recorder] = [(); 3].map(|()| self.recorder.clone());
         let (clock, telemetry) = (self.clock.clone(), self.recorder.clone());
         let (preferences, page_service) = self.preference_services(&policy);
@@ -99,8 +100,7 @@ impl AppComponents {
             SuppressionService::new(self.stores.suppressions.clone(), self.clock.clone(), policy.clone(), &secret);
         let pause_service = PauseService::new(self.pauses.clone(), clock.clone(), telemetry.clone(), policy.clone());
         let current_policy = self.policy_manager.effective.subscribe();
-        let intake = Intake::new(intake_deps, &secret).with_stored_templates(self.stored_templates.clone());
-        let intake = Arc::new(intake.with_inboxes(self.inboxes.clone()));
+        let intake = self.intake(config, &policy, &secret);
         let workflows = self.workflow_service(&intake, config);
         workflows.set_run_event_sinks(config.run_event_sinks());
         let deps = Deps {
@@ -153,6 +153,16 @@ impl AppComponents {
         let page_service =
             PreferencePageService::new(page_deps, self.clock.clone(), self.recorder.clone(), policy.clone());
         (preferences, page_service)
+    }
+
+    fn intake(&self, config: &Config, policy: &PolicySource, secret: &[u8; 32]) -> Arc<Intake> {
+        let people_format =
+            FormatSwitch::new(Marker::People, self.stores.installation.clone(), config.store.keep_rollback);
+        let intake = Intake::new(self.intake_deps(policy), secret)
+            .with_stored_templates(self.stored_templates.clone())
+            .with_inboxes(self.inboxes.clone())
+            .with_people_format(Arc::new(people_format));
+        Arc::new(intake)
     }
 
     fn intake_deps(&self, policy: &PolicySource) -> IntakeDeps {

@@ -236,6 +236,16 @@ impl Api {
         })
     }
 
+    /// Refuses a request that uses `field` while version 0.2 may still need the store.
+    pub async fn require_people_format(&self, field: &str) -> Result<(), Problem> {
+        if self.call_store("markers", self.deps.intake.people_format().try_switch()).await? {
+            return Ok(());
+        }
+        let detail =
+            format!("Version 0.2 does not support `{field}`. Upgrade every node and turn off store.keep_rollback.");
+        Err(Problem::new(Code::InvalidState, detail))
+    }
+
     /// Builds the error for a timed-out store call. It is attributed to the history store if a recent call to that
     /// store failed or was slow and its health probe has not finished yet.
     fn timeout_error(&self) -> StoreError {

@@ -2,9 +2,11 @@
 
 pub mod brand;
 pub mod broker_timeout;
+pub mod category;
 pub mod credential_cache;
 pub mod crypto;
 pub mod document_cache;
+pub mod format_switch;
 pub mod history_status;
 pub mod history_usage;
 pub mod inbox;

@@ -19,6 +19,7 @@ pub mod endpoint;
 pub mod escalation;
 pub mod explain;
 pub mod failover;
+pub mod frequency;
 pub mod hex;
 pub mod inbox;
 pub mod key;

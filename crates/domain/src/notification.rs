@@ -80,10 +80,18 @@ pub struct Notification {
     /// Id of the brand it was accepted with. The brand's values are frozen with the content.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub brand: Option<String>,
+    /// Absent if the category is the class itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub category: Option<String>,
 }
 
 impl Notification {
     pub const MAX_EVENT_ID_BYTES: usize = 255;
+
+    #[must_use]
+    pub fn category(&self) -> &str {
+        self.category.as_deref().unwrap_or(&self.class)
+    }
 
     /// Returns the 32-digit hex trace id from `traceparent` (W3C Trace Context, 3.2.2).
     #[must_use]

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
+use belfry_core::format_switch::FormatSwitch;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::installation::InstallationStore;
+use belfry_core::ports::markers::Marker;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::rollout::RolloutMonitor;
@@ -21,7 +23,6 @@ use futures::future::BoxFuture;
 use tokio::sync::Notify;
 
 use crate::documents::DocumentInboxes;
-use crate::format::FormatSwitch;
 use crate::{
     AddResult, Changes, Filter, Folder, MAX_PAGE_SIZE, Message, NewMessage, Page, PageQuery, RecordInboxes, Removal,
     StreamPosition,
@@ -58,7 +59,7 @@ impl Inboxes {
         let documents = DocumentInboxes { vault: vault.clone(), clock: clock.clone() };
         let records = Records { store, vault, clock, telemetry, urgent_work: Notify::new(), bulk_work: Notify::new() };
         Arc::new(Self {
-            format: FormatSwitch::new(installation, keep_rollback),
+            format: FormatSwitch::new(Marker::InboxRecords, installation, keep_rollback),
             records: RecordInboxes {
                 records,
                 documents: documents.clone(),
@@ -71,7 +72,7 @@ impl Inboxes {
 
     /// Must be called before the first use on a shared store. Only the first call has an effect.
     pub fn attach_rollout_monitor(&self, monitor: Weak<dyn RolloutMonitor>) {
-        self.format.monitor.get_or_init(|| monitor);
+        self.format.attach_rollout_monitor(monitor);
     }
 
     /// Makes withdrawals outlast messages with this retention, which may be in a document that is converted later.

@@ -2,7 +2,6 @@
 //! `StoreError` and is safe to retry.
 
 mod documents;
-mod format;
 mod inboxes;
 mod message;
 mod query;

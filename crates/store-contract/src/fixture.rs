@@ -70,6 +70,7 @@ pub fn intent_for(harness: &Harness, key: &str, tenant: &str, delivery_count: us
         event_id: None,
         workflow: None,
         message_id_version: Default::default(),
+        category: None,
         brand: None,
     };
     let deliveries: Vec<Delivery> =

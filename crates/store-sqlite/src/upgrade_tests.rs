@@ -229,6 +229,7 @@ pub(super) fn new_notification(key: &str, recipient: Option<&str>) -> NewNotific
         event_id: None,
         workflow: None,
         message_id_version: Default::default(),
+        category: None,
         brand: None,
     };
     let recipient_hash = recipient.map(|_| "ab".repeat(16));

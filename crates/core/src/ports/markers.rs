@@ -19,14 +19,23 @@ pub enum Marker {
     Copied,
     /// A copy of this store has served and was abandoned, so this store is like a backup that was just restored.
     Outdated,
+    /// The store may hold names, categories, workspaces and the settings that go with them.
+    People,
 }
 
 /// The markers that are set, each with a text that its feature defines.
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    const ALL: [Self; 6] =
-        [Self::InboxRecords, Self::RecordsInHistory, Self::CopyInProgress, Self::Retired, Self::Copied, Self::Outdated];
+    const ALL: [Self; 7] = [
+        Self::InboxRecords,
+        Self::RecordsInHistory,
+        Self::CopyInProgress,
+        Self::Retired,
+        Self::Copied,
+        Self::Outdated,
+        Self::People,
+    ];
 
     /// Returns the stored name, which must never change.
     #[must_use]
@@ -38,6 +47,7 @@ impl Marker {
             Self::Retired => "retired",
             Self::Copied => "copied",
             Self::Outdated => "outdated",
+            Self::People => "people",
         }
     }
 

@@ -87,6 +87,7 @@ pub(crate) fn notification(class: &Class) -> Notification {
         event_id: None,
         workflow: None,
         message_id_version: Default::default(),
+        category: None,
         brand: None,
         collapse: None,
         send_at: None,

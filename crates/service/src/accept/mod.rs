@@ -34,7 +34,9 @@ pub mod urgent_traffic;
 use std::sync::{Arc, OnceLock, Weak};
 
 use belfry_core::brand::store::BrandStore;
+use belfry_core::category::CategoryStore;
 use belfry_core::crypto::vault::Vault;
+use belfry_core::format_switch::FormatSwitch;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
@@ -42,6 +44,7 @@ use belfry_core::ports::claim_at_accept::LocalWorker;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
+use belfry_core::ports::markers::Marker;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::suppressions::SuppressionStore;
@@ -80,6 +83,8 @@ pub struct Intake {
     secret: Secret,
     link_sealer: LinkSealer,
     brands: BrandStore,
+    categories: Arc<CategoryStore>,
+    people_format: Arc<FormatSwitch>,
     stored_templates: Option<Arc<StoredTemplates>>,
     inboxes: Option<Arc<Inboxes>>,
     /// Weak, because the workflow service holds this intake.
@@ -95,11 +100,14 @@ impl Intake {
     pub fn new(deps: IntakeDeps, secret: &[u8; 32]) -> Self {
         let link_sealer = LinkSealer::new(deps.policy.clone(), secret);
         let brands = BrandStore::new(deps.vault.clone(), deps.clock.clone());
+        let categories = Arc::new(CategoryStore::new(deps.vault.clone(), deps.clock.clone()));
         Self {
             deps,
             secret: Secret::new(secret),
             link_sealer,
             brands,
+            categories,
+            people_format: Arc::new(FormatSwitch::switched(Marker::People)),
             stored_templates: None,
             inboxes: None,
             workflows: OnceLock::new(),
@@ -112,6 +120,22 @@ impl Intake {
     #[must_use]
     pub fn with_inboxes(self, inboxes: Arc<Inboxes>) -> Self {
         Self { inboxes: Some(inboxes), ..self }
+    }
+
+    #[must_use]
+    pub fn with_people_format(self, people_format: Arc<FormatSwitch>) -> Self {
+        Self { people_format, ..self }
+    }
+
+    /// Returns the switch that must be on before names, categories or workspaces are stored.
+    #[must_use]
+    pub const fn people_format(&self) -> &Arc<FormatSwitch> {
+        &self.people_format
+    }
+
+    #[must_use]
+    pub const fn categories(&self) -> &Arc<CategoryStore> {
+        &self.categories
     }
 
     /// Returns `None` in an application without inboxes.

@@ -28,6 +28,7 @@ impl RolloutHandle {
 impl Intake {
     /// Only the first call has an effect.
     pub fn attach_rollout_monitor(&self, monitor: Weak<dyn RolloutMonitor>) {
+        self.people_format.attach_rollout_monitor(monitor.clone());
         self.rollout.0.get_or_init(|| monitor);
     }
 

@@ -75,6 +75,8 @@ struct StoredNotification<'a> {
     brand: Option<&'a str>,
     #[b(27)]
     workflow: Option<StoredWorkflowOrigin<'a>>,
+    #[b(28)]
+    category: Option<&'a str>,
 }
 
 #[derive(Encode, Decode)]
@@ -161,6 +163,7 @@ pub fn encode_notification_body(notification: &Notification) -> Vec<u8> {
         event_id: notification.event_id.as_deref(),
         workflow: notification.workflow.as_deref().map(StoredWorkflowOrigin::new),
         brand: notification.brand.as_deref(),
+        category: notification.category.as_deref(),
         message_id_version: match notification.message_id_version {
             MessageIdVersion::V1 => None,
             MessageIdVersion::V2 => Some(2),
@@ -215,6 +218,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
         event_id: to_owned(stored.event_id),
         workflow: stored.workflow.map(StoredWorkflowOrigin::decode).transpose()?,
         brand: to_owned(stored.brand),
+        category: to_owned(stored.category),
         message_id_version: match stored.message_id_version {
             None => MessageIdVersion::V1,
             Some(2) => MessageIdVersion::V2,

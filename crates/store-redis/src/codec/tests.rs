@@ -76,6 +76,7 @@ fn sample_new_notification() -> NewNotification {
         event_id: None,
         workflow: None,
         message_id_version: Default::default(),
+        category: None,
         brand: None,
     };
     let delivery = Delivery::new(NewDelivery {
