@@ -12,7 +12,6 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Rng;
 use belfry_core::ports::markers::Marker;
 use belfry_core::ports::provider::Receipt;
-use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::system::{SystemClock, SystemRng, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
@@ -26,7 +25,6 @@ use belfry_service::broadcasts::row_service::RowService;
 use belfry_service::digests::{self, DigestService};
 use belfry_service::pauses::PauseService;
 use belfry_service::preferences::PreferenceService;
-use belfry_service::preferences::pages::PreferencePageService;
 use belfry_service::receipts::opt_outs::OptOutService;
 use belfry_service::receipts::{ReceiptService, mailbox_worker};
 use belfry_service::recipients::RecipientService;
@@ -95,12 +93,12 @@ impl AppComponents {
         let policy: PolicySource = Arc::new(move || policy.borrow().clone());
         let [metrics_recorder, circuits_recorder, flows_recorder] = [(); 3].map(|()| self.recorder.clone());
         let (clock, telemetry) = (self.clock.clone(), self.recorder.clone());
-        let (preferences, page_service) = self.preference_services(&policy);
         let suppression_service =
-            SuppressionService::new(self.stores.suppressions.clone(), self.clock.clone(), policy.clone(), &secret);
+            SuppressionService::new(self.stores.suppressions.clone(), self.clock.clone(), &secret);
         let pause_service = PauseService::new(self.pauses.clone(), clock.clone(), telemetry.clone(), policy.clone());
         let current_policy = self.policy_manager.effective.subscribe();
         let intake = self.intake(config, &policy, &secret);
+        let preferences = PreferenceService::new(intake.clone()).with_workflows(self.workflow_definitions.clone());
         let workflows = self.workflow_service(&intake, config);
         workflows.set_run_event_sinks(config.run_event_sinks());
         let deps = Deps {
@@ -117,8 +115,7 @@ impl AppComponents {
             restore_holds: Arc::new(self.stores.hold_service(self.clock.clone(), self.recorder.clone())),
             recipients: Arc::new(RecipientService::new(self.stores.recipients.clone(), self.clock.clone(), &secret)),
             suppressions: Arc::new(suppression_service),
-            preferences,
-            preference_pages: Arc::new(page_service),
+            preferences: Arc::new(preferences),
             policy,
             pauses: Arc::new(pause_service),
             topics: self.stores.topics.clone(),
@@ -142,17 +139,6 @@ impl AppComponents {
             limits: api_limits(config),
         };
         Ok((deps, workflows))
-    }
-
-    fn preference_services(&self, policy: &PolicySource) -> (Arc<PreferenceService>, PreferencePageService) {
-        let preferences = Arc::new(
-            PreferenceService::new(self.stores.preferences.clone(), self.clock.clone(), policy.clone())
-                .with_workflows(self.workflow_definitions.clone()),
-        );
-        let page_deps: (Arc<dyn SuppressionStore>, _) = (self.stores.suppressions.clone(), preferences.clone());
-        let page_service =
-            PreferencePageService::new(page_deps, self.clock.clone(), self.recorder.clone(), policy.clone());
-        (preferences, page_service)
     }
 
     fn intake(&self, config: &Config, policy: &PolicySource, secret: &[u8; 32]) -> Arc<Intake> {
@@ -290,6 +276,7 @@ impl AppComponents {
             recipients: self.stores.recipients.clone(),
             suppressions: self.stores.suppressions.clone(),
             preferences: self.stores.preferences.clone(),
+            defaults: Some(intake.defaults().clone()),
             digests: self.stores.digests.clone(),
             pauses: self.pauses.clone(),
             endpoints: Some(Arc::new(WebhookEndpointService::new(intake))),

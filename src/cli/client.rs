@@ -68,6 +68,11 @@ struct Server {
     retry_notice_printed: AtomicBool,
 }
 
+/// Percent-encodes an id for use as one segment of a path.
+pub fn path_segment(id: &str) -> String {
+    form_urlencoded::byte_serialize(id.as_bytes()).collect()
+}
+
 /// Timeouts for a request, including connection setup.
 #[derive(Clone, Copy)]
 pub enum TimeoutProfile {

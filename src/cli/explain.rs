@@ -49,7 +49,7 @@ fn format_notification(output: &OutputStyle, notification: &NotificationView) ->
     let mut text = format!(
         "{}  {}  {}\n",
         output.paint(Colour::Bold, &notification.id),
-        notification.class,
+        notification.category.iter().fold(notification.class.clone(), |class, name| format!("{name} ({class})")),
         output.paint_state(notification.display_state.as_ref().unwrap_or(&notification.state))
     );
     let recipient_text = notification.recipient.as_ref().map(|name| format!(" for {name}")).unwrap_or_default();

@@ -33,6 +33,12 @@ pub struct NotificationFilters {
     /// code, security, receipt, transactional, digest, marketing, or your own
     #[arg(long)]
     class: Option<String>,
+    /// Category of the notification
+    #[arg(long)]
+    category: Option<String>,
+    /// Brand or workspace; default also matches notifications without one
+    #[arg(long, value_name = "ID")]
+    brand: Option<String>,
     /// Workflow that sent the notification
     #[arg(long, value_name = "NAME")]
     workflow: Option<String>,
@@ -76,6 +82,8 @@ impl NotificationFilters {
             ("trace_id", &self.trace_id),
             ("provider_ref", &self.provider_ref),
             ("class", &self.class),
+            ("category", &self.category),
+            ("brand", &self.brand),
             ("workflow", &self.workflow),
             ("template", &self.template),
             ("template_version", &self.template_version),
@@ -113,7 +121,7 @@ pub fn flag_for_pointer(pointer: &str) -> Option<String> {
         }
         "keys" => "--key".into(),
         field @ ("recipient" | "reference" | "group" | "class" | "template" | "unique" | "state" | "channel"
-        | "workflow" | "cursor" | "limit") => format!("--{field}"),
+        | "workflow" | "category" | "brand" | "cursor" | "limit") => format!("--{field}"),
         _ => return None,
     })
 }

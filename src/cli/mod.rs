@@ -11,6 +11,7 @@ use crate::config::{Config, ConfigErrors, ConfigSources, ConfigWarning};
 mod alerts;
 mod broadcast;
 mod cancel;
+mod categories;
 mod check_config;
 mod client;
 mod csv;
@@ -140,6 +141,9 @@ enum Command {
     /// Define, test, trigger and cancel workflows, and follow their runs
     #[command(subcommand)]
     Workflows(workflows::WorkflowsCommand),
+    /// Manage the categories that recipients can opt out of
+    #[command(subcommand)]
+    Categories(categories::CategoriesCommand),
     /// Manage a recipient's preferences and get a link to their preference page
     #[command(subcommand)]
     Preferences(preferences::PreferencesCommand),
@@ -277,6 +281,7 @@ fn run(context: &CommandContext, command: Command) -> anyhow::Result<Exit> {
         Command::Schedules(command) => build_runtime()?.block_on(schedules::run(context, &command)),
         Command::Topics(command) => build_runtime()?.block_on(topics::run(context, &command)),
         Command::Workflows(command) => build_runtime()?.block_on(workflows::run(context, &command)),
+        Command::Categories(command) => build_runtime()?.block_on(categories::run(context, &command)),
         Command::Preferences(command) => build_runtime()?.block_on(preferences::run(context, &command)),
         Command::Pauses(command) => build_runtime()?.block_on(pauses::run(context, &command)),
         Command::Suppressions(command) => build_runtime()?.block_on(suppressions::run(context, &command)),

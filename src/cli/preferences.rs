@@ -6,8 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_api::preferences::PreferencesLink;
+use belfry_api::preferences::view::BlockingSuppression;
+use belfry_client::{Method, Request};
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_domain::ChannelKind;
+use belfry_service::preferences::request::QuietHours;
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -15,14 +18,35 @@ use serde_json::{Value, json};
 use super::CommandContext;
 use super::client::{Client, ServerArgs};
 use super::exit::{CommandError, Exit};
+use super::suppressions::format_scope;
 use super::terminal::{Colour, Format, OutputStyle, format_table, print, print_json_text};
 
 #[derive(Subcommand)]
 pub enum PreferencesCommand {
-    /// Show a recipient's effective setting for every class, marking those set explicitly
+    /// Show a recipient's effective setting for every category and class, marking those set explicitly
     Show(RecipientArgs),
-    /// Turn a class on or off for a recipient; safe to repeat
+    /// Turn a category or class on or off for a recipient; safe to repeat
     Set(SetArgs),
+    /// Choose how often a recipient gets a category
+    Frequency {
+        #[command(flatten)]
+        target: RecipientArgs,
+        /// A category or class
+        category: String,
+        /// The recipient's choice; `default` removes it
+        #[arg(value_parser = ["instant", "daily", "weekly", "default"])]
+        to: String,
+    },
+    /// Set or remove a recipient's own quiet hours
+    QuietHours {
+        #[command(flatten)]
+        target: RecipientArgs,
+        /// A period such as 22:00-07:00, or `off`
+        period: String,
+        /// IANA time zone; default: the recipient's
+        #[arg(long, value_name = "ZONE")]
+        time_zone: Option<String>,
+    },
     /// Create a link to the recipient's preference page; anyone with the link can change the preferences
     Link(LinkArgs),
     /// Delete a recipient's preferences; safe to repeat
@@ -34,22 +58,23 @@ pub enum PreferencesCommand {
 pub struct RecipientArgs {
     /// Your id for the recipient, as in `to.recipient`
     recipient: String,
+    /// A workspace; default: the general settings
+    #[arg(long, value_name = "ID", value_parser = belfry_core::brand::parse_id)]
+    brand: Option<String>,
     #[command(flatten)]
     server: ServerArgs,
 }
 
 #[derive(Args)]
 pub struct SetArgs {
-    /// Your id for the recipient, as in `to.recipient`
-    recipient: String,
-    /// A class, or `every`
+    #[command(flatten)]
+    target: RecipientArgs,
+    /// A category, a class, or `every`
     category: String,
     /// A channel, `push` for all push channels, or `all`
     channel: String,
     /// The recipient's choice; `default` removes it
     to: PreferenceSwitch,
-    #[command(flatten)]
-    server: ServerArgs,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -85,6 +110,9 @@ struct PreferencesResponse {
     categories: BTreeMap<String, BTreeMap<String, bool>>,
     changed_at: Option<String>,
     changed_by: Option<String>,
+    effective_quiet_hours: Option<QuietHours>,
+    #[serde(default)]
+    workspaces: Vec<String>,
     effective: Vec<EffectivePreference>,
 }
 
@@ -92,24 +120,42 @@ struct PreferencesResponse {
 struct EffectivePreference {
     category: String,
     required: bool,
+    class: Option<String>,
+    frequency: Option<String>,
+    #[serde(default)]
+    suppressions: Vec<BlockingSuppression>,
     channels: BTreeMap<String, bool>,
 }
 
 pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyhow::Result<Exit> {
-    let (server, recipient) = match command {
-        PreferencesCommand::Show(args) | PreferencesCommand::Delete(args) => (&args.server, &args.recipient),
-        PreferencesCommand::Link(args) => (&args.server, &args.recipient),
-        PreferencesCommand::Set(args) => (&args.server, &args.recipient),
+    let (server, recipient, workspace) = match command {
+        PreferencesCommand::Show(target)
+        | PreferencesCommand::Delete(target)
+        | PreferencesCommand::Set(SetArgs { target, .. })
+        | PreferencesCommand::Frequency { target, .. }
+        | PreferencesCommand::QuietHours { target, .. } => (&target.server, &target.recipient, target.brand.as_ref()),
+        PreferencesCommand::Link(args) => (&args.server, &args.recipient, None),
     };
-    let path = preferences_path(recipient)?;
+    let path = preferences_path(recipient)? + &workspace.map(|id| format!("?brand={id}")).unwrap_or_default();
     let client = Client::discover(server, &context.load_config()?)?;
     let to_text = |preferences: &PreferencesResponse| format_preferences(&context.output, preferences);
+    let get = async || client.get(&path).await?.error_for_status_with_flags(&argument_for_pointer);
+    let patch = async |body: Value| {
+        let response = client.call(&Request::from_path(Method::PATCH, &path).json(&body)).await?;
+        response.error_for_status_with_flags(&argument_for_pointer)?.print(context, "preferences", to_text)
+    };
     match command {
-        PreferencesCommand::Show(_) => {
-            client.get(&path).await?.error_for_status()?.print(context, "preferences", to_text)
+        PreferencesCommand::Frequency { category, to, .. } => {
+            patch(json!({"frequency": {category: (to != "default").then_some(to)}})).await
         }
+        PreferencesCommand::QuietHours { period, time_zone, .. } => {
+            let (start, end) = period.split_once('-').unwrap_or((period, ""));
+            let hours = (period != "off").then(|| json!({"start": start, "end": end, "time_zone": time_zone}));
+            patch(json!({"quiet_hours": hours})).await
+        }
+        PreferencesCommand::Show(_) => get().await?.print(context, "preferences", to_text),
         PreferencesCommand::Set(args) => {
-            let preferences: PreferencesResponse = client.get(&path).await?.error_for_status()?.parse("preferences")?;
+            let preferences: PreferencesResponse = get().await?.parse("preferences")?;
             let put_response = client.put(&path, args.apply_to(preferences).to_string()).await?;
             put_response.error_for_status_with_flags(&|_| args.argument_label())?.print(context, "preferences", to_text)
         }
@@ -138,10 +184,18 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
     }
 }
 
+fn argument_for_pointer(pointer: &str) -> Option<String> {
+    Some(match pointer {
+        "/query/brand" => "--brand".into(),
+        "/quiet_hours/time_zone" => "--time-zone".into(),
+        _ => pointer.rsplit('/').next()?.into(),
+    })
+}
+
 impl SetArgs {
     /// Returns `preferences` with this change applied, as a request body. A concurrent change may be overwritten.
     fn apply_to(&self, preferences: PreferencesResponse) -> Value {
-        let PreferencesResponse { mut every, mut categories, .. } = preferences;
+        let PreferencesResponse { mut every, mut categories, effective, .. } = preferences;
         let channel_choices = match self.category.as_str() {
             "every" => &mut every,
             category => categories.entry(category.to_owned()).or_default(),
@@ -160,7 +214,10 @@ impl SetArgs {
                 PreferenceSwitch::Default => channel_choices.remove(channel),
             };
         }
-        categories.retain(|_, choices| !choices.is_empty());
+        // The server keeps the settings of a stored category that the request omits.
+        let is_class =
+            |name: &String| effective.iter().any(|entry| entry.class.as_ref().unwrap_or(&entry.category) == name);
+        categories.retain(|name, choices| !choices.is_empty() || !is_class(name));
         json!({ "every": every, "categories": categories })
     }
 
@@ -181,7 +238,7 @@ fn preferences_path(recipient: &str) -> Result<String, CommandError> {
             "the recipient id must not consist only of dots, which a URL treats as a relative path",
         ));
     }
-    Ok(format!("/v1/preferences/{recipient}"))
+    Ok(format!("/v1/preferences/{}", super::client::path_segment(recipient)))
 }
 
 /// Formats a table with one row per class and one column for each channel that any class uses.
@@ -193,6 +250,8 @@ fn format_preferences(output: &OutputStyle, preferences: &PreferencesResponse) -
     let to_row = |effective: &EffectivePreference| {
         let class_label = if effective.required {
             format!("{} (always sent)", effective.category)
+        } else if let Some(frequency) = effective.frequency.as_ref().filter(|frequency| *frequency != "instant") {
+            format!("{} ({frequency})", effective.category)
         } else {
             effective.category.clone()
         };
@@ -207,8 +266,30 @@ fn format_preferences(output: &OutputStyle, preferences: &PreferencesResponse) -
         (Some(at), Some(changed_by)) => format!("changed {at} by {changed_by}"),
         _ => "no preferences set; showing the defaults".into(),
     };
-    let legend = "* set by or for the recipient; all other values are class defaults. Suppressions are not shown here.";
+    let legend = format_notes(preferences);
     format!("{}: {last_change_text}\n\n{}\n{legend}\n", preferences.recipient, format_table(output, &headings, &rows))
+}
+
+fn format_notes(preferences: &PreferencesResponse) -> String {
+    let mut lines = vec!["* set by or for the recipient; all other values are inherited or defaults.".to_owned()];
+    if let Some(QuietHours { start: Some(start), end: Some(end), time_zone: Some(zone) }) =
+        &preferences.effective_quiet_hours
+    {
+        lines.push(format!("Quiet hours: {start}-{end} {zone}"));
+    }
+    let suppressions = preferences.effective.iter().flat_map(|effective| &effective.suppressions);
+    lines.extend(BTreeSet::from_iter(suppressions.map(
+        |BlockingSuppression { channel, kind, since, brand, category, .. }| {
+            format!(
+                "Suppressed on {channel}: {} ({kind}, since {since})",
+                format_scope(category.as_deref(), brand.as_deref())
+            )
+        },
+    )));
+    if !preferences.workspaces.is_empty() {
+        lines.push(format!("Workspaces with their own settings (--brand): {}", preferences.workspaces.join(", ")));
+    }
+    lines.join("\n")
 }
 
 fn format_cell(
@@ -218,11 +299,20 @@ fn format_cell(
     channel: &str,
 ) -> String {
     let Some(is_enabled) = effective.channels.get(channel) else { return String::new() };
+    if effective.suppressions.iter().any(|suppression| suppression.channel == channel) {
+        return output.paint(Colour::Red, "suppressed");
+    }
     let has_choice = |channel_choices: &BTreeMap<String, bool>| {
         channel_choices.contains_key(channel) || channel_choices.contains_key("all")
     };
     let is_explicit = !effective.required
-        && (has_choice(&preferences.every) || preferences.categories.get(&effective.category).is_some_and(has_choice));
+        && (has_choice(&preferences.every)
+            || effective
+                .class
+                .iter()
+                .chain([&effective.category])
+                .filter_map(|name| preferences.categories.get(name))
+                .any(has_choice));
     let (colour, label) = if *is_enabled { (Colour::Green, "on") } else { (Colour::Red, "off") };
     output.paint(colour, &format!("{label}{}", if is_explicit { "*" } else { "" }))
 }
@@ -233,8 +323,8 @@ mod tests {
 
     #[test]
     fn recipient_ids_that_would_alter_the_url_are_rejected() {
-        assert_eq!(preferences_path("user:7@x").unwrap(), "/v1/preferences/user:7@x");
-        for invalid_id in ["", ".", "..", "a/b", "a?b", "a b", "ä", "%2e", "#"] {
+        assert_eq!(preferences_path("user:7@x").unwrap(), "/v1/preferences/user%3A7%40x");
+        for invalid_id in ["", ".", "..", "a%2Fb", "a?b", "a b", "ä", "%2e", "#"] {
             assert!(preferences_path(invalid_id).is_err(), "{invalid_id}");
         }
         assert!(preferences_path(&"a".repeat(255)).is_ok() && preferences_path(&"a".repeat(256)).is_err());

@@ -299,8 +299,10 @@ impl Config {
         let is_channel = |name: &String| name == "push" || name.parse::<ChannelKind>().is_ok();
         let is_valid_to = !route.to.is_empty() && route.to.keys().all(|name| ROUTE_TO_KEYS.contains(&name.as_str()));
         let varies_by_event = |text: &String| text.starts_with('/') || text.contains("{{");
+        // The id of an intent with `unique` derives from the route's class.
+        let is_class_implied = route.class.is_empty() && route.category.is_some() && route.unique.is_none();
         vec![
-            (self.classes.contains_key(&route.class), "class", "must name an entry of [classes]"),
+            (is_class_implied || self.classes.contains_key(&route.class), "class", "must name an entry of [classes]"),
             (!route.template.is_empty(), "template", "is required unless the route names a workflow"),
             (route.channels.iter().all(is_channel), "channels", "must list channels, such as email, sms or push"),
             (

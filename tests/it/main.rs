@@ -27,6 +27,7 @@ mod receipts;
 mod reference;
 mod refusal_streak;
 mod regions;
+mod reset;
 mod sandbox;
 pub(crate) mod server;
 mod sim;

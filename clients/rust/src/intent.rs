@@ -16,6 +16,11 @@ impl Intent {
         Self(Map::new()).with("class", class)
     }
 
+    /// Starts a notification of a stored category, which implies its class.
+    pub fn in_category(category: &str) -> Self {
+        Self(Map::new()).with("category", category)
+    }
+
     /// Sets a top-level field of the request, such as `scope`, `group` or `metadata`.
     pub fn with(mut self, member: &str, value: impl Into<Value>) -> Self {
         self.0.insert(member.to_owned(), value.into());

@@ -43,6 +43,14 @@ struct OutboxResponse {
 }
 
 impl Client {
+    /// Empties the tenant's `test` environment, so that the same idempotency keys send again.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn reset_test_environment(&self) -> Result<(), Error> {
+        self.call(&Request::new(Method::POST, &["test", "reset"]).repeatable()).await.map(drop)
+    }
+
     /// The outbox's messages to one address.
     #[must_use]
     pub fn mailbox(&self, to: &str) -> Mailbox {

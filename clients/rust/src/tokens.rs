@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{Client, Error, Request};
 
@@ -28,6 +28,8 @@ pub struct RecipientToken {
     pub token: String,
     /// The token's permissions.
     pub can: Vec<TokenScope>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub brand: Option<String>,
     pub expires_at: Timestamp,
 }
 
@@ -49,7 +51,29 @@ impl Client {
         can: &[TokenScope],
         lifetime: Option<Duration>,
     ) -> Result<RecipientToken, Error> {
-        let mut body = json!({ "can": can });
+        self.create_token(recipient, json!({ "can": can }), lifetime).await
+    }
+
+    /// Like [`Self::recipient_token`], for a token that reaches only one brand's data.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn recipient_token_for_brand(
+        &self,
+        recipient: &str,
+        brand: &str,
+        can: &[TokenScope],
+        lifetime: Option<Duration>,
+    ) -> Result<RecipientToken, Error> {
+        self.create_token(recipient, json!({ "can": can, "brand": brand }), lifetime).await
+    }
+
+    async fn create_token(
+        &self,
+        recipient: &str,
+        mut body: Value,
+        lifetime: Option<Duration>,
+    ) -> Result<RecipientToken, Error> {
         if let Some(lifetime) = lifetime {
             body["lasts"] = format!("{}s", lifetime.as_secs()).into();
         }

@@ -10,6 +10,8 @@ use crate::{Client, Error, Items, Request, Triggered};
 #[non_exhaustive]
 pub struct Topic {
     pub name: String,
+    pub title: Option<String>,
+    pub brand: Option<String>,
     pub subscribers: u64,
 }
 
@@ -46,6 +48,15 @@ impl Client {
     async fn change_subscribers(&self, topic: &str, changes: &Value) -> Result<SubscriberChangeCounts, Error> {
         let request = Request::new(Method::POST, &["topics", topic, "subscribers"]).repeatable();
         self.call(&request.json(changes)).await?.json()
+    }
+
+    /// Replaces a topic's title and brand.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn put_topic(&self, topic: &str, title: Option<&str>, brand: Option<&str>) -> Result<Topic, Error> {
+        let body = json!({ "title": title, "brand": brand });
+        self.call(&Request::new(Method::PUT, &["topics", topic]).json(&body)).await?.json()
     }
 
     /// Lists the topics that have subscribers, ordered by name.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use reqwest::Method;
 use serde::Deserialize;
@@ -59,6 +61,14 @@ impl Trigger {
     /// Sets the key for [`Client::cancel_workflow`].
     pub fn cancel_key(self, key: &str) -> Self {
         self.with_field("cancel_key", key.into())
+    }
+
+    /// Attaches a file to each of the trigger's emails.
+    pub fn attach(mut self, filename: &str, content_type: &str, content: &[u8]) -> Self {
+        if let Value::Array(files) = self.fields.entry("attachments").or_insert_with(|| json!([])) {
+            files.push(json!({"filename": filename, "content_type": content_type, "base64": STANDARD.encode(content)}));
+        }
+        self
     }
 
     fn with_field(mut self, name: &str, value: Value) -> Self {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use belfry_core::generation::environment_name;
 use belfry_core::message::RenderedContent;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
@@ -72,7 +73,10 @@ impl Admin {
     /// Audits a user's view of the personal data named in `description`. Call this before returning the data, so that
     /// nothing is shown if the audit entry cannot be written.
     pub async fn audit_view(&self, user: &str, owner: &Owner, description: &str) -> Result<()> {
-        let view_key = (user.to_owned(), format!("viewed {description} in {}/{}", owner.tenant, owner.environment));
+        let view_key = (
+            user.to_owned(),
+            format!("viewed {description} in {}/{}", owner.tenant, environment_name(&owner.environment)),
+        );
         let now = self.deps.clock.monotonic();
         if lock(&self.content_views).0.get(&view_key).is_some_and(|audited_at| now < *audited_at + VIEW_AUDIT_INTERVAL)
         {

@@ -186,7 +186,9 @@ impl Admin {
         for (tenant, ids) in ids_by_tenant {
             // A delivery does not record its environment, so try each.
             for environment in self.deps.node_services.environments() {
-                let query = SearchQuery::for_owner(Owner { tenant: tenant.to_owned(), environment });
+                let owner = Owner { tenant: tenant.to_owned(), environment };
+                let Ok(owner) = crate::with_timeout(owner.current(&self.deps.vault)).await else { continue };
+                let query = SearchQuery::for_owner(owner);
                 let unresolved_ids = Vec::from_iter(ids.iter().copied().filter(|id| !templates.contains_key(id)));
                 for page_ids in unresolved_ids.chunks(query.limit.into()) {
                     if self.deps.clock.monotonic() >= deadline {

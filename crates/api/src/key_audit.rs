@@ -1,5 +1,5 @@
-//! Writes the actions of API keys to the audit log, for the routes that change templates, brands and workflows. The
-//! session middleware does the same for dashboard users. Both use [`PendingAudit`].
+//! Writes the actions of API keys to the audit log, for the routes that change templates, brands, categories and
+//! workflows. The session middleware does the same for dashboard users. Both use [`PendingAudit`].
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -17,7 +17,8 @@ use crate::problem::Problem;
 use crate::state::{Api, SharedApi};
 
 /// Prefixes of the routes whose handlers can use [`KeyAudit`].
-pub const AUDITED_PREFIXES: [&str; 3] = ["/v1/templates/", "/v1/brands/", "/v1/workflows/"];
+pub const AUDITED_PREFIXES: [&str; 5] =
+    ["/v1/test/", "/v1/categories/", "/v1/templates/", "/v1/brands/", "/v1/workflows/"];
 
 /// A stored audit entry that has no status yet.
 pub struct PendingAudit<'a> {

@@ -5,6 +5,7 @@ pub mod api_keys;
 mod api_reference;
 pub mod brands;
 pub mod broadcasts;
+pub mod categories;
 mod dead_letters;
 mod deliveries;
 mod events;
@@ -26,6 +27,7 @@ pub mod problem;
 mod receipts;
 pub mod recipients;
 pub mod request;
+mod reset;
 pub mod restore;
 mod routes;
 pub mod schedules;
@@ -107,6 +109,7 @@ pub fn document() -> utoipa::openapi::OpenApi {
 fn documented_routes() -> Routes {
     api_keys::routes()
         .merge(brands::routes())
+        .merge(categories::routes())
         .merge(broadcasts::routes())
         .merge(dead_letters::routes())
         .merge(deliveries::routes())
@@ -122,6 +125,7 @@ fn documented_routes() -> Routes {
         .merge(privacy::routes())
         .merge(receipts::routes())
         .merge(recipients::routes())
+        .merge(reset::routes())
         .merge(restore::routes())
         .merge(store::routes())
         .merge(schedules::routes())

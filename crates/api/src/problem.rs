@@ -4,6 +4,7 @@
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use belfry_core::policy::regions::HomeRegion;
+use belfry_service::accept::categories;
 use belfry_service::accept::regions::find_home_region;
 use belfry_service::request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS};
 use serde::{Deserialize, Serialize};
@@ -160,6 +161,9 @@ impl Problem {
     pub fn invalid(errors: Vec<FieldProblem>) -> Self {
         if let Some(home) = find_home_region(&errors) {
             return Self::misdirected(home.clone());
+        }
+        if categories::store_error(&errors).is_some() {
+            return Self::new(Code::StoreUnavailable, "The categories cannot be read. Retry the request.");
         }
         let detail = match errors.len() {
             1 => "1 field is invalid.".to_owned(),

@@ -25,7 +25,6 @@ use belfry_service::accept::{Intake, PolicySource};
 use belfry_service::broadcasts::BroadcastService;
 use belfry_service::pauses::PauseService;
 use belfry_service::preferences::PreferenceService;
-use belfry_service::preferences::pages::PreferencePageService;
 use belfry_service::privacy::PrivacyService;
 use belfry_service::recipients::RecipientService;
 use belfry_service::request::fields::FieldProblem;
@@ -66,7 +65,6 @@ pub struct Deps {
     /// Manages recipients' preferences.
     pub preferences: Arc<PreferenceService>,
     /// Handles recipients' actions on the unsubscribe and preferences pages.
-    pub preference_pages: Arc<PreferencePageService>,
     pub policy: PolicySource,
     pub pauses: Arc<PauseService>,
     /// Manages recurring notifications.
@@ -241,9 +239,7 @@ impl Api {
         if self.call_store("markers", self.deps.intake.people_format().try_switch()).await? {
             return Ok(());
         }
-        let detail =
-            format!("Version 0.2 does not support `{field}`. Upgrade every node and turn off store.keep_rollback.");
-        Err(Problem::new(Code::InvalidState, detail))
+        Err(needs_upgrade_problem(field))
     }
 
     /// Builds the error for a timed-out store call. It is attributed to the history store if a recent call to that
@@ -254,6 +250,12 @@ impl Api {
             _ => StoreError::Unavailable("the store call timed out".into()),
         }
     }
+}
+
+pub(crate) fn needs_upgrade_problem(field: &str) -> Problem {
+    let detail =
+        format!("Version 0.2 does not support `{field}`. Upgrade every node and turn off store.keep_rollback.");
+    Problem::new(Code::InvalidState, detail)
 }
 
 fn describe_unavailability(error: &StoreError) -> &'static str {

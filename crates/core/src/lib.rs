@@ -7,6 +7,7 @@ pub mod credential_cache;
 pub mod crypto;
 pub mod document_cache;
 pub mod format_switch;
+pub mod generation;
 pub mod history_status;
 pub mod history_usage;
 pub mod inbox;

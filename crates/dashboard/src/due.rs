@@ -11,6 +11,7 @@ use belfry_api::problem::Problem;
 use belfry_api::request::query::QueryParams;
 use belfry_api::restore::wait_context;
 use belfry_api::state::SharedApi;
+use belfry_core::generation::environment_name;
 use belfry_core::ports::due::DueQuery;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
@@ -48,7 +49,8 @@ pub(crate) async fn list_due(
     let next_page = truncate_page(&mut due_deliveries);
     let view_context = wait_context(&api).await;
     let to_row = |(delivery, notification): (Delivery, Notification)| {
-        let (owner, due_at) = (format!("{}/{}", notification.tenant, notification.environment), delivery.due_at);
+        let (owner, due_at) =
+            (format!("{}/{}", notification.tenant, environment_name(&notification.environment)), delivery.due_at);
         let record = NotificationRecord { notification, deliveries: vec![delivery], duplicate_count: 0 };
         json!({"owner": owner, "due": due_at, "of": NotificationView::new(&record, DetailLevel::Summary, &view_context)})
     };

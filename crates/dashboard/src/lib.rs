@@ -13,6 +13,7 @@ mod outbox;
 mod overview;
 mod pauses;
 mod permissions;
+mod preferences;
 mod providers;
 mod recipients;
 mod reconcile;
@@ -85,6 +86,7 @@ fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<Admin>) -> 
         .post("/admin/api/recipients", recipients::list)
         .post("/admin/api/recipient", recipients::read)
         .post("/admin/api/recipient/runs", recipients::list_runs)
+        .merge(preferences::routes())
         .post("/admin/api/addresses", recipients::reveal_addresses)
         .post("/admin/api/messages/{id}", messages::reveal_message)
         .get("/admin/api/templates", messages::list_templates)

@@ -62,7 +62,11 @@ pub(crate) async fn read_first_steps(
 pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
     let policy = (api.deps.policy)();
     let providers = Vec::from_iter(policy.providers.keys().filter(|name| *name != UNSERVED_PROVIDER));
-    Json(
-        json!({"classes": Vec::from_iter(policy.classes.keys()), "channels": ChannelKind::ALL, "providers": providers}),
-    )
+    let required_classes = policy.classes.values().filter(|class| class.required).map(|class| &class.name);
+    Json(json!({
+        "classes": Vec::from_iter(policy.classes.keys()),
+        "required_classes": Vec::from_iter(required_classes),
+        "channels": ChannelKind::ALL,
+        "providers": providers,
+    }))
 }

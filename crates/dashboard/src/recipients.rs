@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::{Extension, Request, State};
 use belfry_admin::recipients::RecipientSearch;
 use belfry_admin::users::{DashboardPermission, Session};
-use belfry_api::preferences;
+use belfry_api::preferences::access::PreferenceAccess;
 use belfry_api::problem::Problem;
 use belfry_api::recipients::{RecipientPath, RecipientView};
 use belfry_api::request::auth::{Authorized, CanRead, CanReadOrSend};
@@ -17,6 +17,7 @@ use belfry_api::workflows::run_view::WorkflowRunList;
 use belfry_api::workflows::runs;
 use belfry_core::message::Address;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::recipients::Profile;
 use belfry_core::ports::search::{NamedRecipient, SearchQuery};
 use belfry_core::ports::suppressions::{Addressee, supports_suppression};
@@ -37,6 +38,8 @@ const MAX_NOTIFICATIONS_TO_CHECK: u16 = 20;
 request! {
     struct RecipientLookup {
         recipient: Option<String> = text(255).required(),
+        /// The workspace whose preferences to show.
+        brand: Option<String> = brand_id(),
     }
 
     struct RecipientQuery {
@@ -52,7 +55,7 @@ fn read_search_text(node: &Node<'_>, problems: &mut Problems) -> Option<String> 
 }
 
 async fn parse_recipient_id(api: &Api, request: Request) -> Result<String, Problem> {
-    api.parse_fields(request, |RecipientLookup { recipient }, _| recipient).await
+    api.parse_fields(request, |RecipientLookup { recipient, .. }, _| recipient).await
 }
 
 fn named_recipient(api: &Api, owner: &Owner, name: String) -> NamedRecipient {
@@ -103,12 +106,16 @@ fn to_row(id: &str, profile: Option<Profile>, reveals_addresses: bool) -> Value 
 
 /// Returns a recipient's profile, devices, preferences, topics and suppressions, with masked addresses.
 pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>, request: Request) -> JsonResult {
-    let (id, owner) = (parse_recipient_id(&api, request).await?, auth.caller.owner());
+    let (id, brand) =
+        api.parse_fields(request, |RecipientLookup { recipient, brand }, _| Some((recipient?, brand))).await?;
+    let owner = auth.caller.owner();
     let stored = api.call_store("recipient", api.deps.recipients.get_recipient(&owner, &id)).await?;
-    let topics = api.deps.topics.list_recipient_topics(&owner, &id, None, MAX_TOPIC_PAGE_SIZE);
+    let person = RecipientRef { owner: owner.clone(), recipient: id.clone() };
+    let topics =
+        api.deps.intake.topic_details().list_for_recipient(&*api.deps.topics, &person, None, None, MAX_TOPIC_PAGE_SIZE);
     let topics = api.call_store("list_recipient_topics", topics).await?;
     let suppressions = find_suppressions(&api, &owner, &id, stored.as_ref().map(|stored| &stored.profile)).await?;
-    let preferences = preferences::read(api, auth, RecipientPath(id.clone())).await?.0;
+    let preferences = PreferenceAccess::new(owner.clone(), Some(auth.key.id), id.clone(), brand).view(&api).await?;
     let topic_views = Vec::from_iter(topics.items.into_iter().map(RecipientTopicView::from));
     Ok(Json(json!({
         "stored": stored.map(|stored| RecipientView::new(id, &stored)),

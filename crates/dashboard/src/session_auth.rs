@@ -61,7 +61,13 @@ const AUDITED_FIELDS: &[&str] = &[
     "recipient",
     "hop",
     "to",
+    "brand",
+    "category",
+    "workspace",
+    "frequencies",
 ];
+/// Fields that hold only settings, and are written to the audit log whole.
+const SETTINGS_FIELDS: &[&str] = &["every", "categories", "frequency", "quiet_hours", "defaults"];
 
 fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()
@@ -245,9 +251,15 @@ async fn summarize_body(
 fn audit_summary(body: Value) -> String {
     let Value::Object(members) = body else { return format!("={body}") };
     let format_member = |(name, value): (String, Value)| {
+        if SETTINGS_FIELDS.contains(&name.as_str()) {
+            return format!(" {name}={value}");
+        }
         format!(" {name}{}", if AUDITED_FIELDS.contains(&name.as_str()) { audit_summary(value) } else { "=…".into() })
     };
-    members.into_iter().filter(|(name, _)| name != "why").map(format_member).collect()
+    let mut members: Vec<_> = members.into_iter().filter(|(name, _)| name != "why").collect();
+    // Settings come last, so that a truncated entry still says whose they are.
+    members.sort_by_key(|(name, _)| SETTINGS_FIELDS.contains(&name.as_str()));
+    members.into_iter().map(format_member).collect()
 }
 
 /// Builds the API key that a session acts with. It has all permissions, because the route allowlist has already

@@ -7,11 +7,15 @@
 use std::time::Duration;
 
 use crate::caps::{Cap, CapFull, OverCapAction};
+use crate::class::Class;
 use crate::delivery::{DeferReason, Delivery, StopRequest};
 use crate::digest::DigestRules;
 use crate::escalation::Escalation;
-use crate::outcome::{Reason, ReasonCode};
+use crate::lane::ChannelKind;
+use crate::notification::Notification;
+use crate::outcome::Reason;
 use crate::pause::{self, Pause};
+use crate::precedence::{Precedence, TenantDefaults};
 use crate::preferences::{ChannelToggles, Preferences};
 use crate::quiet_hours::QuietHours;
 use crate::subject::CallSubject;
@@ -32,6 +36,11 @@ pub enum AdmissionVerdict {
     Defer {
         until: UnixMs,
         reason: DeferReason,
+    },
+    /// Wait for the end of the recipient's own quiet hours, and count the class's expiry from then, up to `max_expiry`.
+    DeferForRecipient {
+        until: UnixMs,
+        max_expiry: UnixMs,
     },
     /// End the delivery because this cap is full and has no capacity before `available_at`.
     SuppressForCap {
@@ -71,6 +80,9 @@ pub struct AdmissionContext<'a> {
     /// Suppressions of both the address and the recipient.
     pub suppressions: &'a [Suppression],
     pub preferences: &'a Preferences,
+    pub tenant_defaults: TenantDefaults<'a>,
+    /// See [`max_expiry`].
+    pub max_expiry: UnixMs,
     /// The recipient's time zone, as an IANA name.
     pub time_zone: Option<&'a str>,
     pub pauses: &'a [Pause],
@@ -82,25 +94,57 @@ impl AdmissionContext<'_> {
     #[must_use]
     pub fn block_reason(&self, now: UnixMs) -> Option<Reason> {
         if let Some(suppression_entry) = suppression::find_blocking(self.suppressions, &self.subject, now) {
-            return Some(Reason::with_detail(suppression_entry.kind.reason_code(), suppression_entry.describe()));
+            return Some(Reason::with_detail(
+                suppression_entry.kind.reason_code(),
+                suppression_entry.describe(self.subject.class),
+            ));
         }
-        if self.preferences.allows(&self.subject, &self.rules.defaults) {
-            return None;
-        }
-        // If the recipient's own preferences allow the message, the class's defaults turned it off.
-        let off_by_default = self.preferences.allows(&self.subject, &ChannelToggles::default());
-        Some(Reason::new(if off_by_default { ReasonCode::NotAskedFor } else { ReasonCode::TurnedOff }))
+        self.precedence().block_reason(self.subject.channel)
     }
 
-    fn check_pauses_and_quiet_hours(&self, now: UnixMs) -> Option<AdmissionVerdict> {
+    const fn precedence(&self) -> Precedence<'_> {
+        Precedence {
+            kind: self.subject.kind(),
+            is_required: self.subject.is_required,
+            preferences: self.preferences,
+            tenant_defaults: self.tenant_defaults,
+            class_defaults: &self.rules.defaults,
+        }
+    }
+
+    /// The recipient's own quiet hours never drop a message: one that cannot wait for their end ignores them.
+    fn check_own_quiet_hours(&self, delivery: &Delivery, now: UnixMs) -> Option<AdmissionVerdict> {
+        let hours = self.precedence().quiet_hours().filter(|_| self.subject.channel != ChannelKind::Inbox)?;
+        let until = hours.next_allowed_at(now, self.time_zone, self.rules.quiet_hours.as_ref())?;
+        let max_expiry = self.max_expiry.max(delivery.expires_at);
+        (now < until && until.plus(MIN_TIME_TO_SEND) <= max_expiry)
+            .then_some(AdmissionVerdict::DeferForRecipient { until, max_expiry })
+    }
+
+    fn check_pauses_and_quiet_hours(&self, delivery: &Delivery, now: UnixMs) -> Option<AdmissionVerdict> {
         let defer = |until, reason| Some(AdmissionVerdict::Defer { until, reason });
         if let Some(until) = pause::paused_until(self.pauses, &self.subject, self.rules.pause_exempt, now) {
             return defer(until, DeferReason::Paused);
+        }
+        if let Some(verdict) = self.check_own_quiet_hours(delivery, now) {
+            return Some(verdict);
         }
         let quiet_until =
             self.rules.quiet_hours.as_ref().map_or(now, |quiet_hours| quiet_hours.next_allowed_at(now, self.time_zone));
         if quiet_until > now { defer(quiet_until, DeferReason::QuietHours) } else { None }
     }
+}
+
+/// How long a message must remain valid after a recipient's own quiet hours in order to wait for them.
+const MIN_TIME_TO_SEND: Duration = Duration::from_secs(15 * 60);
+/// Bounds the life of a message that cannot be sent by day, and meets quiet hours every night.
+const MAX_EXPIRY_EXTENSION: Duration = Duration::from_secs(2 * 24 * 3600);
+
+/// Returns how far a recipient's own quiet hours may move the expiry. One that the caller has set never moves.
+#[must_use]
+pub fn max_expiry(notification: &Notification, class: &Class) -> UnixMs {
+    let extension = if notification.has_custom_expiry(class) { Duration::ZERO } else { MAX_EXPIRY_EXTENSION };
+    notification.expires_at.plus(extension)
 }
 
 /// Runs all admission checks except the rate limit and caps. See [`check_expiry_and_stop_requests`] for the meaning of
@@ -119,7 +163,7 @@ pub fn check_admission(
     if let Some(reason) = context.block_reason(now) {
         return AdmissionVerdict::Suppress(reason);
     }
-    context.check_pauses_and_quiet_hours(now).unwrap_or(AdmissionVerdict::Call)
+    context.check_pauses_and_quiet_hours(delivery, now).unwrap_or(AdmissionVerdict::Call)
 }
 
 /// Checks expiry, then cancellation, then whether a newer version exists.

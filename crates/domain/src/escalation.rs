@@ -74,7 +74,13 @@ pub struct EscalationStage {
 /// The result of checking the earlier stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EscalationDecision {
-    Wait { recheck_at: UnixMs },
+    Wait {
+        recheck_at: UnixMs,
+    },
+    /// The recipient's quiet hours have moved an earlier stage's expiry, so this stage's follows.
+    Extend {
+        expires_at: UnixMs,
+    },
     Escalate,
     Unneeded,
 }
@@ -151,6 +157,11 @@ impl Delivery {
         self.state == State::Bounced || self.has_ended() && !self.may_have_arrived()
     }
 
+    const fn is_deferred_by_failure(&self) -> bool {
+        let State::Deferred { reason, .. } = self.state else { return false };
+        matches!(reason, DeferReason::Retry | DeferReason::Breaker | DeferReason::Sender | DeferReason::Unconfigured)
+    }
+
     fn first_call_at(&self) -> Option<UnixMs> {
         self.timeline.entries.iter().find_map(|entry| match entry.event {
             TimelineEvent::Attempt { duration, .. } => Some(entry.at.minus(duration)),
@@ -161,11 +172,15 @@ impl Delivery {
     /// Returns when the stage began, or the end of quiet hours if later: nobody could have seen the message before
     /// then.
     fn effective_start(&self) -> Option<UnixMs> {
-        let quiet_hours_ends = self.timeline.entries.iter().filter_map(|entry| match entry.event {
+        self.quiet_hours_end().max(self.escalation_stage.and_then(|stage| stage.started_at))
+    }
+
+    fn quiet_hours_end(&self) -> Option<UnixMs> {
+        let ends = self.timeline.entries.iter().filter_map(|entry| match entry.event {
             TimelineEvent::Deferred { until, reason: DeferReason::QuietHours, .. } => Some(until),
             _ => None,
         });
-        quiet_hours_ends.chain(self.escalation_stage.and_then(|stage| stage.started_at)).max()
+        ends.max()
     }
 }
 
@@ -199,14 +214,12 @@ pub fn decide_escalation(
     if stage.started_at.is_some() {
         return None;
     }
+    let held_stages = earlier_stages().filter(|earlier| earlier.quiet_hours_end().is_some());
+    if let Some(expires_at) = held_stages.map(|earlier| earlier.expires_at).find(|at| *at > delivery.expires_at) {
+        return Some(EscalationDecision::Extend { expires_at });
+    }
     let is_stuck = |earlier: &Delivery| {
-        matches!(
-            earlier.state,
-            State::Deferred {
-                reason: DeferReason::Retry | DeferReason::Breaker | DeferReason::Sender | DeferReason::Unconfigured,
-                ..
-            }
-        ) || earlier.state.is_waiting() && is_provider_down(earlier)
+        earlier.is_deferred_by_failure() || earlier.state.is_waiting() && is_provider_down(earlier)
     };
     // A stage that waits for delivery or reading counts its delay from the earlier stage's first call, because the
     // recipient cannot see a message that a pause, cap or backlog still delays.

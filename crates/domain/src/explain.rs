@@ -360,13 +360,15 @@ impl Delivery {
     }
 }
 
-/// Reason codes of suppressions. Their detail text identifies the suppression that applied.
+/// Reason codes of suppressions and preferences. Their detail text identifies the rule that applied.
 const SUPPRESSION_CODES: &[ReasonCode] = &[
     ReasonCode::BouncedBefore,
     ReasonCode::SenderStopped,
     ReasonCode::BlockedByHand,
     ReasonCode::Complained,
     ReasonCode::Unsubscribed,
+    ReasonCode::TurnedOff,
+    ReasonCode::NotAskedFor,
 ];
 
 /// Reason codes after which it is unknown whether the call took effect.

@@ -32,6 +32,7 @@ pub mod pace;
 pub mod pace_share;
 pub mod pause;
 pub mod plural;
+pub mod precedence;
 pub mod preferences;
 pub mod quiet_hours;
 pub mod redrive;

@@ -1,12 +1,16 @@
-//! Recipient preferences, per category (a class) and channel.
+//! Recipient preferences, per workspace, category and channel. [`crate::precedence`] says which of them applies.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::class::Class;
+use crate::frequency::Frequency;
 use crate::lane::ChannelKind;
-use crate::subject::CallSubject;
+use crate::quiet_hours::OwnQuietHours;
+use crate::time::UnixMs;
+
+/// Number of consents kept per recipient.
+const MAX_CONSENTS: usize = 50;
 
 /// On/off settings per channel, such as `{"all": false, "email": true}`. Unset channels fall back to less specific
 /// settings.
@@ -19,15 +23,46 @@ pub struct ChannelToggles {
     pub channels: BTreeMap<ChannelKind, bool>,
 }
 
-/// One recipient's preferences.
+/// One level of settings: a recipient's general ones, theirs in one workspace, or a workspace's defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Preferences {
+pub struct Settings {
     /// Applies to all categories.
     #[serde(default, skip_serializing_if = "is_unset")]
     pub every: ChannelToggles,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub categories: BTreeMap<String, ChannelToggles>,
+    /// By category or class.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub frequency: BTreeMap<String, Frequency>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quiet_hours: Option<OwnQuietHours>,
+}
+
+/// One recipient's preferences.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Preferences {
+    #[serde(flatten)]
+    pub general: Settings,
+    /// By brand id.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub workspaces: BTreeMap<String, Settings>,
+    /// Oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consents: Vec<ConsentRecord>,
+}
+
+/// Evidence that an unsubscribe was undone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConsentRecord {
+    pub at: UnixMs,
+    pub by: String,
+    /// `*` stands for all categories.
+    pub category: String,
+    pub channel: ChannelKind,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub brand: Option<String>,
 }
 
 fn is_unset(toggles: &ChannelToggles) -> bool {
@@ -35,9 +70,10 @@ fn is_unset(toggles: &ChannelToggles) -> bool {
 }
 
 impl ChannelToggles {
+    /// Returns the channel's setting, or else the one for all channels.
     #[must_use]
-    pub fn is_enabled(&self, channel: ChannelKind) -> bool {
-        self.setting(channel).or(self.all).unwrap_or(true)
+    pub fn get(&self, channel: ChannelKind) -> Option<bool> {
+        self.setting(channel).or(self.all)
     }
 
     /// Returns the channel's own setting. Without its own setting, Expo is off if APNs or FCM is off, and otherwise on
@@ -66,7 +102,7 @@ impl ChannelToggles {
 
     /// Applies every setting in `changes`. If they cover the whole push group, Expo follows that group, as in
     /// [`Self::set`].
-    fn merge(&mut self, changes: &Self) {
+    pub fn merge(&mut self, changes: &Self) {
         if ChannelKind::DIRECT_PUSH.iter().all(|channel| changes.channels.contains_key(channel)) {
             self.channels.remove(&ChannelKind::Expo);
         }
@@ -81,50 +117,37 @@ impl ChannelToggles {
     }
 }
 
+impl Settings {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns the setting for a category or class. If its `all` and the channel's setting in `every` disagree, the
+    /// result is off.
+    pub(crate) fn switch(&self, name: &str, channel: ChannelKind) -> Option<bool> {
+        let toggles = self.categories.get(name)?;
+        toggles.setting(channel).or_else(|| Some(toggles.all? && self.every.setting(channel) != Some(false)))
+    }
+}
+
 impl Preferences {
-    /// Returns these preferences with every setting in `changes` applied. Other settings are unchanged.
+    /// Returns the settings in a workspace, or the general ones.
     #[must_use]
-    pub fn merged(mut self, changes: &Self) -> Self {
-        self.every.merge(&changes.every);
-        for (category, toggles) in &changes.categories {
-            self.categories.entry(category.clone()).or_default().merge(toggles);
-        }
-        self
+    pub fn level(&self, workspace: Option<&str>) -> Option<&Settings> {
+        workspace.map_or(Some(&self.general), |id| self.workspaces.get(id))
     }
 
-    /// Whether the preferences allow the message. Required classes are always allowed.
-    #[must_use]
-    pub fn allows(&self, subject: &CallSubject, defaults: &ChannelToggles) -> bool {
-        subject.is_required || self.wants(subject.class, subject.channel, defaults)
+    /// Changes the settings in a workspace, or the general ones.
+    pub fn edit(&mut self, workspace: Option<&str>, change: impl FnOnce(&mut Settings)) {
+        let Some(id) = workspace else { return change(&mut self.general) };
+        change(self.workspaces.entry(id.to_owned()).or_default());
+        self.workspaces.retain(|_, settings| !settings.is_empty());
     }
 
-    /// Whether the recipient wants this category on this channel. The most specific setting wins: category and channel,
-    /// then the category alone or the channel alone, then the global setting, then the class's `defaults`. If the
-    /// category setting and the channel setting disagree, the result is off.
-    #[must_use]
-    pub fn wants(&self, category: &str, channel: ChannelKind, defaults: &ChannelToggles) -> bool {
-        let category = self.categories.get(category);
-        let by_category_and_channel = category.and_then(|toggles| toggles.setting(channel));
-        let by_category = category.and_then(|toggles| toggles.all);
-        let by_channel = self.every.setting(channel);
-        let by_category_or_channel = match (by_category, by_channel) {
-            (Some(category_on), Some(channel_on)) => Some(category_on && channel_on),
-            (category_on, channel_on) => category_on.or(channel_on),
-        };
-        by_category_and_channel
-            .or(by_category_or_channel)
-            .or(self.every.all)
-            .unwrap_or_else(|| defaults.is_enabled(channel))
-    }
-
-    /// Returns the required categories that these preferences try to turn off. Such preferences must be rejected, so
-    /// that nobody believes the category is off. Settings for all categories do not count.
-    #[must_use]
-    pub fn disabled_required_categories<'a>(&self, classes: impl IntoIterator<Item = &'a Class>) -> Vec<&'a str> {
-        let is_disabled = |class: &&Class| {
-            class.required && self.categories.get(&class.name).is_some_and(ChannelToggles::disables_any)
-        };
-        classes.into_iter().filter(is_disabled).map(|class| class.name.as_str()).collect()
+    pub fn record_consent(&mut self, consent: ConsentRecord) {
+        self.consents.push(consent);
+        self.consents.drain(..self.consents.len().saturating_sub(MAX_CONSENTS));
     }
 }
 
@@ -143,8 +166,7 @@ mod tests {
             (&[(Expo, false)], false),
         ] {
             let every = ChannelToggles { all: None, channels: settings.iter().copied().collect() };
-            let preferences = Preferences { every, ..Preferences::default() };
-            assert_eq!(preferences.wants("news", Expo, &ChannelToggles::default()), expected, "{settings:?}");
+            assert_eq!(every.get(Expo).unwrap_or(true), expected, "{settings:?}");
         }
     }
 }

@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::time::UnixMs;
 use crate::zone::Zone;
 
@@ -19,6 +21,42 @@ pub struct QuietHours {
     start_ms: i64,
     end_ms: i64,
     fallback_zone: Zone,
+}
+
+/// The quiet hours that a recipient has chosen.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OwnQuietHours {
+    pub start: String,
+    pub end: String,
+    /// Overrides the recipient's time zone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
+}
+
+impl OwnQuietHours {
+    /// # Errors
+    /// The first invalid value.
+    pub fn parse(&self) -> Result<QuietHours, QuietHoursError> {
+        QuietHours::new(&self.start, &self.end, self.time_zone.as_deref().unwrap_or("UTC"))
+    }
+
+    /// Returns the first instant from `now` that is outside these hours and the class's. `None` if together they cover
+    /// the whole day.
+    #[must_use]
+    pub fn next_allowed_at(&self, now: UnixMs, zone: Option<&str>, class_hours: Option<&QuietHours>) -> Option<UnixMs> {
+        let own_hours = self.parse().ok()?;
+        let own_zone = self.time_zone.as_deref().or(zone);
+        let mut at = now;
+        // Two daily periods can be met in the order class, own, class, unless they leave no gap.
+        for _ in 0..3 {
+            let after_class = class_hours.map_or(at, |hours| hours.next_allowed_at(at, zone));
+            at = own_hours.next_allowed_at(after_class, own_zone);
+            if at == after_class {
+                return Some(at);
+            }
+        }
+        None
+    }
 }
 
 /// Invalid quiet hours: the offending key and what it must be.
@@ -103,7 +141,8 @@ impl QuietHours {
 }
 
 /// Parses `HH:MM` into milliseconds since midnight.
-fn parse_time_of_day(text: &str) -> Option<i64> {
+#[must_use]
+pub fn parse_time_of_day(text: &str) -> Option<i64> {
     let (hours, minutes) = text.split_once(':')?;
     let parse_two_digits = |digits: &str| {
         (digits.len() == 2 && digits.bytes().all(|byte| byte.is_ascii_digit())).then(|| digits.parse::<i64>().ok())?

@@ -389,6 +389,10 @@ impl TransitionBuilder<'_> {
                 }
             }
             AdmissionVerdict::Defer { until, reason } => self.defer_unless_stopped(until, reason),
+            AdmissionVerdict::DeferForRecipient { until, max_expiry } => {
+                self.updated.expires_at = until.plus(self.class.expiry).min(max_expiry).max(self.updated.expires_at);
+                self.defer_unless_stopped(until, DeferReason::QuietHours);
+            }
             AdmissionVerdict::DeferForCap { until, cap } => {
                 if !self.apply_pending_stop() {
                     self.updated.last_reason = Some(Reason::with_detail(ReasonCode::CapReached, cap));
@@ -473,6 +477,10 @@ impl TransitionBuilder<'_> {
         match decision {
             _ if self.apply_pending_stop() => {}
             EscalationDecision::Wait { recheck_at } => self.defer(recheck_at, DeferReason::Escalation),
+            EscalationDecision::Extend { expires_at } => {
+                self.updated.expires_at = expires_at;
+                self.defer(self.context.now, DeferReason::Escalation);
+            }
             EscalationDecision::Unneeded => self.on_admitted(AdmissionVerdict::Stop(StopRequest::Unneeded))?,
             // Store the stage's start before any call. If a lease expires before that write, no call was made.
             EscalationDecision::Escalate => {

@@ -4,6 +4,7 @@ use crate::class::Class;
 use crate::delivery::Delivery;
 use crate::lane::ChannelKind;
 use crate::notification::Notification;
+use crate::precedence::MessageKind;
 
 /// The message and recipient attributes of one provider call. Not `Debug`, because it may contain a phone number.
 #[derive(Clone, Copy)]
@@ -11,6 +12,9 @@ pub struct CallSubject<'a> {
     pub tenant: &'a str,
     pub environment: &'a str,
     pub class: &'a str,
+    /// The class's name, if the message has no category.
+    pub category: &'a str,
+    pub brand: Option<&'a str>,
     /// Whether the class cannot be turned off; see [`Class::required`].
     pub is_required: bool,
     pub channel: ChannelKind,
@@ -40,6 +44,8 @@ impl<'a> CallSubject<'a> {
             tenant: "",
             environment: "",
             class,
+            category: class,
+            brand: None,
             is_required: false,
             channel,
             provider,
@@ -55,6 +61,11 @@ impl<'a> CallSubject<'a> {
         }
     }
 
+    #[must_use]
+    pub const fn kind(&self) -> MessageKind<'a> {
+        MessageKind { class: self.class, category: self.category, brand: self.brand }
+    }
+
     /// Creates a subject from the stored records. The code that resolves the address fills in `sender` and
     /// `phone_number`.
     #[must_use]
@@ -63,6 +74,8 @@ impl<'a> CallSubject<'a> {
             tenant: &delivery.tenant,
             environment: &notification.environment,
             class: &delivery.class,
+            category: notification.category.as_deref().unwrap_or(&delivery.class),
+            brand: notification.brand.as_deref(),
             is_required: class.required,
             channel: delivery.channel,
             provider: &delivery.lane.provider,

@@ -51,13 +51,29 @@ impl SuppressionKind {
     }
 }
 
+/// An exception to a wider unsubscribe: one category, in one workspace or in all.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
+pub struct Resubscription {
+    /// A class's name stands for its messages without a category.
+    pub category: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub brand: Option<String>,
+}
+
 /// One suppression entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suppression {
     pub kind: SuppressionKind,
-    /// Restricts the entry to this category (a class); if absent, it covers all.
+    /// Restricts the entry to this category, or to this class and its categories; if absent, it covers all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
+    /// Restricts the entry to this workspace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub brand: Option<String>,
+    /// What the recipient has subscribed to again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub except: Vec<Resubscription>,
     /// Restricts the entry to this channel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub channel: Option<ChannelKind>,
@@ -73,8 +89,17 @@ pub struct Suppression {
 impl Suppression {
     #[must_use]
     pub fn blocks(&self, subject: &CallSubject, now: UnixMs) -> bool {
+        let covers_brand = |brand: &Option<String>| brand.is_none() || brand.as_deref() == subject.brand;
         let in_scope = self.until.is_none_or(|until| now < until)
-            && self.category.as_deref().is_none_or(|category| category == subject.class)
+            && self
+                .category
+                .as_deref()
+                .is_none_or(|category| category == subject.class || category == subject.category)
+            && covers_brand(&self.brand)
+            && !self
+                .except
+                .iter()
+                .any(|exception| exception.category == subject.category && covers_brand(&exception.brand))
             && self.channel.is_none_or(|channel| channel == subject.channel)
             && self.sender.as_deref().is_none_or(|sender| subject.sender == Some(sender));
         in_scope && (self.kind.blocks_required() || !subject.is_required)
@@ -82,16 +107,18 @@ impl Suppression {
 }
 
 impl Suppression {
-    /// Describes the entry's category and period, which distinguish it from other entries for the address.
+    /// Describes the entry's scope and period, which distinguish it from other entries for the address.
     #[must_use]
-    pub fn describe(&self) -> String {
+    pub fn describe(&self, class: &str) -> String {
         let format_time = |at: UnixMs| {
             Timestamp::from_second(at.0.div_euclid(1000))
                 .map_or_else(|_| "an out-of-range date".into(), |timestamp| timestamp.to_string())
         };
-        let category_text = self.category.as_ref().map(|category| format!("class {category}, ")).unwrap_or_default();
+        let noun = if self.category.as_deref() == Some(class) { "class" } else { "category" };
+        let brand_text = self.brand.as_ref().map(|brand| format!("workspace {brand}, ")).unwrap_or_default();
+        let category_text = self.category.as_ref().map(|category| format!("{noun} {category}, ")).unwrap_or_default();
         let until_text = self.until.map(|until| format!(" until {}", format_time(until))).unwrap_or_default();
-        format!("{category_text}since {}{until_text}", format_time(self.since))
+        format!("{brand_text}{category_text}since {}{until_text}", format_time(self.since))
     }
 }
 

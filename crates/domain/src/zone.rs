@@ -47,6 +47,15 @@ impl FromStr for Zone {
 impl Zone {
     pub const UTC: Self = Self(TimeZone::UTC);
 
+    /// Returns the names of the form `Area/Location`, sorted.
+    #[must_use]
+    pub fn names() -> Vec<String> {
+        let mut names: Vec<String> = TimeZoneDatabase::bundled().available().map(|name| name.to_string()).collect();
+        names.retain(|name| name.contains('/') && !name.starts_with("Etc/"));
+        names.sort();
+        names
+    }
+
     /// Resolves a local time to an instant. `None` outside the supported range of years.
     #[must_use]
     pub fn to_instant(&self, local: LocalTime) -> Option<UnixMs> {

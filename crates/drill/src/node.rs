@@ -116,6 +116,7 @@ impl DrillNode {
             recipients: context.deps.recipients.clone(),
             suppressions: context.deps.suppressions.clone(),
             preferences: context.deps.preferences.clone(),
+            defaults: None,
             digests: context.deps.digests.clone(),
             pauses: Arc::new(PauseCache::new(context.deps.pauses.clone())),
             renderer: context.deps.renderer.clone(),

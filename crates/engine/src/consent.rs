@@ -51,10 +51,11 @@ pub(super) fn load_for_claims<'a>(engine: &SharedState, claims: impl Iterator<It
     let deps = &engine.deps;
     let (suppressions, preferences, telemetry) =
         (deps.suppressions.clone(), deps.preferences.clone(), deps.telemetry.clone());
+    let defaults = deps.defaults.clone();
     let lookup = async move {
         let (mut consents, mut last_error) = (BatchConsent::default(), None);
-        for (id, consent) in ids.into_iter().zip(consent::load_consent((&*suppressions, &*preferences), queries).await)
-        {
+        let results = consent::load_consent((&*suppressions, &*preferences), defaults.as_ref(), queries).await;
+        for (id, consent) in ids.into_iter().zip(results) {
             match consent {
                 Ok(consent) if consent == *DEFAULT_CONSENT => {}
                 Ok(consent) => drop(consents.0.insert(id, Ok(consent))),

@@ -50,6 +50,7 @@ use async_trait::async_trait;
 use belfry_core::message::{Address, RenderedContent};
 use belfry_core::observe::TelemetrySink;
 use belfry_core::pause_cache::PauseCache;
+use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::policy::sender_refusals::SenderRefusal;
 use belfry_core::policy::{ConfiguredProvider, Policy};
 use belfry_core::ports::StoreError;
@@ -130,6 +131,8 @@ pub struct EngineDeps {
     pub recipients: Arc<dyn RecipientStore>,
     pub suppressions: Arc<dyn SuppressionStore>,
     pub preferences: Arc<dyn PreferenceStore>,
+    /// `None` if there can be no workspaces or categories, as in a drill.
+    pub defaults: Option<DefaultsSource>,
     pub digests: Arc<dyn DigestStore>,
     /// `None` if no endpoints can be registered, as in a drill.
     pub endpoints: Option<Arc<dyn EndpointStore>>,

@@ -36,7 +36,7 @@ impl Attempt<'_> {
         {
             Some(stop_suppression) => Err(DeliveryEvent::Admitted(AdmissionVerdict::Suppress(Reason::with_detail(
                 ReasonCode::SenderStopped,
-                stop_suppression.describe(),
+                stop_suppression.describe(subject.class),
             )))),
             None => Ok(outgoing),
         }

@@ -226,6 +226,8 @@ mod tests {
             address_mask: "a…@example.com".into(),
             kind: SuppressionKind::HardBounce,
             category: None,
+            brand: None,
+            except: Vec::new(),
             sender: None,
             since: belfry_domain::UnixMs(1),
             until: None,

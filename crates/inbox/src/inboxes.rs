@@ -145,7 +145,7 @@ impl Inboxes {
     pub async fn changes(&self, recipient: &RecipientRef, since: Option<StreamPosition>) -> Result<Changes> {
         self.format.try_switch().await?;
         let on_document = self.documents.changes(recipient.inbox_key(), since.map(|position| position.version));
-        self.run(on_document.boxed(), self.records.changes(recipient, since).boxed()).await
+        self.run(on_document.boxed(), self.records.changes(recipient, since, &[]).boxed()).await
     }
 
     /// Returns those of the messages that are in the inbox.

@@ -12,12 +12,15 @@ pub struct Group {
     /// `default` for a message without a brand. `None` if the brand is unknown, as for a converted message.
     pub brand: Option<String>,
     pub class: String,
+    /// `None` if it is the class.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub category: Option<String>,
 }
 
 impl Group {
     #[must_use]
     pub fn category(&self) -> &str {
-        &self.class
+        self.category.as_deref().unwrap_or(&self.class)
     }
 }
 

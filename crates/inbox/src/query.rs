@@ -5,20 +5,33 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Counts, Folder, Group, Message};
 
-/// Selects the groups that match every field that is set.
+/// Selects the groups that match one name of every list that is not empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filter {
-    pub brand: Option<String>,
-    pub class: Option<String>,
-    pub category: Option<String>,
+    pub brands: Vec<String>,
+    pub classes: Vec<String>,
+    pub categories: Vec<String>,
+}
+
+fn selects(names: &[String], name: Option<&str>) -> bool {
+    names.is_empty() || names.iter().any(|selected| Some(selected.as_str()) == name)
 }
 
 impl Filter {
     #[must_use]
+    pub fn for_brands(brands: Vec<String>) -> Self {
+        Self { brands, ..Self::default() }
+    }
+
+    #[must_use]
     pub fn matches(&self, group: &Group) -> bool {
-        (self.brand.is_none() || self.brand == group.brand)
-            && self.class.as_ref().is_none_or(|class| *class == group.class)
-            && self.category.as_ref().is_none_or(|category| category == group.category())
+        self.matches_brand(group.brand.as_deref())
+            && selects(&self.classes, Some(&group.class))
+            && selects(&self.categories, Some(group.category()))
+    }
+
+    pub(crate) fn matches_brand(&self, brand: Option<&str>) -> bool {
+        selects(&self.brands, brand)
     }
 
     pub(crate) fn select(&self, counts: &Counts) -> Counts {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::broker_timeout::with_timeout;
+use belfry_core::generation::environment_name;
 use belfry_core::observe::{MaintenanceEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PurgeCounts, PurgeRequest};
@@ -153,7 +154,7 @@ impl Archiver {
         let wrap_in_cloud_event = |line: &str| {
             let envelope = serde_json::json!({
                 "specversion": "1.0", "id": id, "type": ARCHIVED_EVENT_TYPE, "subject": subject, "datacontenttype": "application/json",
-                "source": format!("/belfry/{}/{}", notification.tenant, notification.environment), "time": rfc3339(notification.created_at),
+                "source": format!("/belfry/{}/{}", notification.tenant, environment_name(&notification.environment)), "time": rfc3339(notification.created_at),
             });
             // Concatenate the JSON as text, because parsing it could round the caller's numbers.
             format!(r#"{{"data":{line},{}"#, &envelope.to_string()[1..])

@@ -5,6 +5,7 @@ pub mod accept;
 pub mod background;
 pub mod brands;
 pub mod broadcasts;
+pub mod categories;
 pub mod dead_letters;
 pub mod deliveries;
 pub mod digests;
@@ -23,6 +24,7 @@ pub mod schedules;
 mod services;
 pub mod suppressions;
 mod telemetry;
+pub mod topic_details;
 pub mod webhook_endpoints;
 pub mod workflows;
 

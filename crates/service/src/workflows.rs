@@ -96,6 +96,11 @@ pub trait Workflows: Send + Sync + 'static {
 
 #[async_trait]
 pub trait WorkflowChannels: Send + Sync + 'static {
-    /// Returns the channels on which the owner's current workflows send messages of `class`.
-    async fn workflow_channels(&self, owner: &Owner, class: &Class) -> Result<BTreeSet<ChannelKind>, StoreError>;
+    /// Returns the channels on which the owner's current workflows send messages of `category`, which is in `class`.
+    async fn category_channels(
+        &self,
+        owner: &Owner,
+        class: &Class,
+        category: &str,
+    ) -> Result<BTreeSet<ChannelKind>, StoreError>;
 }

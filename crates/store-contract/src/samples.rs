@@ -146,6 +146,8 @@ pub fn manual_suppression(address: &str, since: UnixMs) -> SuppressionEntry {
         address_mask: format!("{address}…"),
         kind: SuppressionKind::Manual,
         category: None,
+        brand: None,
+        except: Vec::new(),
         sender: None,
         since,
         until: None,

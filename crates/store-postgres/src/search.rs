@@ -59,7 +59,28 @@ fn to_page(query: &SearchQuery, mut rows: Vec<Row>, limit: usize) -> Result<Hist
 }
 
 impl PostgresHistory {
+    /// Rows have no terms for brand and category, so a search by those filters decoded rows, over several queries.
     pub(crate) async fn search_page(&self, query: &SearchQuery, now: UnixMs) -> Result<HistoryPage> {
+        if query.brand.is_none() && query.category.is_none() {
+            return self.search_by_terms(query, now).await;
+        }
+        let limit = usize::from(query.limit.clamp(1, 100));
+        let mut chunk_query = SearchQuery { limit: 100, ..query.clone() };
+        let mut rows = Vec::new();
+        for _ in 0..MAX_SCANNED_RECORDS / usize::from(chunk_query.limit) {
+            let chunk = self.search_by_terms(&chunk_query, now).await?;
+            rows.extend(chunk.rows);
+            chunk_query.after = chunk.next_cursor;
+            if rows.len() >= limit || chunk.next_cursor.is_none() {
+                break;
+            }
+        }
+        let next_cursor = if rows.len() > limit { Some(rows[limit - 1].position) } else { chunk_query.after };
+        rows.truncate(limit);
+        Ok(HistoryPage { rows, next_cursor })
+    }
+
+    async fn search_by_terms(&self, query: &SearchQuery, now: UnixMs) -> Result<HistoryPage> {
         let terms = Terms::of_query(query);
         let excluded_attributes: Vec<i64> =
             query.excluded_classes.iter().map(|class| terms.class_attribute(class)).collect();

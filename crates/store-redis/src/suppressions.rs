@@ -78,7 +78,7 @@ impl SuppressionStore for RedisStore {
             start_time,
             until,
             body,
-            decimal_arg(max_entries(entry.category.as_ref()) as u64),
+            decimal_arg(max_entries(entry) as u64),
             decimal_arg(on_conflict == OnConflict::KeepLonger),
         ];
         match self

@@ -51,7 +51,7 @@ impl SqliteCore {
 
     /// Whether the address has capacity for another suppression. If it is full, expired entries are deleted first.
     fn ensure_suppression_capacity(&self, id: SuppressionId, new_entry: &SuppressionEntry) -> Result<bool> {
-        let (entry_count, capacity) = (self.reads().count_suppressions(id)?, max_entries(new_entry.category.as_ref()));
+        let (entry_count, capacity) = (self.reads().count_suppressions(id)?, max_entries(new_entry));
         if entry_count < capacity {
             return Ok(true);
         }

@@ -137,6 +137,8 @@ async fn upgrade_from_layout_4_preserves_data_and_adds_suppressions() {
         address_mask: "a…@example.com".into(),
         kind: SuppressionKind::Manual,
         category: None,
+        brand: None,
+        except: Vec::new(),
         sender: None,
         since: UnixMs(1),
         until: None,

@@ -31,7 +31,8 @@ const MEDIA_TYPES: [(&str, &str); 14] = [
     ("zip", "application/zip"),
 ];
 
-fn media_type_from_name(file: &str) -> Option<&'static str> {
+#[must_use]
+pub fn media_type_from_name(file: &str) -> Option<&'static str> {
     let extension = file.rsplit_once('.')?.1.to_ascii_lowercase();
     MEDIA_TYPES.iter().find(|(known_extension, _)| *known_extension == extension).map(|(_, media_type)| *media_type)
 }

@@ -63,6 +63,7 @@ use folder::FolderContents;
 use template::Template;
 use thread_pool::{JOB_TIMEOUT, TemplateJobError};
 
+pub use attachments::media_type_from_name;
 pub use error::{RenderError, RenderErrorKind, TemplateError};
 pub use execution::SANDBOX_JOBS;
 pub use folder::{

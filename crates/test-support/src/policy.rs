@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use belfry_core::crypto::links::{ClassPage, LinkPolicy};
 use belfry_core::policy::Policy;
+use belfry_core::ports::preferences::{PreferenceStore, RecipientRef};
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::class::{Class, RetryPolicy, SendOrder};
 use belfry_domain::{ChannelKind, Priority};
@@ -58,4 +59,13 @@ fn link_policy() -> LinkPolicy {
         pages: [("marketing".to_owned(), marketing_page), ("receipt".to_owned(), receipt_page)].into(),
         ..LinkPolicy::default()
     }
+}
+
+/// Replaces a recipient's preferences with one frequency for the category `comments`.
+pub async fn set_comment_frequency(store: &dyn PreferenceStore, recipient: RecipientRef, frequency: &str) {
+    let record =
+        serde_json::json!({"preferences": {"frequency": {"comments": frequency}}, "changed_at": 0, "by": "key_1"});
+    let record = serde_json::from_value(record).unwrap();
+    store.remove_preferences(&recipient).await.unwrap();
+    assert_eq!(store.swap_preferences(&recipient, None, Some(&record)).await, Ok(true));
 }

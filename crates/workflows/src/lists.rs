@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use belfry_core::generation::is_resettable;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::{ListEntry, ListMembership, ListOrder, ListQuery, RecordWrite, Transaction};
 use belfry_core::records::Result;
@@ -81,6 +82,11 @@ impl List {
 
     pub fn triggers_of_workflow(owner: &Owner, workflow: &str) -> Self {
         Self::across_partitions(owner.document_key("workflow triggers", &[workflow]))
+    }
+
+    /// All triggers of an environment that can be reset, including those of deleted workflows.
+    pub fn resettable_triggers(owner: &Owner) -> Option<Self> {
+        is_resettable(&owner.environment).then(|| Self::across_partitions(owner.document_key("triggers", &[])))
     }
 
     pub fn triggers_with_cancel_key(owner: &Owner, workflow: &str, cancel_key: &str) -> Self {

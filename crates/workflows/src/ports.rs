@@ -34,7 +34,7 @@ impl Workflows for WorkflowService {
 
 #[async_trait]
 impl WorkflowChannels for Definitions {
-    async fn workflow_channels(&self, owner: &Owner, class: &Class) -> Result<BTreeSet<ChannelKind>> {
-        self.channels_of_class(owner, class).await
+    async fn category_channels(&self, owner: &Owner, class: &Class, category: &str) -> Result<BTreeSet<ChannelKind>> {
+        self.channels_of_category(owner, class, category).await
     }
 }

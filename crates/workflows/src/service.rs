@@ -11,10 +11,11 @@ use belfry_core::ports::topics::TopicStore;
 use belfry_core::records::Records;
 use belfry_domain::UnixMs;
 use belfry_service::accept::Intake;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 use crate::definitions::Definitions;
 use crate::recovery::Recovery;
+use crate::triggers::attachments::MAX_BYTES_IN_PROGRESS;
 
 /// How long a worker's lease on a trigger, run or batch lasts. After that another worker repeats the work, which is
 /// safe.
@@ -42,6 +43,8 @@ pub struct WorkflowService {
     pub(crate) run_event_sinks: OnceLock<Vec<(String, Owner)>>,
     /// Set if the record store is separate from the live store.
     pub(crate) recovery: OnceLock<Recovery>,
+    /// One permit per byte.
+    pub(crate) attachment_memory: Semaphore,
 }
 
 impl WorkflowService {
@@ -56,7 +59,13 @@ impl WorkflowService {
             urgent_work: Notify::new(),
             bulk_work: Notify::new(),
         };
-        let service = Arc::new(Self { deps, records, run_event_sinks: OnceLock::new(), recovery: OnceLock::new() });
+        let service = Arc::new(Self {
+            deps,
+            records,
+            run_event_sinks: OnceLock::new(),
+            recovery: OnceLock::new(),
+            attachment_memory: Semaphore::new(MAX_BYTES_IN_PROGRESS),
+        });
         let weak_service = Arc::downgrade(&service);
         service.deps.intake.attach_workflows(weak_service);
         service

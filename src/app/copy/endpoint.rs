@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::bail;
 use belfry_admin::heartbeat::running_nodes;
+use belfry_core::generation::Generations;
 use belfry_core::observe::NoopTelemetry;
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
@@ -126,13 +127,18 @@ impl Endpoint {
         self.stores.clone().with_history(config, false, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await
     }
 
-    /// Returns the owners of all API keys, including revoked ones and the bootstrap key.
-    pub async fn owners(&self) -> Result<Vec<Owner>, StoreError> {
+    /// Returns the owners of all API keys, including revoked ones and the bootstrap key, in every generation.
+    pub async fn owners(&self, config: &Config) -> anyhow::Result<Vec<Owner>> {
+        let vault = open_vault(config, &self.stores).await?;
         let mut owners = Vec::new();
         loop {
             let page = self.stores.api_keys.list_owner_page(owners.last(), MAX_KEY_PAGE_SIZE).await?;
             if page.is_empty() {
                 owners.push(Owner { tenant: keys::TENANT.into(), environment: keys::ENVIRONMENT.into() });
+                for owner in owners.clone() {
+                    let generations = 1..=Generations::load(&vault, &owner).await?.current;
+                    owners.extend(generations.map(|generation| owner.in_generation(generation)));
+                }
                 return Ok(owners);
             }
             owners.extend(page);
@@ -144,10 +150,10 @@ impl Endpoint {
         Ok(RedisCopy::new(store.clone(), owners))
     }
 
-    pub async fn exporter(&self) -> anyhow::Result<Arc<dyn Export>> {
+    pub async fn exporter(&self, config: &Config) -> anyhow::Result<Arc<dyn Export>> {
         Ok(match &self.stores.backend {
             StoreBackend::Sqlite(store) => store.clone(),
-            _ => Arc::new(self.redis(&self.owners().await?)?),
+            _ => Arc::new(self.redis(&self.owners(config).await?)?),
         })
     }
 

@@ -86,7 +86,8 @@ impl Run<'_> {
 
     pub(super) async fn count_source(&self, moves_records: bool) -> anyhow::Result<usize> {
         let sections = self.source_sections(moves_records);
-        let tally = Tally::new(self, Phase::Checking, None).read(&*self.source.exporter().await?, sections).await?;
+        let tally =
+            Tally::new(self, Phase::Checking, None).read(&*self.source.exporter(self.to).await?, sections).await?;
         Ok(tally.into_counts().values().sum())
     }
 
@@ -110,10 +111,10 @@ impl<'a> Transfer<'a> {
     pub async fn new(run: &'a Run<'a>, database: Option<Arc<PostgresRecords>>) -> anyhow::Result<Self> {
         Ok(Self {
             run,
-            source: run.source.exporter().await?,
+            source: run.source.exporter(run.to).await?,
             sections: run.source_sections(database.is_some()),
             redis: match &run.target {
-                Some(target) => Some(target.redis(&run.source.owners().await?)?),
+                Some(target) => Some(target.redis(&run.source.owners(run.to).await?)?),
                 None => None,
             },
             database,

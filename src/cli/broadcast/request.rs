@@ -16,9 +16,12 @@ pub struct CreateBroadcastArgs {
     /// Idempotency key; derived from the name by default
     #[arg(long)]
     key: Option<String>,
-    /// A class from the server's configuration
-    #[arg(long, default_value = "marketing")]
-    class: String,
+    /// A class from the server's configuration; default: the category's, or else marketing
+    #[arg(long)]
+    class: Option<String>,
+    /// Category that recipients can opt out of; it implies its class
+    #[arg(long)]
+    category: Option<String>,
     /// Template to render for each row; alternatively, --subject and --text give all rows the same content
     #[arg(long, conflicts_with_all = ["subject", "text", "html", "sms"])]
     template: Option<String>,
@@ -90,7 +93,10 @@ impl CreateBroadcastArgs {
     /// # Errors
     /// The arguments are invalid or incomplete.
     pub fn to_body(&self) -> Result<Value, CommandError> {
-        let mut notification = json!({ "class": self.class });
+        let mut notification = match &self.category {
+            Some(category) => json!({ "class": self.class, "category": category }),
+            None => json!({ "class": self.class.as_deref().unwrap_or("marketing") }),
+        };
         if let Some(brand) = &self.brand {
             notification["brand"] = brand.as_str().into();
         }
@@ -156,6 +162,7 @@ pub fn flag_for_pointer(pointer: &str) -> Option<String> {
         "/local_time/at" => "--local-time",
         "/local_time/zone" => "--zone",
         "/notification/class" => "--class",
+        "/notification/category" => "--category",
         "/notification/brand" => "--brand",
         "/notification/template" => "--template",
         "/notification/data" => "--data",

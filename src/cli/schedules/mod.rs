@@ -240,7 +240,10 @@ fn format_list(output: &OutputStyle, schedules: &[ScheduleView], now: Timestamp)
             schedule.last_run.as_ref().map(|last_run| format!("{} {}", last_run.outcome, last_run.due_at));
         let notification_labels = match &schedule.notification.workflow {
             Some(workflow) => [Some("workflow".to_owned()), Some(workflow.clone())],
-            None => [Some(schedule.notification.class.clone()), schedule.notification.template.clone()],
+            None => [
+                schedule.notification.category.clone().or_else(|| Some(schedule.notification.class.clone())),
+                schedule.notification.template.clone(),
+            ],
         };
         vec![
             schedule.name.clone(),
@@ -275,7 +278,8 @@ fn format_schedule(output: &OutputStyle, schedule: &ScheduleView, now: Timestamp
         .as_ref()
         .map(|template| format!(", rendered from {template}"))
         .unwrap_or_default();
-    let ScheduledSummary { class, topic, workflow, .. } = &schedule.notification;
+    let ScheduledSummary { class, category, topic, workflow, .. } = &schedule.notification;
+    let class = category.as_ref().unwrap_or(class);
     text.push_str(&match (workflow, topic) {
         (Some(workflow), _) => format!("Triggers the workflow {workflow}."),
         (None, Some(topic)) => format!("Sends {class}{template_text} to the topic {topic}."),

@@ -29,6 +29,9 @@ pub struct SendArgs {
     /// Notification class: code, security, receipt, transactional, digest, marketing, or your own
     #[arg(long)]
     class: Option<String>,
+    /// Category that recipients can opt out of; it implies its class
+    #[arg(long)]
+    category: Option<String>,
     /// Email address
     #[arg(long, value_name = "EMAIL")]
     to: Option<String>,

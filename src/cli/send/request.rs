@@ -19,6 +19,7 @@ pub fn flag_for_pointer(args: &SendArgs, pointer: &str) -> Option<String> {
     // Each entry is (JSON pointer, flag, whether the flag was given).
     let exact_mappings = [
         ("/class", "--class", args.class.is_some()),
+        ("/category", "--category", args.category.is_some()),
         ("/to", "--to, --phone, --recipient, --device", false),
         ("/to/email", "--to", args.to.is_some()),
         ("/to/phone", "--phone", args.phone.is_some()),
@@ -109,6 +110,7 @@ fn present_fields(pairs: &[(&str, &Option<String>)]) -> RawFields {
 fn fields_from_flags(args: &SendArgs) -> Result<RawFields, CommandError> {
     let mut fields = present_fields(&[
         ("class", &args.class),
+        ("category", &args.category),
         ("template", &args.template),
         ("scope", &args.scope),
         ("brand", &args.brand),

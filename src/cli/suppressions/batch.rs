@@ -64,7 +64,14 @@ impl Batch {
 
 fn suppression_key(request: &SuppressionRequest) -> String {
     let address = address::normalize(request.channel, &request.address);
-    [request.channel.name(), request.kind.name(), request.category.as_deref().unwrap_or_default(), &address].join("\0")
+    [
+        request.channel.name(),
+        request.kind.name(),
+        request.category.as_deref().unwrap_or_default(),
+        request.brand.as_deref().unwrap_or_default(),
+        &address,
+    ]
+    .join("\0")
 }
 
 #[cfg(test)]
@@ -80,6 +87,7 @@ mod tests {
             address: address.into(),
             kind,
             category: None,
+            brand: None,
             until: until.map(|second| Timestamp::from_second(second).unwrap()),
             note: None,
             warnings: Vec::new(),

@@ -82,9 +82,12 @@ pub struct AddArgs {
     /// manual, hard_bounce, complaint or unsubscribe; default: manual
     #[arg(long)]
     kind: Option<String>,
-    /// Suppress only messages of this class
-    #[arg(long, value_name = "CLASS")]
+    /// Suppress only messages of this category or class
+    #[arg(long)]
     category: Option<String>,
+    /// Suppress only messages of this workspace
+    #[arg(long, value_name = "ID")]
+    brand: Option<String>,
     /// When the suppression expires, such as 2026-12-24T18:00:00Z
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
@@ -143,8 +146,13 @@ fn channel_for<'a>(address: &str, channel_flag: Option<&'a str>) -> &'a str {
 impl AddArgs {
     fn to_request_body(&self) -> Value {
         let mut request_body = self.addressee.to_request_body();
-        let optional_fields =
-            [("kind", &self.kind), ("category", &self.category), ("until", &self.until), ("note", &self.note)];
+        let optional_fields = [
+            ("kind", &self.kind),
+            ("category", &self.category),
+            ("brand", &self.brand),
+            ("until", &self.until),
+            ("note", &self.note),
+        ];
         for (field, value) in optional_fields {
             if let Some(value) = value {
                 request_body[field] = value.as_str().into();
@@ -158,7 +166,7 @@ fn flag_for_pointer(pointer: &str) -> Option<String> {
     let name = pointer.strip_prefix('/')?;
     match name {
         "address" => Some("the address".into()),
-        "channel" | "kind" | "category" | "until" | "note" => Some(format!("--{name}")),
+        "channel" | "kind" | "category" | "brand" | "until" | "note" => Some(format!("--{name}")),
         "query/cursor" => Some("--cursor".into()),
         _ => None,
     }
@@ -186,13 +194,21 @@ fn print_page(context: &CommandContext, response: &ApiResponse) -> anyhow::Resul
     })
 }
 
+pub(super) fn format_scope(category: Option<&str>, brand: Option<&str>) -> String {
+    let category = category.unwrap_or("all");
+    brand.map_or_else(|| category.to_owned(), |brand| format!("{category} in {brand}"))
+}
+
 fn format_page(style: &OutputStyle, suppressions: &[SuppressionView], cursor: Option<&str>) -> String {
     if suppressions.is_empty() {
         return "no suppressions found\n".into();
     }
     let to_row = |suppression: &SuppressionView| {
         let until = suppression.until.as_ref().map(|until| format!(", until {until}")).unwrap_or_default();
-        let category = suppression.category.as_deref().unwrap_or("all");
+        let mut scope = format_scope(suppression.category.as_deref(), suppression.brand.as_deref());
+        for exception in &suppression.except {
+            scope += &format!(", not {}", format_scope(Some(&exception.category), exception.brand.as_deref()));
+        }
         let note = suppression.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
         let source = format!("{} {}{until}{note}", suppression.origin, suppression.since);
         vec![
@@ -200,7 +216,7 @@ fn format_page(style: &OutputStyle, suppressions: &[SuppressionView], cursor: Op
             suppression.channel.clone(),
             suppression.address.clone(),
             suppression.kind.clone(),
-            category.into(),
+            scope,
             source,
         ]
     };
@@ -246,7 +262,7 @@ async fn remove(context: &CommandContext, client: &Client, id_or_address: &str, 
 }
 
 async fn export(client: &Client) -> anyhow::Result<()> {
-    print("id,channel,address,kind,category,sender,since,until,origin,note\n")?;
+    print("id,channel,address,kind,category,sender,since,until,origin,note,brand\n")?;
     let request = Request::from_path(Method::GET, SUPPRESSIONS_PATH).query("limit", EXPORT_PAGE_SIZE);
     let mut pager = Pager::default();
     while let Some(response) = client.next_page(&mut pager, &request, flag_for_pointer).await? {
@@ -263,6 +279,7 @@ async fn export(client: &Client) -> anyhow::Result<()> {
                 or_empty(suppression.until),
                 suppression.origin,
                 or_empty(suppression.note),
+                or_empty(suppression.brand),
             ];
             print(&csv::format_row(&row))?;
         }

@@ -27,6 +27,7 @@ pub static SCHEMA: Schema = Schema {
         },
         Field { name: "reason", synonyms: &["error", "bouncereason", "unsubreason", "grund"], marks_header: false },
         Field { name: "category", synonyms: &[], marks_header: false },
+        Field { name: "brand", synonyms: &[], marks_header: false },
         Field {
             name: "until",
             synonyms: &["expires", "expiresat", "expiry", "validuntil", "gültigbis", "gueltigbis", "gesperrtbis"],
@@ -57,6 +58,7 @@ pub struct SuppressionRequest {
     pub address: String,
     pub kind: SuppressionKind,
     pub category: Option<String>,
+    pub brand: Option<String>,
     pub until: Option<Timestamp>,
     pub note: Option<String>,
     /// Warnings about invalid optional cells. Each names the column and the fallback that was used.
@@ -67,7 +69,9 @@ impl SuppressionRequest {
     pub fn to_body(&self) -> Value {
         let mut body = json!({ "channel": self.channel.name(), "address": self.address, "kind": self.kind.name() });
         let until = self.until.map(|until| until.to_string());
-        for (name, value) in [("category", &self.category), ("until", &until), ("note", &self.note)] {
+        for (name, value) in
+            [("category", &self.category), ("brand", &self.brand), ("until", &until), ("note", &self.note)]
+        {
             if let Some(value) = value {
                 body[name] = value.as_str().into();
             }
@@ -133,8 +137,11 @@ impl<'o> RowParser<'o> {
             self.parse_until(text).map_err(|detail| warnings.push(format!("{column} {detail}"))).ok()
         });
         let category = category.map(|(_, text)| text.to_owned());
+        // Bounces and complaints hold in every workspace.
+        let can_have_brand = matches!(kind, SuppressionKind::Unsubscribe | SuppressionKind::Manual);
+        let brand = self.cell(row, "brand").filter(|_| can_have_brand).map(|(_, text)| text.to_owned());
         let note = note.or(reason).map(|(_, text)| to_note(text)).filter(|note| !note.is_empty());
-        Ok(SuppressionRequest { channel, address, kind, category, until, note, warnings })
+        Ok(SuppressionRequest { channel, address, kind, category, brand, until, note, warnings })
     }
 
     /// Returns the row's channel and address. Without a channel cell, the channel is inferred from the address.

@@ -9,7 +9,7 @@ use reqwest::StatusCode;
 use serde_json::json;
 
 use super::CommandContext;
-use super::client::{Client, ServerArgs};
+use super::client::{Client, ServerArgs, path_segment};
 use super::exit::Exit;
 use super::paging::Listing;
 use super::send::request::read_json_arg;
@@ -20,6 +20,8 @@ use super::workflows::SharedTriggerArgs;
 pub enum TopicsCommand {
     /// List topics with their numbers of subscribers, or one recipient's topics
     List(ListArgs),
+    /// Replace a topic's title and brand
+    Set(SetArgs),
     /// List a topic's subscribers
     Subscribers(SubscribersArgs),
     /// Subscribe recipients to a topic
@@ -60,6 +62,18 @@ pub struct ListArgs {
 }
 
 #[derive(Args)]
+pub struct SetArgs {
+    #[command(flatten)]
+    target: TopicArgs,
+    /// What recipients see in place of the topic's name
+    #[arg(long)]
+    title: Option<String>,
+    /// The brand whose tokens and hosted pages reach the topic
+    #[arg(long, value_name = "ID")]
+    brand: Option<String>,
+}
+
+#[derive(Args)]
 pub struct SubscribersArgs {
     #[command(flatten)]
     target: TopicArgs,
@@ -92,8 +106,11 @@ pub struct SendArgs {
     #[arg(value_parser = parse_id)]
     topic: String,
     /// Notification class, such as transactional or marketing
+    #[arg(long, required_unless_present = "category")]
+    class: Option<String>,
+    /// A stored category, which implies its class
     #[arg(long)]
-    class: String,
+    category: Option<String>,
     /// Name of the template to render
     #[arg(long, value_name = "NAME", required_unless_present = "content")]
     template: Option<String>,
@@ -107,7 +124,7 @@ pub struct SendArgs {
     shared: SharedTriggerArgs,
 }
 
-/// Validates a topic name or recipient id, which is then safe to use as a segment of a path.
+/// Validates a topic name or recipient id.
 ///
 /// # Errors
 /// The text is not a valid id.
@@ -121,7 +138,7 @@ pub fn parse_id(text: &str) -> Result<String, &'static str> {
 
 impl TopicArgs {
     fn subscribers_path(&self) -> String {
-        format!("/v1/topics/{}/subscribers", self.topic)
+        format!("/v1/topics/{}/subscribers", path_segment(&self.topic))
     }
 }
 
@@ -130,6 +147,7 @@ pub async fn run(context: &CommandContext, command: &TopicsCommand) -> anyhow::R
     let connect = |server| Client::discover(server, &config);
     match command {
         TopicsCommand::List(args) => list(context, &connect(&args.server)?, args).await,
+        TopicsCommand::Set(args) => set_details(context, &connect(&args.target.server)?, args).await,
         TopicsCommand::Subscribers(SubscribersArgs { target, limit }) => {
             let listing = Listing::fetch(&connect(&target.server)?, &target.subscribers_path(), *limit).await?;
             listing.print(context, "subscribers", &["RECIPIENT", "MUTED"], |item| {
@@ -153,13 +171,29 @@ pub async fn run(context: &CommandContext, command: &TopicsCommand) -> anyhow::R
 async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> anyhow::Result<Exit> {
     let (path, headers, fields): (String, &[&str], &[&str]) = match &args.recipient {
         Some(id) => (
-            format!("/v1/recipients/{id}/topics"),
-            &["TOPIC", "SUBSCRIBED", "MUTED"],
-            &["topic", "subscribed", "muted"],
+            format!("/v1/recipients/{}/topics", path_segment(id)),
+            &["TOPIC", "SUBSCRIBED", "MUTED", "BRAND", "TITLE"],
+            &["topic", "subscribed", "muted", "brand", "title"],
         ),
-        None => ("/v1/topics".to_owned(), &["TOPIC", "SUBSCRIBERS"], &["name", "subscribers"]),
+        None => (
+            "/v1/topics".to_owned(),
+            &["TOPIC", "SUBSCRIBERS", "BRAND", "TITLE"],
+            &["name", "subscribers", "brand", "title"],
+        ),
     };
     Listing::fetch(client, &path, args.limit).await?.print(context, "topics", headers, |item| json_cells(item, fields))
+}
+
+async fn set_details(context: &CommandContext, client: &Client, args: &SetArgs) -> anyhow::Result<Exit> {
+    let topic = &args.target.topic;
+    let body = json!({"title": args.title, "brand": args.brand}).to_string();
+    let response = client.put(&format!("/v1/topics/{}", path_segment(topic)), body).await?;
+    let response = response.error_for_status_with_flags(&|pointer| Some(pointer.replace('/', "--")))?;
+    match context.output.format {
+        Format::Json => print_json_text(&response.text)?,
+        Format::Table => print(&format!("{topic} saved\n"))?,
+    }
+    Ok(Exit::Ok)
 }
 
 /// Adds or removes subscribers. `request_field` lists them in the request; `response_field` counts the changes.
@@ -185,7 +219,7 @@ async fn change_subscribers(
 
 async fn set_muted(context: &CommandContext, client: &Client, args: &MuteArgs, is_muted: bool) -> anyhow::Result<Exit> {
     let (topic, recipient) = (&args.target.topic, &args.recipient);
-    let path = format!("/v1/recipients/{recipient}/topics/{topic}/mute");
+    let path = format!("/v1/recipients/{}/topics/{}/mute", path_segment(recipient), path_segment(topic));
     let response = if is_muted { client.put(&path, String::new()).await? } else { client.delete(&path).await? };
     response.error_for_status()?;
     match context.output.format {
@@ -198,7 +232,7 @@ async fn set_muted(context: &CommandContext, client: &Client, args: &MuteArgs, i
 }
 
 async fn delete(context: &CommandContext, client: &Client, topic: &str) -> anyhow::Result<Exit> {
-    let path = format!("/v1/topics/{topic}");
+    let path = format!("/v1/topics/{}", path_segment(topic));
     // Deleting is idempotent, but a mistyped name must not look as if a topic had been deleted.
     let existed = client.get(&path).await?.status != StatusCode::NOT_FOUND;
     client.delete(&path).await?.error_for_status()?;
@@ -211,9 +245,11 @@ async fn delete(context: &CommandContext, client: &Client, topic: &str) -> anyho
 }
 
 async fn send(context: &CommandContext, client: &Client, args: &SendArgs) -> anyhow::Result<Exit> {
-    let mut fields = json!({"class": args.class});
-    if let Some(template) = &args.template {
-        fields["template"] = json!(template);
+    let mut fields = json!({});
+    for (name, value) in [("class", &args.class), ("category", &args.category), ("template", &args.template)] {
+        if let Some(value) = value {
+            fields[name] = json!(value);
+        }
     }
     if let Some(content) = &args.content {
         fields["content"] = serde_json::from_str(read_json_arg("--content", content)?.get())?;
@@ -221,5 +257,7 @@ async fn send(context: &CommandContext, client: &Client, args: &SendArgs) -> any
     if !args.channel.is_empty() {
         fields["channels"] = json!(args.channel);
     }
-    args.shared.submit(context, client, &format!("/v1/topics/{}/notifications", args.topic), fields).await
+    args.shared
+        .submit(context, client, &format!("/v1/topics/{}/notifications", path_segment(&args.topic)), fields)
+        .await
 }

@@ -91,9 +91,11 @@ impl RowParser {
             warn("looks like a row of totals or a repeated header, so it was skipped".into());
             return Ok(None);
         }
+        if number::is_scientific(recipient) && (recipient.contains('+') || !is_valid_id(recipient)) {
+            return Err(format!("recipient {ROUNDED_ID_MESSAGE}"));
+        }
         if !is_valid_id(recipient) {
-            let detail = if number::is_scientific(recipient) { ROUNDED_ID_MESSAGE } else { INVALID_ID_MESSAGE };
-            return Err(format!("recipient {detail}"));
+            return Err(format!("recipient {INVALID_ID_MESSAGE}"));
         }
         if let Some(integer) = id::strip_zero_fraction(cell) {
             warn("recipient was read as a whole number; to keep its .0, put an apostrophe before it".into());

@@ -54,7 +54,13 @@ pub async fn list(context: &CommandContext, client: &Client) -> anyhow::Result<E
     let workflows = response.parse::<Page<WorkflowView>>("a list of workflows")?.data;
     let to_row = |WorkflowView { name, version, origin, definition, .. }: WorkflowView| {
         let steps: Vec<String> = definition.steps.into_iter().map(|step| step.name).collect();
-        vec![name, origin, version, definition.class, steps.join(", ")]
+        vec![
+            name,
+            origin,
+            version,
+            definition.category.clone().unwrap_or_else(|| definition.class.clone()),
+            steps.join(", "),
+        ]
     };
     match context.output.format {
         Format::Json => print_json_text(&response.text)?,

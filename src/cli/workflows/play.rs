@@ -103,7 +103,11 @@ fn message_row(workflow: &Workflow, message: &PlayedMessage) -> Vec<String> {
         zone_name(workflow, time_zone).to_owned(),
         message.recipient.clone(),
         message.step.clone(),
-        if send.channels.is_empty() { format!("those of {}", send.class) } else { send.channels.join(", ") },
+        if send.channels.is_empty() {
+            format!("those of {}", send.category.as_ref().unwrap_or(&send.class))
+        } else {
+            send.channels.join(", ")
+        },
         send.template.clone(),
         message.count.map_or_else(|| "-".to_owned(), |count| count.to_string()),
     ]
@@ -113,7 +117,8 @@ fn report_json(workflow: &Workflow, report: &Report) -> Value {
     let message_json = |message: &PlayedMessage| {
         json!({
             "at": rfc3339(message.at), "recipient": message.recipient, "step": message.step,
-            "class": message.send.class, "channels": message.send.channels, "template": message.send.template,
+            "class": message.send.class, "category": message.send.category,
+            "channels": message.send.channels, "template": message.send.template,
             "count": message.count, "data": message.data, "rendered": message.rendered,
         })
     };

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::definitions::triggered_workflow_path;
 use super::explain::{describe_counts, format_trigger};
 use crate::cli::CommandContext;
-use crate::cli::client::{Client, ServerArgs};
+use crate::cli::client::{Client, ServerArgs, path_segment};
 use crate::cli::exit::{CommandError, Exit};
 use crate::cli::paging::Listing;
 use crate::cli::progress::Progress;
@@ -116,7 +116,7 @@ pub async fn status(context: &CommandContext, client: &Client, args: &StatusArgs
 pub async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> anyhow::Result<Exit> {
     let path = match (args.trigger, &args.recipient) {
         (Some(id), _) => format!("/v1/triggers/{id}/runs"),
-        (None, Some(recipient)) if !args.failed => format!("/v1/recipients/{recipient}/runs"),
+        (None, Some(recipient)) if !args.failed => format!("/v1/recipients/{}/runs", path_segment(recipient)),
         (None, _) => FAILED_RUNS_PATH.to_owned(),
     };
     let to_row = |run: &Value| {

@@ -1,7 +1,13 @@
 //! `workflows trigger`, `cancel` and `triggers`, and the flags that `topics send` shares with them.
 
+use std::path::{Path, PathBuf};
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use belfry_client::WorkflowCancellation;
+use belfry_core::message::mail::MAX_ATTACHMENT_BYTES;
+use belfry_core::text::file;
 use belfry_domain::plural;
+use belfry_templates::media_type_from_name;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
 use serde_json::json;
@@ -53,6 +59,9 @@ pub struct TriggerArgs {
     /// Your name for cancelling the runs later
     #[arg(long, value_name = "KEY")]
     cancel_key: Option<String>,
+    /// Attach this file to the emails; repeat for several
+    #[arg(long, value_name = "FILE")]
+    attach: Vec<PathBuf>,
     #[command(flatten)]
     pub shared: SharedTriggerArgs,
 }
@@ -101,7 +110,8 @@ fn flag_for_pointer(pointer: &str) -> Option<String> {
     let (field, rest) = pointer.strip_prefix('/').map(|path| path.split_once('/').unwrap_or((path, "")))?;
     match field {
         "data" | "content" => Some(format!("--{field} {rest}").trim_end().to_owned()),
-        "actor" | "exclude" | "brand" | "class" | "template" => Some(format!("--{field}")),
+        "actor" | "exclude" | "brand" | "class" | "category" | "template" => Some(format!("--{field}")),
+        "attachments" => Some("--attach".into()),
         "channels" => Some("--channel".into()),
         "cancel_key" => Some("the cancel key".into()),
         _ => None,
@@ -166,7 +176,19 @@ pub async fn trigger(context: &CommandContext, client: &Client, args: &TriggerAr
     if let Some(cancel_key) = &args.cancel_key {
         fields["cancel_key"] = json!(cancel_key);
     }
+    if !args.attach.is_empty() {
+        fields["attachments"] = args.attach.iter().map(|path| read_attachment(path)).collect::<Result<_, _>>()?;
+    }
     args.shared.submit(context, client, &format!("{}/trigger", workflow_path(&args.name)?), fields).await
+}
+
+fn read_attachment(path: &Path) -> Result<serde_json::Value, CommandError> {
+    let content = file::read_bytes(path, MAX_ATTACHMENT_BYTES as u64).map_err(|error| {
+        CommandError::new(Exit::Usage, format!("--attach: cannot read {}: {error}", path.display()))
+    })?;
+    let filename = path.file_name().unwrap_or_default().to_string_lossy();
+    let content_type = media_type_from_name(&filename).unwrap_or("application/octet-stream");
+    Ok(json!({"filename": filename, "content_type": content_type, "base64": BASE64_STANDARD.encode(content)}))
 }
 
 pub async fn cancel(context: &CommandContext, client: &Client, args: &CancelArgs) -> anyhow::Result<Exit> {

@@ -62,7 +62,7 @@ fn default_preferences_support_every_channel() {
     let text = format!("[classes.digest]\ndefaults = {{ {}all = true }}\n", all_channels("false"));
     let config = ConfigDir::new().load(&text).unwrap();
     let defaults = &config.policy_parts().rules["digest"].defaults;
-    assert!(ChannelKind::ALL.iter().all(|channel| !defaults.is_enabled(*channel)) && defaults.all == Some(true));
+    assert!(ChannelKind::ALL.iter().all(|channel| defaults.get(*channel) == Some(false)) && defaults.all == Some(true));
     assert_eq!(config.policy_parts().rules["marketing"].defaults, ChannelToggles::default());
 }
 

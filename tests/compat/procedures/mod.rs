@@ -5,6 +5,7 @@ mod lost_key;
 mod restore;
 mod rotation;
 mod upgrade;
+mod workspaces;
 
 use std::fs;
 

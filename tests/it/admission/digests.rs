@@ -281,3 +281,21 @@ fn a_digest_that_needs_several_passes_to_split_still_completes() {
         );
     }
 }
+
+#[test]
+fn a_digest_has_one_category_and_obeys_its_opt_outs() {
+    let app = LiveServer::start_with(runtime(), None, &digest_config("1h"), |dir| write_template(dir, TEMPLATE_TEXT));
+    let pause = app.post("/v1/pauses", "pause", &json!({"what": "class", "name": "activity"}));
+    let mut ids = Vec::new();
+    for (index, category) in ["mentions", "comments"].repeat(3).into_iter().enumerate() {
+        app.put(&format!("/v1/categories/{category}"), &json!({"class": "activity"}));
+        let mut item = digest_item(category);
+        item["category"] = json!(category);
+        ids.push(app.send(&index.to_string(), &item));
+    }
+    let digests = [0, 1].map(|index| merged_digest_id(&app, &app.wait_until_terminal(&ids[index])));
+    app.put("/v1/categories/comments", &json!({"class": "activity", "defaults": {"email": false}}));
+    app.call("DELETE", &format!("/v1/pauses/{}", pause["id"].as_str().unwrap()), None, None);
+    assert_eq!(digests.map(|id| app.wait_until_terminal(&id)["state"].clone()), ["accepted", "suppressed"]);
+    assert_eq!(outbox_texts(&app, "ann@example.com"), ["- mentions on Budget\n".repeat(3) + "3 in all\n"]);
+}

@@ -92,3 +92,30 @@ fn a_class_with_an_escalation_lists_the_channels_of_its_steps() {
     assert_eq!(alert["channels_in_use"], json!(["sms", "inbox"]));
     assert_eq!((&alert["channels"]["sms"], &alert["channels"]["inbox"]), (&json!(true), &json!(true)));
 }
+
+#[test]
+fn while_rollback_is_kept_new_settings_are_refused_and_a_link_still_undoes_one_class() {
+    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
+    let app = LiveServer::start_with_store(Builder::new_multi_thread().enable_all().build().unwrap(), store, "");
+    for (method, path, body) in [
+        ("PUT", "categories/mentions", json!({"class": "marketing"})),
+        ("PUT", "brands/north", json!({"name": "North", "workspace": true})),
+        ("PUT", "preferences/ann", json!({"frequency": {"marketing": "daily"}})),
+        ("PATCH", "preferences/ann", json!({"quiet_hours": {"start": "22:00", "end": "07:00"}})),
+        ("POST", "preferences/ann/resubscribe", json!({"category": "marketing", "channel": "email"})),
+    ] {
+        assert_eq!(app.call(method, &format!("/v1/{path}"), None, Some(&body)).0, 409, "{path}");
+    }
+    app.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
+    let link = app.post("/v1/preferences/ann/link", "link", &json!({}));
+    let token = link["url"].as_str().unwrap().rsplit('/').next().unwrap();
+    for (page, form) in [("", "action=unsubscribe_all"), ("/preferences", "shown=marketing/email&on=marketing/email")] {
+        assert_eq!(app.post_callback(&format!("/u/{token}{page}"), ("accept", "text/html"), form.into()), 200);
+    }
+    assert!(!app.get("/v1/suppressions").to_string().contains("except"));
+    assert_eq!(app.get("/v1/preferences/ann")["consents"], json!([]));
+    for (class, state) in [("marketing", "accepted"), ("transactional", "suppressed")] {
+        let id = app.send(class, &email_request(class, &json!({"recipient": "ann"})));
+        assert_eq!(app.wait_until_terminal(&id)["state"], state);
+    }
+}

@@ -1,5 +1,7 @@
 //! Tests the `preferences` command against a running server.
 
+use crate::server::{KEY, LiveServer};
+
 use serde_json::{Value, json};
 
 use super::run;
@@ -59,7 +61,7 @@ fn preferences_are_set_shown_linked_and_deleted() {
     assert_eq!(run_preferences(&["show", "ann"]).stdout, initial_output.stdout);
     for (args, message) in [
         (&["show", ".."][..], "the recipient id must not consist only of dots"),
-        (&["show", "a/b"], "the recipient id must have 1 to 255"),
+        (&["show", "a b"], "the recipient id must have 1 to 255"),
         (&["set", "ann", "code", "email", "off"], "code email: "),
         (&["set", "ann", "adverts", "email", "off"], "adverts email: "),
         (&["set", "ann", "marketing", "fax", "off"], "marketing fax: "),
@@ -70,4 +72,41 @@ fn preferences_are_set_shown_linked_and_deleted() {
         let output = run_preferences(args);
         assert!(output.code == 2 && output.stderr.contains(message), "{args:?}: {output:?}");
     }
+}
+
+#[test]
+fn categories_and_workspaces_are_managed_from_the_command_line() {
+    let rows = "address,kind,category,brand\nann@example.com,unsubscribe,mentions,north\n";
+    let app = LiveServer::start(tokio::runtime::Runtime::new().unwrap(), "", &[("rows.csv", rows)]);
+    app.put("/v1/brands/north", &json!({"name": "North", "workspace": true}));
+    app.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
+    let url = app.url();
+    for (command, code, text) in [
+        ("categories set mentions --class marketing --default sms=off --frequencies instant,daily", 0, "sms=off"),
+        ("categories set mentions --class code", 2, "--class: must stay marketing"),
+        ("categories list", 0, "instant, daily"),
+        ("preferences set ann mentions email off", 0, "off*"),
+        ("preferences set ann mentions email default", 0, "mentions"),
+        ("preferences frequency ann mentions daily --brand north", 0, "mentions (daily)"),
+        ("preferences quiet-hours ann 22:00-07:00 --time-zone Asia/Tokyo", 0, "22:00-07:00 Asia/Tokyo"),
+        ("preferences show ann --brand south", 2, "--brand: is not a brand with"),
+        ("suppressions import rows.csv", 0, "1"),
+        ("suppressions export", 0, ",north\n"),
+        ("preferences show ann --brand north", 0, "Suppressed on email: mentions in north (unsubscribe"),
+        ("send --category mentions --brand north --recipient ann --subject a --text b", 0, "suppressed"),
+        ("find --category mentions --brand north", 0, "ntf_"),
+        ("categories delete mentions", 0, "Deleted"),
+        ("categories show mentions", 1, "404"),
+    ] {
+        let output = run(
+            app.dir.path(),
+            &Vec::from_iter(command.split(' ')),
+            &[("BELFRY_SERVER", &url), ("BELFRY_API_KEY", KEY)],
+        );
+        assert!(
+            output.code == code && format!("{}{}", output.stdout, output.stderr).contains(text),
+            "{command}: {output:?}"
+        );
+    }
+    assert_eq!(app.get("/v1/preferences/ann")["categories"], json!({"mentions": {}}));
 }

@@ -118,8 +118,8 @@ fn an_import_reports_errors_by_line_and_is_idempotent() {
     // The export lists every suppression, with masked addresses.
     let export = run_suppressions(dir, &["export"]);
     assert_eq!((export.code, export.stdout.lines().count()), (0, 65), "{export:?}");
-    assert!(export.stdout.starts_with("id,channel,address,kind,category,sender,since,until,origin,note\nsup_"));
-    assert!(export.stdout.contains(",email,o…@example.com,hard_bounce,,,20") && export.stdout.contains(",\"a, b\"\n"));
+    assert!(export.stdout.starts_with("id,channel,address,kind,category,sender,since,until,origin,note,brand\nsup_"));
+    assert!(export.stdout.contains(",email,o…@example.com,hard_bounce,,,20") && export.stdout.contains(",\"a, b\",\n"));
     assert!(
         export.stdout.contains(",sms,'+46…67,manual,")
             && !export.stdout.contains("one@")

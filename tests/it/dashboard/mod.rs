@@ -100,3 +100,8 @@ fn oidc_errors_name_the_invalid_keys_or_the_missing_feature() {
         assert!(problems[0].message.contains("--features oidc"));
     }
 }
+
+#[test]
+fn categories_workspaces_and_preferences_are_edited_and_audited() {
+    run_browser_script("workspaces", "sqlite");
+}

@@ -236,6 +236,7 @@ fn start_node(
         recipients: store.clone(),
         suppressions: store.clone(),
         preferences: store.clone(),
+        defaults: None,
         digests: store.clone(),
         pauses: Arc::new(PauseCache::new(store.clone())),
         endpoints: None,

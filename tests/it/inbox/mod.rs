@@ -1,7 +1,8 @@
 //! In-app inboxes, tested through the API of a full server and in a browser.
 
-mod operations;
+pub mod operations;
 mod push;
+mod workspaces;
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ fn postgres_store(redis: &RedisServer, postgres: &PostgresServer) -> String {
     format!("{}history.url = '{}'\nhistory.records = true\n", redis_store(&redis.url()), postgres.url())
 }
 
-fn on_every_store(config: &str, test: impl Fn(&LiveServer)) {
+pub fn on_every_store(config: &str, test: impl Fn(&LiveServer)) {
     let redis = RedisServer::start_default();
     let postgres = PostgresServer::start();
     let cluster = format!("{}store.redis.prefix = '{}'\n", redis_store(&shared_cluster()), unique_prefix());

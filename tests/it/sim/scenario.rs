@@ -246,6 +246,7 @@ impl SimRun {
             recipients: self.store.clone(),
             suppressions: self.store.clone(),
             preferences: self.store.clone(),
+            defaults: None,
             digests: faulty_store.clone(),
             pauses: Arc::new(PauseCache::new(faulty_store.clone())),
             renderer: Arc::new(SimRender { bug: self.plan.bug, render_count: std::sync::atomic::AtomicU64::new(0) }),

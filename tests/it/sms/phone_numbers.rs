@@ -28,6 +28,8 @@ fn suppress_unnormalised_number(server: &LiveServer, phone_number: &str) {
             address_mask: "+46…67".into(),
             kind: SuppressionKind::Manual,
             category: None,
+            brand: None,
+            except: Vec::new(),
             sender: None,
             since: UnixMs(0),
             until: None,

@@ -10,12 +10,12 @@ use belfry_core::brand;
 use belfry_core::brand::store::{MAX_BRANDS, PutBrandResult};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_domain::Key;
-use belfry_service::brands::{NewBrand, check_senders};
+use belfry_service::brands::NewBrand;
 use belfry_service::request::fields::{FieldProblem, Problems};
 
 use self::view::{BrandPage, BrandView};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{BodyProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
 use crate::paging::{NOT_FROM_RESPONSE, Page, Pager};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
@@ -29,8 +29,8 @@ pub(super) fn routes() -> Routes {
     routes![list, put, read, remove]
 }
 
-/// Permission to read brands: for keys that edit them, send with them, or investigate messages.
-struct CanReadBrands;
+/// Permission to read brands and categories: for keys that edit them, send with them, or investigate messages.
+pub(crate) struct CanReadBrands;
 
 impl Permission for CanReadBrands {
     const ANY_OF: &'static [KeyPermission] = &[KeyPermission::Read, KeyPermission::Send, KeyPermission::Templates];
@@ -69,7 +69,7 @@ fn invalid_id_problem(detail: impl Into<String>) -> Problem {
     responses(
         (status = 200, description = "The brand was replaced.", body = BrandView),
         (status = 201, description = "The brand was created.", body = BrandView),
-        BodyProblems
+        ConflictProblems
     ),
     security(("key" = []))
 )]
@@ -80,23 +80,31 @@ async fn put(
     BrandPath(id): BrandPath,
     request: Request,
 ) -> Result<(StatusCode, Json<BrandView>), Problem> {
-    let (owner, policy) = (auth.caller.owner(), (api.deps.policy)());
-    let parse = |request: NewBrand, problems: &mut Problems| {
-        let brand = request.into_brand(&id);
-        check_senders(&brand, &owner.tenant, &policy.senders, problems);
-        Some(brand)
-    };
-    let brand = api.parse_fields(request, parse).await?;
+    let owner = auth.caller.owner();
+    let brands = api.deps.intake.brands();
+    let catalog = api.call_store("category", api.deps.intake.catalog(&owner)).await?;
+    let parse =
+        |request: NewBrand, problems: &mut Problems| Some(request.validate(&id, &owner.tenant, &catalog, problems));
+    let change = api.parse_fields(request, parse).await?;
+    if change.presumes_workspace() && api.call_store("brand", brands.workspace(&owner, Some(&id))).await?.is_none() {
+        return Err(Problem::invalid(vec![FieldProblem::new("/defaults", "apply only with `workspace: true`")]));
+    }
+    let requested = change.apply_to(None);
+    if requested.workspace || !requested.defaults.is_empty() {
+        api.require_people_format("workspace").await?;
+    }
     let store_brand = async {
-        match api.call_store("brand", api.deps.intake.brands().put(&owner, &brand)).await? {
-            PutBrandResult::Created => Ok(StatusCode::CREATED),
-            PutBrandResult::Replaced => Ok(StatusCode::OK),
+        let (result, brand) =
+            api.call_store("brand", brands.put_with(&owner, &id, |stored| change.apply_to(stored))).await?;
+        match result {
+            PutBrandResult::Created => Ok((StatusCode::CREATED, brand)),
+            PutBrandResult::Replaced => Ok((StatusCode::OK, brand)),
             PutBrandResult::TooMany => {
                 Err(invalid_id_problem(format!("cannot be created: the limit of {MAX_BRANDS} brands is reached")))
             }
         }
     };
-    let status = audit.run(&api, &auth.key, "", store_brand, |status| *status).await?;
+    let (status, brand) = audit.run(&api, &auth.key, "", store_brand, |(status, _)| *status).await?;
     Ok((status, Json(brand.into())))
 }
 

@@ -2,6 +2,7 @@
 
 use belfry_core::brand::Brand;
 use belfry_core::message::Mailbox;
+use belfry_service::preferences::request::DefaultSettings;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -36,6 +37,13 @@ pub struct BrandView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Object, nullable = false, required = false)]
     pub data: Option<Box<RawValue>>,
+    /// Absent for a brand that is not a workspace and has no defaults.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub workspace: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub defaults: Option<DefaultSettings>,
 }
 
 page!(
@@ -55,6 +63,8 @@ impl From<Brand> for BrandView {
             color: brand.color.map(|color| color.to_string()),
             footer: brand.footer,
             data: brand.data.and_then(|json| RawValue::from_string(json).ok()),
+            workspace: (brand.workspace || !brand.defaults.is_empty()).then_some(brand.workspace),
+            defaults: (!brand.defaults.is_empty()).then(|| (&brand.defaults).into()),
         }
     }
 }

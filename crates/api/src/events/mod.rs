@@ -48,7 +48,7 @@ fn source_names(api: &SharedApi, owner: &Owner) -> Vec<String> {
     (api.deps.policy)()
         .sources
         .iter()
-        .filter(|(_, source)| source.owner == *owner)
+        .filter(|(_, source)| source.owner == owner.in_generation(0))
         .map(|(name, _)| name.clone())
         .collect()
 }

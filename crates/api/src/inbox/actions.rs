@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use belfry_domain::inbox::MessageState;
 use belfry_domain::{Key, UnixMs};
-use belfry_inbox::{Filter, MAX_PAGE_SIZE, MarkAllRequest, Message};
+use belfry_inbox::{MAX_PAGE_SIZE, MarkAllRequest, Message};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
 use belfry_service::request::object::request;
@@ -13,7 +13,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::access::InboxAccess;
-use super::filters::MAX_NAME_CHARS;
+use super::filters::{self, MAX_LIST_CHARS, MAX_NAME_CHARS};
 use super::{Unread, parse_message_id, record_inboxes};
 use crate::openapi::InboxProblems;
 use crate::problem::Problem;
@@ -37,9 +37,10 @@ request! {
             .doc_pattern("^(read|archived)$"),
         /// The newest message to mark: usually the first one that the recipient was shown.
         up_to: Option<Key> = identifier(parse_message_id),
-        brand: Option<String> = text(MAX_NAME_CHARS),
-        class: Option<String> = text(MAX_NAME_CHARS),
-        category: Option<String> = text(MAX_NAME_CHARS),
+        /// Comma-separated, like `class` and `category`.
+        brand: Option<String> = text(MAX_LIST_CHARS),
+        class: Option<String> = text(MAX_LIST_CHARS),
+        category: Option<String> = text(MAX_LIST_CHARS),
     }
 
     struct InboxDeletion {
@@ -63,7 +64,7 @@ request! {
 
 #[derive(Serialize, ToSchema)]
 pub struct InboxMarkedAll {
-    /// Number of unread messages in the whole inbox.
+    /// Number of unread messages in all of the inbox that the caller can reach.
     pub unread: u32,
     /// `false` if messages remain, which Belfry marks in the background.
     pub done: bool,
@@ -97,14 +98,20 @@ async fn mark_all(
     access: InboxAccess<CanSend>,
     request: Request,
 ) -> Result<Json<InboxMarkedAll>, Problem> {
-    let request = api
+    let mut request = api
         .parse_fields(request, |InboxMarkAll { state, up_to, brand, class, category }, _| {
-            Some(MarkAllRequest { filter: Filter { brand, class, category }, state: state?, up_to })
+            Some(MarkAllRequest {
+                filter: filters::from_lists([brand, class, category]),
+                state: state?,
+                up_to,
+                scope: access.scope.clone(),
+            })
         })
         .await?;
+    request.filter = access.restrict(request.filter)?;
     let update = record_inboxes(&api).await?.mark_all(&access.recipient_ref, request, &api.services.inbox);
     let result = api.call_store("inbox", update).await?.ok_or_else(|| invalid("/up_to", NOT_IN_INBOX))?;
-    Ok(Json(InboxMarkedAll { unread: result.unread, done: result.is_finished }))
+    Ok(Json(InboxMarkedAll { unread: access.unread(&api, result.unread).await?, done: result.is_finished }))
 }
 
 /// Delete messages
@@ -126,8 +133,9 @@ async fn delete(
     request: Request,
 ) -> Result<Json<Unread>, Problem> {
     let ids = api.parse_fields(request, |InboxDeletion { ids }, _| Some(ids)).await?;
+    let ids = access.reachable(&api, ids).await?;
     let update = record_inboxes(&api).await?.delete(&access.recipient_ref, &ids, &api.services.inbox);
-    Ok(Json(api.call_store("inbox", update).await?.into()))
+    Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }
 
 /// Snooze messages
@@ -150,13 +158,14 @@ async fn snooze(
     request: Request,
 ) -> Result<Json<Unread>, Problem> {
     let (ids, until) = api.parse_fields(request, |InboxSnooze { ids, until }, _| Some((ids, until?))).await?;
+    let ids = access.reachable(&api, ids).await?;
     let inboxes = record_inboxes(&api).await?;
     let messages = api.call_store("inbox", inboxes.find(&access.recipient_ref, &ids)).await?;
     if let Some(expiry) = messages.iter().map(|message| message.expires_at).min().filter(|expiry| *expiry <= until) {
         return Err(invalid("/until", &format!("must be before {}, when a message expires", rfc3339(expiry))));
     }
     let update = inboxes.snooze(&access.recipient_ref, &ids, until, &api.services.inbox);
-    Ok(Json(api.call_store("inbox", update).await?.into()))
+    Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }
 
 /// Complete an action
@@ -185,9 +194,10 @@ async fn complete(
         .await?;
     let inboxes = record_inboxes(&api).await?;
     let message = api.call_store("inbox", inboxes.find(&access.recipient_ref, &[id])).await?.pop();
+    let message = message.filter(|message| access.scope.matches(&message.group));
     if !has_action(&message.ok_or_else(|| invalid("/id", NOT_IN_INBOX))?, &action) {
         return Err(invalid("/action", "is not the id of one of the message's actions"));
     }
     let update = inboxes.set_completed(&access.recipient_ref, id, &action, is_completed, &api.services.inbox);
-    Ok(Json(api.call_store("inbox", update).await?.into()))
+    Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }

@@ -16,10 +16,17 @@ use crate::request::query::QueryParams;
 use crate::state::SharedApi;
 
 pub(super) const MAX_NAME_CHARS: usize = 255;
+pub(super) const MAX_LIST_CHARS: usize = 2_000;
 
 pub(super) fn read(params: &mut QueryParams) -> Filter {
-    let [brand, class, category] = ["brand", "class", "category"].map(|name| params.bounded_text(name, MAX_NAME_CHARS));
-    Filter { brand, class, category }
+    from_lists(["brand", "class", "category"].map(|name| params.bounded_text(name, MAX_LIST_CHARS)))
+}
+
+/// Builds a filter from comma-separated brands, classes and categories.
+pub(super) fn from_lists(lists: [Option<String>; 3]) -> Filter {
+    let [brands, classes, categories] =
+        lists.map(|list| list.iter().flat_map(|list| list.split(',')).map(|name| name.trim().to_owned()).collect());
+    Filter { brands, classes, categories }
 }
 
 #[derive(Serialize, ToSchema)]
@@ -62,9 +69,9 @@ impl From<(Group, [u32; 4])> for InboxGroup {
     operation_id = "count_inbox",
     params(
         ("recipient" = String, Path, description = "Your ID for the recipient."),
-        ("brand" = Option<String>, Query, description = "A brand's id, or `default` for messages without a brand."),
-        ("class" = Option<String>, Query),
-        ("category" = Option<String>, Query)
+        ("brand" = Option<String>, Query, description = "Comma-separated ids; `default` for messages without one."),
+        ("class" = Option<String>, Query, description = "Comma-separated names."),
+        ("category" = Option<String>, Query, description = "Comma-separated names.")
     ),
     responses((status = 200, description = "The numbers of matching messages.", body = InboxCounts), InboxProblems),
     security(("key" = []))
@@ -75,7 +82,7 @@ pub(super) async fn counts(
     uri: Uri,
 ) -> Result<Json<InboxCounts>, Problem> {
     let mut params = QueryParams::from_uri(&uri, GROUP_FILTERS);
-    let filter = read(&mut params);
+    let filter = access.restrict(read(&mut params))?;
     params.finish()?;
     let counts = api.call_store("inbox", record_inboxes(&api).await?.counts(&access.recipient_ref, &filter)).await?;
     Ok(Json(InboxCounts { unread: counts.unread(), groups: counts.0.into_iter().map(Into::into).collect() }))

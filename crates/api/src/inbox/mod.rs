@@ -17,7 +17,7 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_domain::Key;
 use belfry_domain::inbox::MessageState;
 use belfry_inbox::{Filter, Folder, MAX_PAGE_SIZE, Message, PageQuery, RecordInboxes};
-use belfry_service::recipients::tokens::DEFAULT_TOKEN_LIFETIME;
+use belfry_service::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenGrant, TokenScope};
 use belfry_service::request::instant::rfc3339;
 use belfry_service::request::object::request;
 use serde::Serialize;
@@ -29,7 +29,7 @@ use crate::notifications::Id;
 use crate::openapi::{InboxProblems, closed_sets};
 use crate::paging::{NOT_FROM_PAGE, NextPage};
 use crate::problem::{Code, Problem};
-use crate::recipients::token::token_lifetime;
+use crate::recipients::token::{issue_token, token_lifetime};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::query::{self, QueryParams};
 use crate::routes::{Routes, routes};
@@ -47,6 +47,7 @@ pub(super) const ACTION_ROUTES: [&str; 4] = [
 ];
 pub(super) const FILTERS: &[&str] = &["state", "limit", "cursor", "snoozed", "brand", "class", "category"];
 pub(super) const GROUP_FILTERS: &[&str] = &["brand", "class", "category"];
+pub(super) const STREAM_FILTERS: &[&str] = &["brand"];
 const INVALID_STATE_MESSAGE: &str = "must be unread, read or archived";
 
 pub(super) fn routes() -> Routes {
@@ -78,7 +79,7 @@ pub struct InboxMessage {
     pub id: String,
     pub notification: String,
     pub class: String,
-    /// The same as `class`.
+    /// The message's category, or else its class.
     #[schema(required = false)]
     pub category: String,
     /// `default` for a message without a brand. Absent if the brand is unknown, as for messages from version 0.2.
@@ -155,6 +156,8 @@ request! {
     struct NewInboxToken {
         /// The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
         lasts: Option<Duration> = token_lifetime(),
+        /// Limits the token to this brand's data, and to inbox messages without a brand.
+        brand: Option<String> = brand_id(),
     }
 }
 
@@ -167,6 +170,9 @@ pub struct InboxToken {
     pub recipient: String,
     /// Send it as `Authorization: Bearer`, never in a URL.
     pub token: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub brand: Option<String>,
     #[schema(format = DateTime)]
     pub expires_at: String,
 }
@@ -185,9 +191,9 @@ pub struct InboxToken {
         ("limit" = Option<u16>, Query, minimum = 1, maximum = 200, description = "Page size. Defaults to 50."),
         ("cursor" = Option<String>, Query),
         ("snoozed" = Option<bool>, Query, description = "Lists the snoozed messages instead. Not with `state`."),
-        ("brand" = Option<String>, Query, description = "A brand's id, or `default` for messages without a brand."),
-        ("class" = Option<String>, Query),
-        ("category" = Option<String>, Query)
+        ("brand" = Option<String>, Query, description = "Comma-separated ids; `default` for messages without one."),
+        ("class" = Option<String>, Query, description = "Comma-separated names."),
+        ("category" = Option<String>, Query, description = "Comma-separated names.")
     ),
     responses((status = 200, description = "A page of inbox messages.", body = InboxPage), InboxProblems),
     security(("key" = []))
@@ -207,7 +213,7 @@ async fn list(
     if is_snoozed && state.is_some() {
         params.add_problem("state", "cannot be combined with snoozed=true");
     }
-    let filter = filters::read(&mut params);
+    let filter = access.restrict(filters::read(&mut params))?;
     params.finish()?;
     if filter != Filter::default() {
         record_inboxes(&api).await?;
@@ -247,8 +253,9 @@ async fn mark_messages(
     request: Request,
 ) -> Result<Json<Unread>, Problem> {
     let (ids, state) = api.parse_fields(request, |InboxMark { ids, state }, _| Some((ids, state?))).await?;
+    let ids = access.reachable(&api, ids).await?;
     let update = api.deps.inboxes.set_state(&access.recipient_ref, &ids, state, &api.services.inbox);
-    Ok(Json(api.call_store("inbox", update).await?.into()))
+    Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }
 
 /// Empty an inbox
@@ -292,10 +299,15 @@ async fn token(
     Id(recipient): Id<String>,
     request: Request,
 ) -> Result<Json<InboxToken>, Problem> {
-    let lifetime =
-        api.parse_fields(request, |NewInboxToken { lasts }, _| lasts.or(Some(DEFAULT_TOKEN_LIFETIME))).await?;
-    let expires_at = api.deps.clock.now().plus(lifetime);
+    let NewInboxToken { lasts, brand } = api.parse_fields(request, |fields, _| Some(fields)).await?;
+    let expires_at = api.deps.clock.now().plus(lasts.unwrap_or(DEFAULT_TOKEN_LIFETIME));
     let recipient_ref = RecipientRef { owner: auth.caller.owner(), recipient };
-    let token = api.services.recipient_tokens.issue_for_inbox(&recipient_ref, expires_at);
-    Ok(Json(InboxToken { recipient: recipient_ref.recipient, token, expires_at: rfc3339(expires_at) }))
+    let token = if brand.is_some() {
+        let scopes = [TokenScope::Inbox].into();
+        let grant = TokenGrant { owner: recipient_ref.owner, scopes, brand: brand.clone(), expires_at };
+        issue_token(&api, &recipient_ref.recipient, &grant).await?
+    } else {
+        api.services.recipient_tokens.issue_for_inbox(&recipient_ref, expires_at)
+    };
+    Ok(Json(InboxToken { recipient: recipient_ref.recipient, token, brand, expires_at: rfc3339(expires_at) }))
 }

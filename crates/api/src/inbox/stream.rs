@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::State;
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, Uri};
 use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use belfry_inbox::{Event as InboxEvent, StreamPosition, Watch};
@@ -14,10 +14,11 @@ use serde_json::json;
 
 use super::access::InboxAccess;
 use super::budget::StreamPermit;
-use super::{InboxMessage, Unread};
+use super::{InboxMessage, STREAM_FILTERS, Unread, filters, record_inboxes};
 use crate::openapi::InboxProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::CanReadOrSend;
+use crate::request::query::QueryParams;
 use crate::server::slots::CountedAsStream;
 use crate::state::SharedApi;
 
@@ -27,6 +28,8 @@ const KEEP_ALIVE_SECS: u64 = 25;
 struct InboxStream {
     api: SharedApi,
     access: InboxAccess<CanReadOrSend>,
+    /// Empty for all brands.
+    brands: Vec<String>,
     watch: Watch,
     /// What the client has seen. `None` if the client sent no event id; the stream then starts at the current version.
     position: Option<StreamPosition>,
@@ -41,8 +44,13 @@ impl InboxStream {
 
     /// Returns the events for all changes since `self.position`, and advances that position.
     async fn load_events(&mut self) -> Result<Vec<Event>, Problem> {
-        let read = self.api.deps.inboxes.changes(&self.access.recipient_ref, self.position);
-        let changes = self.api.call_store("inbox", read).await?;
+        let api = &self.api;
+        let recipient = &self.access.recipient_ref;
+        let changes = if self.brands.is_empty() {
+            api.call_store("inbox", api.deps.inboxes.changes(recipient, self.position)).await?
+        } else {
+            api.call_store("inbox", record_inboxes(api).await?.changes(recipient, self.position, &self.brands)).await?
+        };
         let new_event = |name, version: u64| Event::default().event(name).id(version.to_string());
         let mut events = Vec::from_iter(changes.is_reset.then(|| Event::default().event("reset").json_data(json!({}))));
         events.extend(changes.events.into_iter().map(|(version, event)| match event {
@@ -52,7 +60,9 @@ impl InboxStream {
             }
         }));
         let version = changes.position.version;
-        if !events.is_empty() || self.version() != version || self.unread_count != Some(changes.unread) {
+        // A new version alone would reveal that another brand's message has changed.
+        let has_advanced = self.brands.is_empty() && self.version() != version;
+        if !events.is_empty() || has_advanced || self.unread_count != Some(changes.unread) {
             events.push(new_event("unread", version).json_data(Unread::from(changes.unread)));
         }
         self.position = Some(changes.position);
@@ -61,6 +71,12 @@ impl InboxStream {
             .into_iter()
             .collect::<Result<_, _>>()
             .map_err(|_| Problem::new(Code::Internal, "An event could not be serialized."))
+    }
+
+    /// Returns `None` if the stream's test environment has been reset, so that the client reconnects to its new inbox.
+    async fn check_generation(&self) -> Option<()> {
+        let owner = &self.access.recipient_ref.owner;
+        (self.api.current_owner(owner.clone()).await.ok()? == *owner).then_some(())
     }
 
     /// Waits for the next events or keep-alive comment. Returns `None` when the stream ends or the store is unavailable;
@@ -75,9 +91,13 @@ impl InboxStream {
             tokio::select! {
                 biased;
                 () = api.deps.drain.begun() => break,
-                () = clock.sleep_until(wake_at) => return Some((vec![Event::default().comment("")], self)),
+                () = clock.sleep_until(wake_at) => {
+                    Box::pin(self.check_generation()).await?;
+                    return Some((vec![Event::default().comment("")], self));
+                }
                 () = self.watch.changed(self.version()) => {}
             }
+            Box::pin(self.check_generation()).await?;
             let events = Box::pin(self.load_events()).await.ok()?;
             if !events.is_empty() {
                 return Some((events, self));
@@ -100,6 +120,7 @@ impl InboxStream {
     operation_id = "follow_inbox",
     params(
         ("recipient" = String, Path, description = "Your ID for the recipient."),
+        ("brand" = Option<String>, Query, description = "Comma-separated ids; `default` for messages without one."),
         (
             "Last-Event-ID" = Option<String>,
             Header,
@@ -120,8 +141,12 @@ impl InboxStream {
 pub(super) async fn stream_events(
     State(api): State<SharedApi>,
     access: InboxAccess<CanReadOrSend>,
+    uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
+    let mut params = QueryParams::from_uri(&uri, STREAM_FILTERS);
+    let brands = access.restrict(filters::read(&mut params))?.brands;
+    params.finish()?;
     let invalid_id_problem =
         || Problem::new(Code::BadParameter, "Last-Event-ID must be the id of an event, or a list's last_event_id.");
     let version: Option<u64> = headers
@@ -135,7 +160,7 @@ pub(super) async fn stream_events(
         .map_err(|detail| Problem::new(Code::Busy, detail))?;
     let watch = api.deps.inboxes.watch(inbox);
     let position = version.map(Into::into);
-    let mut inbox_stream = InboxStream { api, access, watch, position, unread_count: None, _permit: permit };
+    let mut inbox_stream = InboxStream { api, access, brands, watch, position, unread_count: None, _permit: permit };
     let initial_events = inbox_stream.load_events().await?;
     let events = stream::iter([initial_events])
         .chain(stream::unfold(inbox_stream, InboxStream::next_events))

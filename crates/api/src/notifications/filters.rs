@@ -31,6 +31,10 @@ request! {
         /// filter, the workflow's unfinished runs are cancelled too.
         pub workflow: Option<String> = text(64),
         pub class: Option<String> = text(64),
+        /// A class's name matches its notifications without a category.
+        pub category: Option<String> = text(64),
+        /// A brand's id. `default` also matches notifications without a brand.
+        pub brand: Option<String> = text(64),
         /// A template's name.
         pub template: Option<String> = text(128),
         /// A template version, as it appears in responses.
@@ -102,6 +106,8 @@ impl Filter {
             reference: self.reference,
             state: self.state,
             class: self.class,
+            category: self.category,
+            brand: self.brand,
             channel: self.channel,
             group: self.group,
             workflow: self.workflow,
@@ -167,6 +173,8 @@ pub(super) fn parse_params(caller: &Caller, params: &mut QueryParams) -> SearchQ
         reference: params.bounded_text("reference", 255),
         state: params.parsed("state", &invalid_state_message(), |text| text.parse::<StateName>().ok()),
         class: params.bounded_text("class", 64),
+        category: params.bounded_text("category", 64),
+        brand: params.bounded_text("brand", 64),
         channel: params.parsed("channel", &invalid_channel_message(), |text| text.parse::<ChannelKind>().ok()),
         group: params.bounded_text("group", 255),
         workflow: params.bounded_text("workflow", 64),

@@ -29,6 +29,8 @@ pub const LIST_PARAMETERS: &[&str] = &[
     "reference",
     "state",
     "class",
+    "category",
+    "brand",
     "channel",
     "group",
     "workflow",
@@ -80,6 +82,8 @@ impl Search {
         ("reference" = Option<String>, Query, min_length = 1, max_length = 255),
         ("state" = Option<closed_sets::State>, Query, description = "Only return notifications in this state."),
         ("class" = Option<String>, Query, min_length = 1, max_length = 64),
+        ("category" = Option<String>, Query, min_length = 1, max_length = 64),
+        ("brand" = Option<String>, Query, min_length = 1, max_length = 64),
         (
             "channel" = Option<closed_sets::Channel>,
             Query,

@@ -67,6 +67,10 @@ pub struct NotificationView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub brand: Option<String>,
+    /// Absent if the notification has only a class.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub category: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub workflow: Option<SendingStep>,
@@ -374,6 +378,7 @@ impl NotificationView {
             scope: notification.scope.clone(),
             reference: notification.reference.clone(),
             brand: notification.brand.clone(),
+            category: notification.category.clone(),
             workflow: notification.workflow.as_deref().map(SendingStep::from),
             group: notification.group.clone(),
             collapse: notification.collapse.as_ref().map(|collapse| collapse.key.clone()),

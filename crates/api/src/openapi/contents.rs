@@ -103,6 +103,7 @@ const GROUPS: &[(&str, &[Section])] = &[
                     "list_subscribers",
                     "list_topics",
                     "get_topic",
+                    "put_topic",
                     "delete_topic",
                     "list_recipient_topics",
                     "mute_topic",
@@ -112,8 +113,14 @@ const GROUPS: &[(&str, &[Section])] = &[
             Section {
                 tag: "preferences",
                 title: "Preferences",
-                description: "Let each recipient choose which classes they receive on which channel",
+                description: "Let each recipient choose which categories they receive on which channel",
                 leading_operations: &["preferences", "update_preferences", "put_preferences", "preferences_link"],
+            },
+            Section {
+                tag: "categories",
+                title: "Categories",
+                description: "Define what recipients can opt out of",
+                leading_operations: &["put_category", "category"],
             },
             Section {
                 tag: "inbox",

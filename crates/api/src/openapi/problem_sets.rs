@@ -74,7 +74,7 @@ problem_set!(
 );
 problem_set!(
     /// Problems of adding a suppression.
-    SuppressionProblems = COMMON_CODES, BODY_CODES, [Code::TooManySuppressions]
+    SuppressionProblems = COMMON_CODES, BODY_CODES, [Code::TooManySuppressions, Code::InvalidState]
 );
 problem_set!(
     /// Problems of creating a broadcast.
@@ -114,7 +114,7 @@ problem_set!(
 );
 problem_set!(
     /// Problems of storing a workflow.
-    WorkflowProblems = COMMON_CODES, BODY_CODES, [Code::TooManyWorkflows]
+    WorkflowProblems = COMMON_CODES, BODY_CODES, [Code::TooManyWorkflows, Code::InvalidState]
 );
 problem_set!(
     /// Problems of deleting a workflow.
@@ -209,9 +209,14 @@ problem_set!(
 );
 problem_set!(
     /// Problems of triggering a workflow.
-    TriggerProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::NotFound, Code::KeyReused]
+    TriggerProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::NotFound, Code::KeyReused, Code::InvalidState]
 );
 problem_set!(
     /// Problems of notifying a topic.
-    TopicNotificationProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::KeyReused]
+    TopicNotificationProblems = COMMON_CODES, BODY_CODES, IDEMPOTENCY_CODES, [Code::KeyReused, Code::InvalidState]
 );
+problem_set!(
+    /// For a request with a body that the state of the installation can rule out.
+    ConflictProblems = COMMON_CODES, BODY_CODES, [Code::InvalidState]
+);
+problem_set!(ResetProblems = COMMON_CODES, [Code::InvalidState, Code::UnsupportedEncoding]);

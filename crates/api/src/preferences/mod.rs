@@ -1,36 +1,33 @@
 //! Endpoints for recipients' notification preferences, and the hosted unsubscribe and preferences pages.
 
+pub mod access;
 pub mod pages;
-
-use std::collections::BTreeMap;
+pub mod view;
 
 use axum::Json;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
-use belfry_core::crypto::links::{LinkPayload, LinkPolicy};
-use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::preferences::{PreferenceRecord, SET_WITH_RECIPIENT_TOKEN};
-use belfry_domain::ChannelKind;
-use belfry_domain::preferences::Preferences;
+use axum::http::{HeaderMap, StatusCode, Uri};
+use belfry_core::crypto::links::LinkPayload;
 use belfry_service::brands::UNKNOWN_BRAND;
-use belfry_service::preferences::request::{NewPreferencesLink, PreferencesRequest, Switches};
-use belfry_service::preferences::{DEFAULT_LINK_TTL, EffectivePreference};
+use belfry_service::preferences::request::{NewConsent, NewPreferencesLink, PreferencesRequest};
+use belfry_service::preferences::{ChangeOutcome, DEFAULT_LINK_TTL};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
-use belfry_service::request::object::RequestObject as _;
-use belfry_service::request::schema::{Components, Object, named_schema, without};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use self::pages::translations::negotiated_title;
-use crate::openapi::{BodyProblems, PathIdProblems, closed_sets};
+use self::access::{PreferenceAccess, SaveMode, brand_parameter};
+use self::view::PreferencesView;
+use crate::openapi::{BodyProblems, ConflictProblems, PathIdProblems};
 use crate::problem::Problem;
 use crate::recipients::RecipientPath;
-use crate::request::auth::{Authorized, CanReadOrSend, CanSend, Permission};
+use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
 use crate::routes::{Routes, routes};
-use crate::state::{Api, SharedApi};
+use crate::state::SharedApi;
+
+pub(crate) const PARAMETERS: &[&str] = &["brand"];
 
 pub(super) fn routes() -> Routes {
     routes![
@@ -38,6 +35,7 @@ pub(super) fn routes() -> Routes {
         update,
         get_preferences,
         remove,
+        resubscribe,
         link,
         pages::open_link,
         pages::submit_link,
@@ -46,131 +44,28 @@ pub(super) fn routes() -> Routes {
     ]
 }
 
-/// A recipient's stored preferences and their effective result.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = StoredPreferences)]
-pub struct PreferencesView {
-    pub recipient: String,
-    pub every: Switches,
-    pub categories: BTreeMap<String, Switches>,
-    /// When the preferences last changed. Absent if the recipient has none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(format = DateTime, nullable = false)]
-    pub changed_at: Option<String>,
-    /// The public name of the API key that made the change, `page` if the recipient made it on the preferences page, or
-    /// `recipient` if they made it with their token. Not shown to the holder of a token.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    pub changed_by: Option<String>,
-    /// The result for every configured class, from the preferences and the class's defaults. A suppressed address
-    /// receives nothing regardless: a recipient who unsubscribed through a link resubscribes through that link, or when
-    /// that suppression is lifted.
-    pub effective: Vec<EffectiveView>,
-}
-
-/// The combined result of a recipient's preferences and a class's defaults.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = EffectivePreference)]
-pub struct EffectiveView {
-    pub category: String,
-    /// The class's entry in `titles` for the request's `Accept-Language`, or else its name with spaces for `_` and `-`.
-    pub title: String,
-    /// Whether the class cannot be turned off.
-    pub required: bool,
-    /// For each of the class's channels and of `channels_in_use`, whether the recipient's preferences allow its
-    /// messages.
-    #[schema(inline, value_type = ChannelSwitches)]
-    pub channels: Switches,
-    /// The channels to offer on a settings page: those that the class, its escalation or a workflow uses and that have a
-    /// provider.
-    #[schema(value_type = Vec<closed_sets::Channel>)]
-    pub channels_in_use: Vec<ChannelKind>,
-}
-
-named_schema!(ChannelSwitches = channel_switches_schema);
-
-/// Returns the schema of [`Switches`] that set only individual channels.
-fn channel_switches_schema(components: &mut Components) -> Object {
-    let description = "On/off settings for individual channels.";
-    let mut switches = without(Switches::object_schema(components), &["all", "push"], description);
-    switches.additional_properties = None;
-    switches
-}
-
-impl EffectiveView {
-    fn new(effective: EffectivePreference, links: &LinkPolicy, accept_language: &str) -> Self {
-        let no_titles = BTreeMap::new();
-        let titles = links.pages.get(&effective.category).map_or(&no_titles, |page| &page.titles);
-        Self {
-            title: negotiated_title(titles, &effective.category, accept_language),
-            category: effective.category,
-            required: effective.required,
-            channels: Switches::new(None, &effective.channels),
-            channels_in_use: effective.channels_in_use.into_iter().collect(),
-        }
-    }
-}
-
-impl PreferencesView {
-    async fn load(
-        api: &Api,
-        owner: &Owner,
-        recipient: String,
-        stored: Option<PreferenceRecord>,
-        accept_language: &str,
-    ) -> Result<Self, Problem> {
-        let (changed_at, changed_by) =
-            stored.as_ref().map(|stored| (rfc3339(stored.changed_at), stored.set_by.clone())).unzip();
-        let preferences = stored.map(|stored| stored.preferences).unwrap_or_default();
-        let effective = api.deps.preferences.effective_preferences(owner, &preferences, None);
-        let effective = api.call_store("preferences", effective).await?;
-        let policy = (api.deps.policy)();
-        let to_view = |effective| EffectiveView::new(effective, &policy.links, accept_language);
-        Ok(Self {
-            recipient,
-            every: Switches::new(preferences.every.all, &preferences.every.channels),
-            categories: preferences
-                .categories
-                .iter()
-                .map(|(name, switches)| (name.clone(), Switches::new(switches.all, &switches.channels)))
-                .collect(),
-            changed_at,
-            changed_by,
-            effective: effective.into_iter().map(to_view).collect(),
-        })
-    }
-
-    /// Builds the view in the caller's language. Omits `changed_by` for a recipient's token, because it can reveal an
-    /// API key's id.
-    async fn for_caller<P: Permission>(
-        api: &Api,
-        (auth, headers): (&KeyOrToken<P, OwnPreferences>, &HeaderMap),
-        recipient: String,
-        stored: Option<PreferenceRecord>,
-    ) -> Result<Self, Problem> {
-        let accept_language = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
-        let mut view = Self::load(api, &auth.owner, recipient, stored, accept_language.unwrap_or_default()).await?;
-        view.changed_by = view.changed_by.filter(|_| auth.key_id.is_some());
-        Ok(view)
-    }
-}
-
 /// Set a recipient's preferences
 ///
 /// Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if they are
 /// accepted from now on, or when they are next due if they were accepted earlier. The recipient does not have to be
 /// stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
+///
+/// An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also keeps the settings
+/// of the stored categories that it omits.
 #[utoipa::path(
     put,
     path = "/v1/preferences/{id}",
     tag = "preferences",
     operation_id = "put_preferences",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient.")),
+    params(
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
+    ),
     request_body = PreferencesRequest,
     responses(
         (status = 200, description = "The preferences were replaced.", body = PreferencesView),
         (status = 201, description = "The preferences were created.", body = PreferencesView),
-        BodyProblems
+        ConflictProblems
     ),
     security(("key" = []))
 )]
@@ -180,8 +75,11 @@ pub async fn put(
     RecipientPath(id): RecipientPath,
     request: Request,
 ) -> Result<(StatusCode, Json<PreferencesView>), Problem> {
-    let (is_new, view) = save(&api, &auth, id, request, |_, requested| requested.clone()).await?;
-    Ok((if is_new { StatusCode::CREATED } else { StatusCode::OK }, Json(view)))
+    let access = PreferenceAccess::from_request(auth, id, request.uri(), request.headers())?;
+    let body = api.json_body(request, MAX_BODY_BYTES).await?;
+    let outcome = access.save(&api, &parse_json(&body.bytes)?, &[], SaveMode::Replace).await?;
+    let status = if outcome == ChangeOutcome::Created { StatusCode::CREATED } else { StatusCode::OK };
+    Ok((status, Json(access.view(&api).await?)))
 }
 
 /// Change some of a recipient's preferences
@@ -193,9 +91,12 @@ pub async fn put(
     path = "/v1/preferences/{id}",
     tag = "preferences",
     operation_id = "update_preferences",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient.")),
+    params(
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
+    ),
     request_body = PreferencesRequest,
-    responses((status = 200, description = "The preferences after the change.", body = PreferencesView), BodyProblems),
+    responses((status = 200, description = "The new preferences.", body = PreferencesView), ConflictProblems),
     security(("key" = []))
 )]
 async fn update(
@@ -204,28 +105,40 @@ async fn update(
     RecipientPath(id): RecipientPath,
     request: Request,
 ) -> Result<Json<PreferencesView>, Problem> {
-    let (_, view) = save(&api, &auth, id, request, Preferences::merged).await?;
-    Ok(Json(view))
+    let access = PreferenceAccess::from_request(auth, id, request.uri(), request.headers())?;
+    let body = api.json_body(request, MAX_BODY_BYTES).await?;
+    access.save(&api, &parse_json(&body.bytes)?, &[], SaveMode::Merge).await?;
+    access.view(&api).await.map(Json)
 }
 
-/// Merges the current and the requested preferences with `combine` and stores the result. Returns `(is_new, view)`,
-/// where `is_new` means that the recipient had no stored preferences before.
-async fn save(
-    api: &Api,
-    auth: &KeyOrToken<CanSend, OwnPreferences>,
-    recipient_id: String,
+/// Undo an unsubscribe
+///
+/// Lifts the unsubscribe of the recipient's stored address for this category alone, turns its switch on, and records
+/// the consent. Bounces, complaints and STOP remain. Safe to repeat. Also accepts the recipient's token with
+/// `preferences`; one with a brand gets 403 for an unsubscribe from all workspaces.
+#[utoipa::path(
+    post,
+    path = "/v1/preferences/{id}/resubscribe",
+    tag = "preferences",
+    operation_id = "resubscribe",
+    params(
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
+    ),
+    request_body = NewConsent,
+    responses((status = 200, description = "The new preferences.", body = PreferencesView), ConflictProblems),
+    security(("key" = []))
+)]
+async fn resubscribe(
+    State(api): State<SharedApi>,
+    auth: KeyOrToken<CanSend, OwnPreferences>,
+    RecipientPath(id): RecipientPath,
     request: Request,
-    combine: fn(Preferences, &Preferences) -> Preferences,
-) -> Result<(bool, PreferencesView), Problem> {
-    let headers = request.headers().clone();
+) -> Result<Json<PreferencesView>, Problem> {
+    let access = PreferenceAccess::from_request(auth, id, request.uri(), request.headers())?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let service = &api.deps.preferences;
-    let requested = service.parse(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
-    let changed_by = auth.key_id.as_deref().unwrap_or(SET_WITH_RECIPIENT_TOKEN);
-    let change_future =
-        service.change((&auth.owner, &recipient_id), changed_by, |current| combine(current, &requested));
-    let saved = api.call_store("preferences", change_future).await?;
-    Ok((saved.is_new, PreferencesView::for_caller(api, (auth, &headers), recipient_id, Some(saved.value)).await?))
+    access.resubscribe(&api, &parse_json(&body.bytes)?, &[]).await?;
+    access.view(&api).await.map(Json)
 }
 
 /// Get a recipient's preferences
@@ -237,7 +150,10 @@ async fn save(
     path = "/v1/preferences/{id}",
     tag = "preferences",
     operation_id = "preferences",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
+    ),
     responses((status = 200, description = "The recipient's preferences.", body = PreferencesView), PathIdProblems),
     security(("key" = []))
 )]
@@ -245,24 +161,10 @@ async fn get_preferences(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanReadOrSend, OwnPreferences>,
     RecipientPath(id): RecipientPath,
+    uri: Uri,
     headers: HeaderMap,
 ) -> Result<Json<PreferencesView>, Problem> {
-    let stored = api.call_store("preferences", api.deps.preferences.get(&auth.owner, &id)).await?;
-    Ok(Json(PreferencesView::for_caller(&api, (&auth, &headers), id, stored).await?))
-}
-
-/// Returns a recipient's preferences for the dashboard, with titles in the default language.
-///
-/// # Errors
-/// 503 if the store is unavailable.
-pub async fn read(
-    State(api): State<SharedApi>,
-    auth: Authorized<CanReadOrSend>,
-    RecipientPath(id): RecipientPath,
-) -> Result<Json<PreferencesView>, Problem> {
-    let owner = auth.caller.owner();
-    let stored = api.call_store("preferences", api.deps.preferences.get(&owner, &id)).await?;
-    Ok(Json(PreferencesView::load(&api, &owner, id, stored, "").await?))
+    PreferenceAccess::from_request(auth, id, &uri, &headers)?.view(&api).await.map(Json)
 }
 
 /// A link to a recipient's preferences page.
@@ -284,7 +186,7 @@ pub struct PreferencesLink {
     path = "/v1/preferences/{id}/link",
     tag = "preferences",
     operation_id = "preferences_link",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     request_body = Option<NewPreferencesLink>,
     responses((status = 200, description = "The link to the preferences page.", body = PreferencesLink), BodyProblems),
     security(("key" = []))
@@ -299,10 +201,11 @@ pub async fn link(
     let now = api.deps.clock.now();
     let owner = auth.caller.owner();
     let link_options = body.parse(|request: NewPreferencesLink, problems| request.validate(now, problems))?;
-    if let Some(brand) = &link_options.brand
-        && api.call_store("brand", api.deps.intake.brands().read(&owner, brand)).await?.is_none()
-    {
-        return Err(Problem::invalid(vec![FieldProblem::new("/brand", UNKNOWN_BRAND)]));
+    let mut is_workspace = false;
+    if let Some(id) = &link_options.brand {
+        let brand = api.call_store("brand", api.deps.intake.brands().read(&owner, id)).await?;
+        is_workspace =
+            brand.ok_or_else(|| Problem::invalid(vec![FieldProblem::new("/brand", UNKNOWN_BRAND)]))?.workspace;
     }
     let until = link_options.until.unwrap_or_else(|| now.plus(DEFAULT_LINK_TTL));
     let link = LinkPayload {
@@ -311,6 +214,8 @@ pub async fn link(
         recipient: Some(id),
         address: None,
         category: None,
+        class: None,
+        is_workspace,
         locale: link_options.locale,
         brand: link_options.brand,
         expires_at: until,
@@ -320,13 +225,16 @@ pub async fn link(
 
 /// Delete a recipient's preferences
 ///
-/// The defaults apply to the recipient from now on. Suppressions of addresses remain. Safe to repeat.
+/// Deletes the general settings, or those in one workspace. Suppressions and consents remain. Safe to repeat.
 #[utoipa::path(
     delete,
     path = "/v1/preferences/{id}",
     tag = "preferences",
     operation_id = "forget_preferences",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
+    ),
     responses((status = 204, description = "The preferences were deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
@@ -334,8 +242,9 @@ pub async fn remove(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
+    uri: Uri,
 ) -> Result<StatusCode, Problem> {
-    let owner = auth.caller.owner();
-    api.call_store("preferences", api.deps.preferences.delete(&owner, &id)).await?;
+    let access = PreferenceAccess::new(auth.caller.owner(), None, id, brand_parameter(&uri)?);
+    api.call_store("preferences", api.deps.preferences.delete(&access.scope, &auth.key.id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

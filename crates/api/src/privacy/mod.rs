@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use axum::extract::{Request, State};
+use belfry_core::generation::environment_name;
 use belfry_core::ports::topics::TopicPage;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::NotificationRecord;
@@ -16,7 +17,6 @@ use belfry_service::request::fields::Problems;
 use belfry_service::request::object::{Field, request};
 use belfry_workflows::WorkflowExport;
 use serde::Serialize;
-use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
 use utoipa::ToSchema;
 
@@ -58,7 +58,7 @@ pub fn to_archive_line(record: &NotificationRecord) -> String {
     #[expect(clippy::expect_used, reason = "serializing plain data cannot fail")]
     serde_json::to_string(&Line {
         tenant: &stored_notification.tenant,
-        environment: &stored_notification.environment,
+        environment: environment_name(&stored_notification.environment),
         notification,
     })
     .expect("plain data serializes to JSON")
@@ -281,7 +281,7 @@ async fn export(
             phone: stored.profile.phone.clone().map(|phone| phone.0),
             ..RecipientView::new(name, &stored)
         }),
-        preferences: records_page.preferences.map(|stored| json!(stored.preferences)),
+        preferences: records_page.preferences.map(|stored| crate::preferences::view::to_export(&stored.preferences)),
         inbox: inbox.messages.into_iter().map(Into::into).collect(),
         topics: topics.items.into_iter().map(Into::into).collect(),
         runs: workflows.runs.into_iter().map(Into::into).collect(),

@@ -192,7 +192,7 @@ const fn upsert_status(is_new: bool) -> StatusCode {
     path = "/v1/recipients/{id}",
     tag = "recipients",
     operation_id = "put_recipient",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient.")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient.")),
     request_body = ProfileRequest,
     responses(
         (status = 200, description = "The recipient was updated.", body = RecipientView),
@@ -222,7 +222,7 @@ pub async fn put(
     path = "/v1/recipients/{id}",
     tag = "recipients",
     operation_id = "recipient",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     responses((status = 200, description = "The stored recipient.", body = RecipientView), PathIdLookupProblems),
     security(("key" = []))
 )]
@@ -245,7 +245,7 @@ pub async fn read(
     path = "/v1/recipients/{id}",
     tag = "recipients",
     operation_id = "remove_recipient",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     responses((status = 204, description = "The recipient was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
@@ -272,10 +272,10 @@ pub async fn remove(
         (
             "id" = String,
             Path,
-            pattern = "^[A-Za-z0-9._~:@-]{1,255}$",
+            pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$",
             description = "Your ID for the recipient. The recipient does not have to be stored first."
         ),
-        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the device.")
+        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the device.")
     ),
     request_body = DeviceRequest,
     responses(
@@ -312,8 +312,8 @@ pub async fn register(
     tag = "recipients",
     operation_id = "device",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$"),
-        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")
     ),
     responses((status = 200, description = "The stored device.", body = DeviceView), PathIdLookupProblems),
     security(("key" = []))
@@ -337,8 +337,8 @@ pub async fn get_device(
     tag = "recipients",
     operation_id = "remove_device",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$"),
-        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")
     ),
     responses((status = 204, description = "The device was removed or did not exist."), PathIdProblems),
     security(("key" = []))

@@ -4,8 +4,11 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{Request, State};
+use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::text::duration::ConfigDuration;
+use belfry_service::brands::UNKNOWN_BRAND;
 use belfry_service::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenGrant, TokenScope};
+use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
 use belfry_service::request::object::request;
 use belfry_service::request::rules::{self, Reader, Rule};
@@ -13,10 +16,10 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::RecipientPath;
-use crate::openapi::{BodyProblems, closed_sets};
+use crate::openapi::{ConflictProblems, closed_sets};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
-use crate::state::SharedApi;
+use crate::state::{Api, SharedApi};
 
 request! {
     struct NewRecipientToken {
@@ -24,6 +27,8 @@ request! {
         can: Vec<TokenScope> = scopes().doc_required().doc_as::<closed_sets::TokenScope>(),
         /// The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
         lasts: Option<Duration> = token_lifetime(),
+        /// Limits the token to this brand's data, and to inbox messages without a brand.
+        brand: Option<String> = brand_id(),
     }
 }
 
@@ -48,6 +53,9 @@ pub struct RecipientToken {
     pub token: String,
     #[schema(value_type = Vec<closed_sets::TokenScope>)]
     pub can: Vec<TokenScope>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub brand: Option<String>,
     #[schema(format = DateTime)]
     pub expires_at: String,
 }
@@ -63,9 +71,9 @@ pub struct RecipientToken {
     path = "/v1/recipients/{id}/token",
     tag = "recipients",
     operation_id = "recipient_token",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient.")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient.")),
     request_body = NewRecipientToken,
-    responses((status = 200, description = "The recipient token.", body = RecipientToken), BodyProblems),
+    responses((status = 200, description = "The recipient token.", body = RecipientToken), ConflictProblems),
     security(("key" = []))
 )]
 pub(super) async fn create_token(
@@ -74,16 +82,35 @@ pub(super) async fn create_token(
     RecipientPath(recipient): RecipientPath,
     request: Request,
 ) -> Result<Json<RecipientToken>, Problem> {
-    let (scopes, lifetime) = api
-        .parse_fields(request, |NewRecipientToken { can, lasts }, problems| {
+    let grant = api
+        .parse_fields(request, |NewRecipientToken { can, lasts, brand }, problems| {
             if can.is_empty() && !problems.permanent.iter().any(|problem| problem.pointer.starts_with("/can")) {
                 problems.add("/can", "must list at least one of inbox, preferences and topics");
             }
-            Some((can.into_iter().collect(), lasts.unwrap_or(DEFAULT_TOKEN_LIFETIME)))
+            let expires_at = api.deps.clock.now().plus(lasts.unwrap_or(DEFAULT_TOKEN_LIFETIME));
+            Some(TokenGrant { owner: auth.caller.owner(), scopes: can.into_iter().collect(), brand, expires_at })
         })
         .await?;
-    let grant = TokenGrant { owner: auth.caller.owner(), scopes, expires_at: api.deps.clock.now().plus(lifetime) };
-    let token = api.services.recipient_tokens.issue(&recipient, &grant);
+    let token = issue_token(&api, &recipient, &grant).await?;
     let (can, expires_at) = (grant.scopes.into_iter().collect(), rfc3339(grant.expires_at));
-    Ok(Json(RecipientToken { recipient, token, can, expires_at }))
+    Ok(Json(RecipientToken { recipient, token, can, brand: grant.brand, expires_at }))
+}
+
+/// Validates the grant's brand, and returns the token.
+pub(crate) async fn issue_token(api: &Api, recipient: &str, grant: &TokenGrant) -> Result<String, Problem> {
+    if let Some(id) = &grant.brand {
+        let error = match api.call_store("brand", api.deps.intake.brands().get(&grant.owner, id)).await? {
+            _ if id == DEFAULT_BRAND => Some("cannot be `default`, which counts as no brand"),
+            None => Some(UNKNOWN_BRAND),
+            Some(brand) if !brand.workspace && grant.scopes.contains(&TokenScope::Preferences) => {
+                Some("must be a workspace if `can` has preferences, because other brands have none of their own")
+            }
+            Some(_) => None,
+        };
+        if let Some(detail) = error {
+            return Err(Problem::invalid(vec![FieldProblem::new("/brand", detail)]));
+        }
+        api.require_people_format("brand").await?;
+    }
+    Ok(api.services.recipient_tokens.issue(recipient, grant))
 }

@@ -8,8 +8,10 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use axum::http::header;
 use axum::http::request::Parts;
+use belfry_core::generation::is_resettable;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::ports::clock::MonotonicTime;
+use belfry_core::ports::deliveries::Owner;
 use belfry_service::recipients::tokens::is_recipient_token;
 use belfry_service::request::caller::Caller;
 
@@ -62,6 +64,21 @@ impl KeyCache {
 }
 
 impl Api {
+    /// Returns the identity of a key's requests, in its environment's current generation.
+    pub(crate) async fn caller(&self, key: &ApiKey) -> Result<Caller, Problem> {
+        let caller = Caller::from_api_key(key);
+        let Owner { tenant, environment } =
+            self.current_owner(Owner { tenant: caller.tenant, environment: caller.environment }).await?;
+        Ok(Caller { tenant, environment, ..caller })
+    }
+
+    pub(crate) async fn current_owner(&self, owner: Owner) -> Result<Owner, Problem> {
+        if !is_resettable(&owner.environment) {
+            return Ok(owner);
+        }
+        Box::pin(self.call_store("generation", owner.current(&self.deps.intake.deps().vault))).await
+    }
+
     async fn authenticate_request(&self, parts: &Parts) -> Result<ApiKey, Problem> {
         // The dashboard's middleware sets this key for a session that it has authorised for this request.
         if let Some(session_key) = parts.extensions.get::<ApiKey>() {
@@ -208,6 +225,6 @@ impl<P: Permission> FromRequestParts<SharedApi> for Authorized<P> {
         }
         api.check_region(&key, parts)?;
         parts.extensions.insert(BodySender::Key(key.id.as_str().into()));
-        Ok(Self { caller: Caller::from_api_key(&key), key, limit_headers, permission: PhantomData })
+        Ok(Self { caller: api.caller(&key).await?, key, limit_headers, permission: PhantomData })
     }
 }

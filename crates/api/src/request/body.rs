@@ -147,14 +147,18 @@ fn json_problem(error: ParseJsonError) -> Problem {
 /// # Errors
 /// 400 or 413.
 pub fn parse_notification(bytes: &[u8]) -> Result<Node<'_>, Problem> {
+    parse_with_attachments(bytes, "content.attachments")
+}
+
+/// Like [`parse_notification`], for a request whose attachments are at the dotted `path`.
+pub(crate) fn parse_with_attachments<'a>(bytes: &'a [u8], path: &str) -> Result<Node<'a>, Problem> {
     if bytes.len() > MAX_BODY_BYTES {
         // Measure the attachments with a syntax-only parse, which allocates no memory, before building the full tree.
         let request = parse_lenient(bytes).map_err(json_problem)?;
-        let attachments = request.member("content").and_then(|content| content.member("attachments"));
+        let attachments = path.split('.').try_fold(request, |parent, name| parent.member(name));
         if bytes.len() - attachments.map_or(0, |attachments| attachments.as_str().len()) > MAX_BODY_BYTES {
-            let detail = format!(
-                "Apart from content.attachments, the body must be at most {MAX_BODY_BYTES} bytes after decompression."
-            );
+            let detail =
+                format!("Apart from {path}, the body must be at most {MAX_BODY_BYTES} bytes after decompression.");
             return Err(Problem::new(Code::BodyTooLarge, detail));
         }
     }

@@ -42,10 +42,29 @@ pub struct KeyOrToken<P, S> {
     pub owner: Owner,
     /// The public id of the API key, or `None` for a recipient's token.
     pub key_id: Option<String>,
+    /// The brand that a token is limited to.
+    pub brand: Option<String>,
     /// When an open event stream must be closed. Streams opened with an API key expire too, because the key may have
     /// been revoked since.
     pub expires_at: UnixMs,
     requirements: PhantomData<(P, S)>,
+}
+
+impl<P, S> KeyOrToken<P, S> {
+    /// Returns the brand that a request is about: the token's, or else the `requested` one.
+    ///
+    /// # Errors
+    /// 403 if they differ.
+    pub fn resolve_brand(&self, requested: Option<String>) -> Result<Option<String>, Problem> {
+        match (&self.brand, requested) {
+            (Some(own), Some(requested)) if *own != requested => Err(other_brand_problem()),
+            (own, requested) => Ok(requested.or_else(|| own.clone())),
+        }
+    }
+}
+
+pub(crate) fn other_brand_problem() -> Problem {
+    Problem::new(Code::Forbidden, "The token was created for another `brand`.")
 }
 
 impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
@@ -55,7 +74,7 @@ impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
         let Some(token) = bearer_token(parts).filter(|token| is_recipient_token(token)).map(str::to_owned) else {
             let auth = Authorized::<P>::from_request_parts(parts, api).await?;
             let (owner, expires_at) = (auth.caller.owner(), api.deps.clock.now().plus(DEFAULT_TOKEN_LIFETIME));
-            return Ok(Self { owner, key_id: Some(auth.key.id), expires_at, requirements: PhantomData });
+            return Ok(Self { owner, key_id: Some(auth.key.id), brand: None, expires_at, requirements: PhantomData });
         };
         let invalid_token =
             || Problem::new(Code::Unauthenticated, "The token has expired or does not belong to this recipient.");
@@ -78,6 +97,7 @@ impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
         {
             return Err(Problem::misdirected(home));
         }
-        Ok(Self { owner: grant.owner, key_id: None, expires_at: grant.expires_at, requirements: PhantomData })
+        let owner = api.current_owner(grant.owner).await?;
+        Ok(Self { owner, key_id: None, brand: grant.brand, expires_at: grant.expires_at, requirements: PhantomData })
     }
 }

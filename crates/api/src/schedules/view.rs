@@ -65,8 +65,11 @@ pub enum ScheduleState {
 /// A summary of the scheduled notification, without addresses or content.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ScheduledSummary {
-    /// Empty if the schedule triggers a workflow.
+    /// Empty if the schedule triggers a workflow, or names only a category.
     pub class: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub category: Option<String>,
     /// The topic whose subscribers are notified.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -164,6 +167,7 @@ impl ScheduledSummary {
         let as_string = |value: &serde_json::Value| value.as_str().map(str::to_owned);
         Self {
             class: as_string(&notification["class"]).unwrap_or_default(),
+            category: as_string(&notification["category"]),
             topic,
             workflow,
             template: as_string(&notification["template"]),

@@ -23,6 +23,7 @@ impl Cors {
             _ if is_inbox_action => "POST",
             _ if is_inbox_route => "GET, PUT",
             "/v1/preferences/{id}" => "GET, PUT, PATCH",
+            "/v1/preferences/{id}/resubscribe" => "POST",
             "/v1/recipients/{id}/topics" => "GET",
             "/v1/recipients/{id}/topics/{topic}" => "DELETE",
             "/v1/recipients/{id}/topics/{topic}/mute" => "PUT, DELETE",

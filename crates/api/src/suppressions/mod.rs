@@ -7,6 +7,8 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{MAX_SUPPRESSIONS_PER_PAGE, SuppressionEntry, SuppressionId, is_cursor};
+use belfry_domain::suppression::Resubscription;
+use belfry_service::brands::UNKNOWN_BRAND;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
 use belfry_service::suppressions::{SuppressionQuery, SuppressionRequest, limit_reached_message, parse_lookup_request};
@@ -31,7 +33,7 @@ pub(super) fn routes() -> Routes {
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Suppression)]
 pub struct SuppressionView {
-    /// Derived from the address, kind and category, so the same suppression always has the same id.
+    /// Derived from the address, kind, category and brand, so the same suppression always has the same id.
     #[schema(pattern = "^sup_[0-9a-f]{48}$")]
     pub id: String,
     #[schema(value_type = closed_sets::Channel)]
@@ -43,6 +45,13 @@ pub struct SuppressionView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub category: Option<String>,
+    /// If present, only the messages of this workspace are blocked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub brand: Option<String>,
+    /// What the recipient has subscribed to again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub except: Vec<Resubscription>,
     /// If present, only messages from this sender number are blocked.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -70,7 +79,7 @@ page!(
 #[schema(as = SuppressionsFound)]
 pub struct AddressSuppressions {
     /// Oldest first; empty if the address is not suppressed.
-    #[schema(max_items = 40)]
+    #[schema(max_items = 136)]
     pub data: Vec<SuppressionView>,
 }
 
@@ -82,6 +91,8 @@ impl SuppressionView {
             address: suppression.address_mask,
             kind: suppression.kind.name().into(),
             category: suppression.category,
+            brand: suppression.brand,
+            except: suppression.except,
             sender: suppression.sender,
             since: rfc3339(suppression.since),
             until: suppression.until.map(rfc3339),
@@ -107,8 +118,8 @@ impl FromRequestParts<SharedApi> for SuppressionPath {
 /// Suppress an address
 ///
 /// Deliveries to the address that are accepted from now on end as `suppressed` immediately; those accepted earlier end
-/// when they are next due. Idempotent: there is one suppression per address, kind and category, and its `until` and
-/// `note` come from the latest request, unless that sets `keep_longer` and would shorten it.
+/// when they are next due. Idempotent: there is one suppression per address, kind, category and brand, and its
+/// `until` and `note` come from the latest request, unless that sets `keep_longer` and would shorten it.
 #[utoipa::path(
     post,
     path = "/v1/suppressions",
@@ -128,8 +139,15 @@ pub async fn put(
     request: Request,
 ) -> Result<(StatusCode, Json<SuppressionView>), Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let suppression = api.deps.suppressions.parse(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     let owner = auth.caller.owner();
+    let catalog = api.call_store("category", api.deps.intake.catalog(&owner)).await?;
+    let suppression = api.deps.suppressions.parse(&parse_json(&body.bytes)?, &catalog).map_err(Problem::invalid)?;
+    if let Some(id) = &suppression.brand {
+        if api.call_store("brand", api.deps.intake.brands().read(&owner, id)).await?.is_none() {
+            return Err(Problem::invalid(vec![FieldProblem::new("/brand", UNKNOWN_BRAND)]));
+        }
+        api.require_people_format("brand").await?;
+    }
     let maybe_saved = api.call_store("suppress", api.deps.suppressions.put(&owner, &auth.key.id, suppression)).await?;
     let saved = maybe_saved.ok_or_else(|| Problem::new(Code::TooManySuppressions, limit_reached_message()))?;
     let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };

@@ -6,11 +6,16 @@ pub mod view;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
+use belfry_core::ports::preferences::RecipientRef;
+use belfry_core::ports::topics::TopicPage;
+use belfry_service::brands::UNKNOWN_BRAND;
+use belfry_service::request::fields::FieldProblem;
+use belfry_service::topic_details::TopicDetails;
 use belfry_workflows::topics::{SubscriberChangesRequest, has_topic, read_subscriber_changes};
 
-use self::request::{RecipientTopicPath, TopicPager, TopicPath, decode_name_cursor};
+use self::request::{NewTopicDetails, RecipientTopicPath, TopicPager, TopicPath, decode_name_cursor};
 use self::view::{RecipientTopicList, SubscriberList, SubscribersChanged, TopicList, TopicView};
-use crate::openapi::{BodyProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::openapi::{BodyProblems, ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
 use crate::paging::{NOT_FROM_RESPONSE, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
@@ -18,12 +23,13 @@ use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::recipient_auth::{KeyOrToken, OwnTopics};
 use crate::routes::{Routes, routes};
-use crate::state::SharedApi;
+use crate::state::{Api, SharedApi};
 
 pub(super) fn routes() -> Routes {
     routes![
         list_topics,
         get_topic,
+        put_topic,
         delete_topic,
         update_subscribers,
         list_subscribers,
@@ -43,7 +49,7 @@ pub(super) fn routes() -> Routes {
     path = "/v1/topics/{topic}/subscribers",
     tag = "topics",
     operation_id = "update_subscribers",
-    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")),
+    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")),
     request_body = SubscriberChangesRequest,
     responses((status = 200, description = "The changes were stored.", body = SubscribersChanged), BodyProblems),
     security(("key" = []))
@@ -83,18 +89,22 @@ async fn list_topics(
     let owner = auth.caller.owner();
     let Pager { after, limit } = TopicPager::from_uri(&uri, NOT_FROM_RESPONSE, decode_name_cursor)?;
     let list_future = api.deps.topics.list_topics(&owner, after.as_deref(), limit);
-    Ok(Json(api.call_store("list_topics", list_future).await?.into()))
+    let TopicPage { items, next_cursor } = api.call_store("list_topics", list_future).await?;
+    let names: Vec<&str> = items.iter().map(|topic| topic.name.as_str()).collect();
+    let details = api.call_store("topic_details", api.deps.intake.topic_details().get_all(&owner, &names)).await?;
+    Ok(Json(TopicPage { items: items.into_iter().zip(details).collect(), next_cursor }.into()))
 }
 
 /// Get a topic
 ///
-/// Returns the number of subscribers. A topic without subscribers does not exist. Requires a key with `read` or `send`.
+/// Returns the number of subscribers. A topic without subscribers, title and brand does not exist.
+/// Requires a key with `read` or `send`.
 #[utoipa::path(
     get,
     path = "/v1/topics/{topic}",
     tag = "topics",
     operation_id = "get_topic",
-    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")),
+    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")),
     responses((status = 200, description = "The topic.", body = TopicView), PathIdLookupProblems),
     security(("key" = []))
 )]
@@ -105,21 +115,58 @@ async fn get_topic(
 ) -> Result<Json<TopicView>, Problem> {
     let owner = auth.caller.owner();
     let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;
-    if subscribers == 0 {
+    let details = api.call_store("topic_details", api.deps.intake.topic_details().get(&owner, &topic)).await?;
+    if subscribers == 0 && details.is_empty() {
         return Err(Problem::not_found());
     }
-    Ok(Json(TopicView { name: topic, subscribers }))
+    Ok(Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }))
+}
+
+/// Set a topic's title and brand
+///
+/// Replaces both, and leaves the subscribers as they are. Idempotent.
+#[utoipa::path(
+    put,
+    path = "/v1/topics/{topic}",
+    tag = "topics",
+    operation_id = "put_topic",
+    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")),
+    request_body = NewTopicDetails,
+    responses((status = 200, description = "The topic.", body = TopicView), ConflictProblems),
+    security(("key" = []))
+)]
+async fn put_topic(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanSend>,
+    TopicPath(topic): TopicPath,
+    request: Request,
+) -> Result<Json<TopicView>, Problem> {
+    let owner = auth.caller.owner();
+    let details =
+        api.parse_fields(request, |NewTopicDetails { title, brand }, _| Some(TopicDetails { title, brand })).await?;
+    if let Some(brand) = &details.brand
+        && api.call_store("brand", api.deps.intake.brands().get(&owner, brand)).await?.is_none()
+    {
+        return Err(Problem::invalid(vec![FieldProblem::new("/brand", UNKNOWN_BRAND)]));
+    }
+    if !details.is_empty() {
+        api.require_people_format(if details.brand.is_some() { "brand" } else { "title" }).await?;
+    }
+    api.call_store("topic_details", api.deps.intake.topic_details().put(&owner, &topic, &details)).await?;
+    let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;
+    Ok(Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }))
 }
 
 /// Delete a topic
 ///
-/// Unsubscribes everybody at once, whatever the topic's size. Recipients' mutes are kept. Idempotent.
+/// Unsubscribes everybody at once, whatever the topic's size, and removes its title and brand. Recipients' mutes are
+/// kept. Idempotent.
 #[utoipa::path(
     delete,
     path = "/v1/topics/{topic}",
     tag = "topics",
     operation_id = "delete_topic",
-    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")),
+    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")),
     responses((status = 204, description = "The topic was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
@@ -130,6 +177,8 @@ async fn delete_topic(
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
     api.call_store("delete_topic", api.deps.topics.delete_topic(&owner, &topic)).await?;
+    api.call_store("topic_details", api.deps.intake.topic_details().put(&owner, &topic, &TopicDetails::default()))
+        .await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -143,7 +192,7 @@ async fn delete_topic(
     tag = "topics",
     operation_id = "list_subscribers",
     params(
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name."),
+        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name."),
         TopicPager
     ),
     responses((status = 200, description = "A page of subscribers.", body = SubscriberList), PathIdProblems),
@@ -171,7 +220,7 @@ async fn list_subscribers(
     tag = "topics",
     operation_id = "list_recipient_topics",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
         TopicPager
     ),
     responses((status = 200, description = "A page of topics.", body = RecipientTopicList), PathIdProblems),
@@ -183,9 +232,11 @@ async fn list_recipient_topics(
     RecipientPath(recipient_id): RecipientPath,
     uri: Uri,
 ) -> Result<Json<RecipientTopicList>, Problem> {
-    let owner = auth.owner;
+    let recipient = RecipientRef { owner: auth.owner, recipient: recipient_id };
     let Pager { after, limit } = TopicPager::from_uri(&uri, NOT_FROM_RESPONSE, decode_name_cursor)?;
-    let list_future = api.deps.topics.list_recipient_topics(&owner, &recipient_id, after.as_deref(), limit);
+    let details = api.deps.intake.topic_details();
+    let list_future =
+        details.list_for_recipient(&*api.deps.topics, &recipient, auth.brand.as_deref(), after.as_deref(), limit);
     Ok(Json(api.call_store("list_recipient_topics", list_future).await?.into()))
 }
 
@@ -199,8 +250,8 @@ async fn list_recipient_topics(
     tag = "topics",
     operation_id = "mute_topic",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")
     ),
     responses((status = 204, description = "The topic is muted."), PathIdLookupProblems),
     security(("key" = []))
@@ -213,7 +264,10 @@ async fn mute(
     let (store, owner) = (&*api.deps.topics, &auth.owner);
     // A recipient's token may only mute topics in the recipient's own list; otherwise its holder could store an
     // unlimited number of mutes.
-    if auth.key_id.is_none() && !api.call_store("mute_topic", has_topic(store, owner, &recipient, &topic)).await? {
+    if auth.key_id.is_none()
+        && !(can_reach(&api, &auth, &topic).await?
+            && api.call_store("mute_topic", has_topic(store, owner, &recipient, &topic)).await?)
+    {
         return Err(Problem::new(Code::NotFound, "The recipient does not subscribe to this topic."));
     }
     api.call_store("mute_topic", store.set_topic_muted(owner, &recipient, &topic, true)).await?;
@@ -229,8 +283,8 @@ async fn mute(
     tag = "topics",
     operation_id = "unmute_topic",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")
     ),
     responses((status = 204, description = "The topic is not muted."), PathIdProblems),
     security(("key" = []))
@@ -240,7 +294,9 @@ async fn unmute(
     auth: KeyOrToken<CanSend, OwnTopics>,
     RecipientTopicPath { recipient, topic }: RecipientTopicPath,
 ) -> Result<StatusCode, Problem> {
-    api.call_store("unmute_topic", api.deps.topics.set_topic_muted(&auth.owner, &recipient, &topic, false)).await?;
+    if can_reach(&api, &auth, &topic).await? {
+        api.call_store("unmute_topic", api.deps.topics.set_topic_muted(&auth.owner, &recipient, &topic, false)).await?;
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -254,8 +310,8 @@ async fn unmute(
     tag = "topics",
     operation_id = "leave_topic",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name.")
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")
     ),
     responses((status = 204, description = "The recipient is not subscribed."), PathIdProblems),
     security(("key" = []))
@@ -266,6 +322,14 @@ async fn leave(
     RecipientTopicPath { recipient, topic }: RecipientTopicPath,
 ) -> Result<StatusCode, Problem> {
     let changes = belfry_core::ports::topics::SubscriberChanges { add: Vec::new(), remove: vec![recipient] };
-    api.call_store("update_subscribers", api.deps.topics.update_subscribers(&auth.owner, &topic, &changes)).await?;
+    if can_reach(&api, &auth, &topic).await? {
+        api.call_store("update_subscribers", api.deps.topics.update_subscribers(&auth.owner, &topic, &changes)).await?;
+    }
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Whether the topic is within the brand of the caller's token. Any other is treated like one that does not exist.
+async fn can_reach(api: &Api, auth: &KeyOrToken<CanSend, OwnTopics>, topic: &str) -> Result<bool, Problem> {
+    let read = api.deps.intake.topic_details().get(&auth.owner, topic);
+    Ok(auth.brand.is_none() || api.call_store("topic_details", read).await?.is_visible_to(auth.brand.as_deref()))
 }

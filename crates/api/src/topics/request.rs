@@ -6,11 +6,21 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
 use belfry_core::text::recipient_id::is_valid_id;
+use belfry_service::request::object::request;
 
 use crate::paging::Pager;
 use crate::problem::Problem;
 use crate::recipients::invalid_path_problem;
 use crate::state::SharedApi;
+
+request! {
+    pub struct NewTopicDetails {
+        /// What recipients see in place of the topic's name.
+        pub title: Option<String> = text(255),
+        /// Tokens and hosted pages that are limited to a brand reach only that brand's topics.
+        pub brand: Option<String> = brand_id(),
+    }
+}
 
 /// Extracts and validates the topic name in the path.
 pub struct TopicPath(pub String);

@@ -1,6 +1,7 @@
 //! The response bodies of the topic endpoints.
 
 use belfry_core::ports::topics::{RecipientTopic, Subscriber, TopicPage, TopicSummary};
+use belfry_service::topic_details::TopicDetails;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -20,6 +21,12 @@ pub struct SubscribersChanged {
 #[schema(as = Topic)]
 pub struct TopicView {
     pub name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub brand: Option<String>,
     /// The number of subscribers, including those who have muted the topic.
     pub subscribers: u64,
 }
@@ -38,13 +45,19 @@ pub struct SubscriberView {
 #[schema(as = RecipientTopic)]
 pub struct RecipientTopicView {
     pub topic: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub title: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub brand: Option<String>,
     pub subscribed: bool,
     pub muted: bool,
 }
 
-impl From<TopicSummary> for TopicView {
-    fn from(topic: TopicSummary) -> Self {
-        Self { name: topic.name, subscribers: topic.subscriber_count }
+impl From<(TopicSummary, TopicDetails)> for TopicView {
+    fn from((topic, TopicDetails { title, brand }): (TopicSummary, TopicDetails)) -> Self {
+        Self { name: topic.name, title, brand, subscribers: topic.subscriber_count }
     }
 }
 
@@ -54,9 +67,9 @@ impl From<Subscriber> for SubscriberView {
     }
 }
 
-impl From<RecipientTopic> for RecipientTopicView {
-    fn from(topic: RecipientTopic) -> Self {
-        Self { topic: topic.topic, subscribed: topic.is_subscribed, muted: topic.is_muted }
+impl From<(RecipientTopic, TopicDetails)> for RecipientTopicView {
+    fn from((topic, TopicDetails { title, brand }): (RecipientTopic, TopicDetails)) -> Self {
+        Self { topic: topic.topic, title, brand, subscribed: topic.is_subscribed, muted: topic.is_muted }
     }
 }
 

@@ -51,7 +51,7 @@ async fn require_endpoint(api: &SharedApi, caller: &Caller, id: &str) -> Result<
     path = "/v1/endpoints/{id}",
     tag = "endpoints",
     operation_id = "put_endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     request_body = NewEndpoint,
     responses(
         (status = 200, description = "The endpoint was updated.", body = EndpointSecret),
@@ -91,7 +91,7 @@ async fn put(
     path = "/v1/endpoints/{id}",
     tag = "endpoints",
     operation_id = "endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     responses(
         (status = 200, description = "The endpoint's current status.", body = EndpointView),
         PathIdLookupProblems
@@ -146,7 +146,7 @@ async fn list(
     path = "/v1/endpoints/{id}",
     tag = "endpoints",
     operation_id = "remove_endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     responses((status = 204, description = "The endpoint was removed or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
@@ -165,7 +165,7 @@ async fn remove(
     path = "/v1/endpoints/{id}/secret",
     tag = "endpoints",
     operation_id = "endpoint_secret",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     responses(
         (status = 200, description = "The endpoint, with its URL and current key.", body = EndpointSecret),
         PathIdLookupProblems
@@ -189,7 +189,7 @@ async fn read_secret(
     tag = "endpoints",
     operation_id = "rotate_endpoint",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$"),
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
         KeyHeader
     ),
     request_body = Option<Rotation>,
@@ -242,7 +242,7 @@ async fn update_health(
     path = "/v1/endpoints/{id}/enable",
     tag = "endpoints",
     operation_id = "enable_endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     responses(
         (status = 200, description = "The endpoint's current status.", body = EndpointView),
         PathIdLookupProblems
@@ -265,7 +265,7 @@ async fn enable(
     path = "/v1/endpoints/{id}/disable",
     tag = "endpoints",
     operation_id = "disable_endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$")),
+    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
     responses(
         (status = 200, description = "The endpoint's current status.", body = EndpointView),
         PathIdLookupProblems
@@ -291,7 +291,7 @@ async fn disable(
     tag = "endpoints",
     operation_id = "replay_endpoint",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$"),
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
         KeyHeader
     ),
     request_body = Option<Replay>,

@@ -11,7 +11,7 @@ use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_workflows::definitions::{
     CurrentWorkflow, DeleteResult, MAX_DEFINITION_BYTES, MAX_WORKFLOWS, SaveResult, check_classes, check_templates,
-    missing_content_problem, parse_workflow,
+    missing_content_problem, parse_workflow, resolve_categories,
 };
 
 use super::definition_view::{WorkflowList, WorkflowOrigin, WorkflowView};
@@ -64,6 +64,8 @@ async fn parse_and_validate_workflow(
     let document: serde_json::Value = serde_json::from_str(parse_json(&body.bytes)?.source().as_str())
         .map_err(|_| Problem::new(Code::InvalidJson, "The body contains a number or an escape that cannot be read."))?;
     let workflow = parse_workflow(name, &document).map_err(Problem::invalid)?;
+    let classes = api.call_store("category", resolve_categories(&api.deps.intake, &caller.owner(), &workflow)).await?;
+    let resolved = workflow.clone().with_classes(&classes.map_err(Problem::invalid)?);
     let policy = (api.deps.policy)();
     let mut problems = check_classes(&workflow, &policy.classes.keys().map(String::as_str).collect::<Vec<_>>());
     let template_names = workflow.sends().map(|(_, send)| send.template.clone()).collect();
@@ -81,7 +83,7 @@ async fn parse_and_validate_workflow(
         };
         missing_content_problem(send, &class_channels, content_check)
     };
-    problems.extend(check_templates(&workflow, template_problem));
+    problems.extend(check_templates(&resolved, template_problem));
     if problems.is_empty() { Ok(workflow) } else { Err(Problem::invalid(problems)) }
 }
 
@@ -122,6 +124,9 @@ async fn put(
     let workflow = parse_and_validate_workflow(&api, &auth.caller, &name, request).await?;
     if dry_run {
         return Ok((StatusCode::OK, Json(WorkflowView::new(&workflow, WorkflowOrigin::DryRun))));
+    }
+    if let Some(field) = workflow.definition.newer_field() {
+        api.require_people_format(field).await?;
     }
     let (owner, audit_summary) = (auth.caller.owner(), format!("version={}", workflow.version));
     let save_and_get_status = async {

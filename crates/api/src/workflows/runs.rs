@@ -79,7 +79,7 @@ async fn list_for_trigger(
     tag = "workflows",
     operation_id = "list_recipient_runs",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "Your ID for the recipient."),
+        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
         WorkflowPager,
         TimeZoneParameter
     ),

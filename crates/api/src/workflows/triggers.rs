@@ -17,14 +17,18 @@ use super::definitions::WorkflowName;
 use super::request::{ReadOptions, TriggeredWorkflowName, WorkflowPager};
 use super::trigger_view::{TriggerData, TriggerList, TriggerReceiptView, TriggerView, WorkflowCancellation};
 use crate::notifications::{Id, mark_replayed};
+use crate::offload::poll_on_blocking_pool;
 use crate::openapi::{BodyProblems, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems};
 use crate::paging::{PAGE_PARAMETERS, Page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
-use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::body::{
+    BufferedBody, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, OFFLOAD_THRESHOLD_BYTES, parse_json,
+    parse_with_attachments,
+};
 use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
 use crate::routes::{Routes, routes};
-use crate::state::{Api, SharedApi};
+use crate::state::{Api, SharedApi, needs_upgrade_problem};
 use crate::topics::request::TopicPath;
 
 pub(super) fn routes() -> Routes {
@@ -75,7 +79,7 @@ async fn trigger(
     tag = "topics",
     operation_id = "notify_topic",
     params(
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@-]{1,255}$", description = "The topic's name."),
+        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name."),
         KeyHeader,
         ("traceparent" = Option<String>, Header, description = "W3C trace context. It is stored with every message.")
     ),
@@ -99,7 +103,7 @@ async fn notify_topic(
 }
 
 async fn accept_trigger(
-    api: &Api,
+    api: &SharedApi,
     caller: &Caller,
     target: TriggerTarget<'_>,
     request: Request,
@@ -107,9 +111,34 @@ async fn accept_trigger(
     let key = idempotency_key(request.headers())?;
     let id = TriggerId::from_idempotency_key(&caller.tenant, &caller.environment, &caller.namespace, &key);
     check_region(api, caller, id).await?;
-    let arrival = TriggerArrival { id, target, traceparent: traceparent(request.headers()) };
-    let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let json = parse_json(&body.bytes)?;
+    let traceparent = traceparent(request.headers());
+    let max_bytes = match target {
+        TriggerTarget::Workflow(_) => MAX_BODY_WITH_ATTACHMENTS_BYTES,
+        TriggerTarget::Topic(_) => MAX_BODY_BYTES,
+    };
+    let body = api.json_body(request, max_bytes).await?;
+    if let TriggerTarget::Workflow(name) = target
+        && body.bytes.len() > OFFLOAD_THRESHOLD_BYTES
+    {
+        let api = api.clone();
+        let caller = caller.clone();
+        let name = name.to_owned();
+        let submission = async move {
+            let arrival = TriggerArrival { id, target: TriggerTarget::Workflow(&name), traceparent };
+            submit(&api, &caller, arrival, &body).await
+        };
+        return poll_on_blocking_pool(submission).await;
+    }
+    submit(api, caller, TriggerArrival { id, target, traceparent }, &body).await
+}
+
+async fn submit(
+    api: &Api,
+    caller: &Caller,
+    arrival: TriggerArrival<'_>,
+    body: &BufferedBody,
+) -> Result<Response, Problem> {
+    let json = parse_with_attachments(&body.bytes, "attachments")?;
     let outcome = api.call_store("trigger", api.deps.workflows.trigger(caller, &arrival, &json)).await?;
     outcome_to_response(outcome)
 }
@@ -137,6 +166,7 @@ fn outcome_to_response(outcome: TriggerOutcome) -> Result<Response, Problem> {
                 pointers.into_iter().map(|pointer| FieldProblem::new(pointer, "differs from the first request"));
             Err(Problem::new(Code::KeyReused, detail).with_errors(errors.collect()))
         }
+        TriggerOutcome::NeedsUpgrade(field) => Err(needs_upgrade_problem(field)),
         TriggerOutcome::UnknownWorkflow => {
             Err(Problem::new(Code::NotFound, "No workflow has this name in this tenant and environment."))
         }

@@ -95,6 +95,8 @@ async fn check_suppression_stored_as(stored: &str, other_spelling: &str) {
         address_mask: "+52…78".into(),
         kind: SuppressionKind::Manual,
         category: None,
+        brand: None,
+        except: Vec::new(),
         sender: None,
         since: app.clock.now(),
         until: None,

@@ -152,5 +152,5 @@ async fn a_required_class_cannot_be_turned_off_and_invalid_fields_are_reported()
     assert_eq!(put(&app, ANN_PATH, &json!({"every": {"all": false}})).await.status, 201);
     assert_eq!(send_and_get_states(&app, "a", &email_request("code", "ann")).await, ["queued"]);
     assert_eq!(send_and_get_states(&app, "b", &email_request("receipt", "ann")).await, ["suppressed"]);
-    assert_eq!(put(&app, "/v1/preferences/a%2Fb", &json!({})).await.status, 422);
+    assert_eq!(put(&app, "/v1/preferences/a%20b", &json!({})).await.status, 422);
 }

@@ -195,8 +195,8 @@ async fn page_links_resolve_under_any_proxy_prefix() {
         app.request(Method::POST, "/v1/preferences/ann/link").send().await.json()["url"].as_str().unwrap().to_owned();
     let api_link_path = api_link_path.strip_prefix("https://notify.example.com").unwrap();
     for (page_path, expected_targets) in [
-        (&*path, vec![path.clone(), preferences_path.clone()]),
-        (&*preferences_path, vec![preferences_path.clone()]),
+        (&*path, vec![path.clone(), path.clone(), preferences_path.clone()]),
+        (&*preferences_path, vec![preferences_path.clone(), path.clone()]),
         (api_link_path, vec![format!("{api_link_path}/preferences")]),
         (&*format!("{api_link_path}/preferences"), vec![format!("{api_link_path}/preferences")]),
     ] {

@@ -282,6 +282,8 @@ async fn at_the_suppression_limit_an_opt_out_is_not_lost() {
             address_mask: delivery.address_mask.clone(),
             kind: SuppressionKind::Unsubscribe,
             category: Some(format!("gone-{index}")),
+            brand: None,
+            except: Vec::new(),
             sender: None,
             since: delivery.created_at,
             until: None,
@@ -311,6 +313,8 @@ async fn an_old_link_cannot_turn_off_a_class_that_is_now_required() {
     let address = LinkedAddress { channel: ChannelKind::Email, hash: "ab".repeat(12), mask: "a…@example.com".into() };
     let link = LinkPayload {
         brand: None,
+        class: None,
+        is_workspace: false,
         tenant: "acme".into(),
         environment: "live".into(),
         recipient: None,

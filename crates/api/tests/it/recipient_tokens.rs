@@ -12,7 +12,7 @@ use crate::test_app::*;
 
 const ALL_SCOPES: [&str; 3] = ["inbox", "preferences", "topics"];
 /// `(required scope, operation)` for every operation that accepts a recipient token.
-const TOKEN_OPERATIONS: [(&str, &str); 15] = [
+const TOKEN_OPERATIONS: [(&str, &str); 16] = [
     ("inbox", "GET /v1/inbox/{recipient}"),
     ("inbox", "PUT /v1/inbox/{recipient}/state"),
     ("inbox", "GET /v1/inbox/{recipient}/stream"),
@@ -24,6 +24,7 @@ const TOKEN_OPERATIONS: [(&str, &str); 15] = [
     ("preferences", "GET /v1/preferences/{id}"),
     ("preferences", "PUT /v1/preferences/{id}"),
     ("preferences", "PATCH /v1/preferences/{id}"),
+    ("preferences", "POST /v1/preferences/{id}/resubscribe"),
     ("topics", "GET /v1/recipients/{id}/topics"),
     ("topics", "PUT /v1/recipients/{id}/topics/{topic}/mute"),
     ("topics", "DELETE /v1/recipients/{id}/topics/{topic}/mute"),

@@ -202,7 +202,7 @@ async fn ids_in_paths_allow_only_a_restricted_character_set() {
         assert_eq!(delete(&app, &format!("/v1/recipients/{name}")).await.status, 204);
     }
     let too_long_name = "n".repeat(256);
-    for name in ["a%20b", "a%2Fb", "%C3%A4", "%FF", "a+b", "a%00", "a*", &too_long_name] {
+    for name in ["a%20b", "a%5Cb", "%C3%A4", "%FF", "a%252Fb", "a%00", "a*", &too_long_name] {
         for method in [Method::PUT, Method::GET, Method::DELETE] {
             for (path, pointer) in [
                 (format!("/v1/recipients/{name}"), "/path/id"),

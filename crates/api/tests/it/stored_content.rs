@@ -1,4 +1,4 @@
-//! Every way of sending uses the tenant's published template and its brand.
+//! Every way of sending uses the tenant's published template, its brand and its category.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +25,7 @@ async fn publish_template_and_brand(app: TestApp, name: &str, text: &str) -> (Te
     assert!(
         app.request(Method::PUT, "/v1/brands/north").json(&json!({"name": "North"})).send().await.status.is_success()
     );
+    app.request(Method::PUT, "/v1/categories/orders").json(&json!({"class": "receipt"})).send().await;
     let meta = "description = 'A note'\nchannels = ['email']\nlocale = 'en'\n";
     let files = json!({"files": {"meta.toml": meta, "subject.txt": "{{ belfry.brand.name }}", "text.txt": text}});
     let saved_draft = app.request(Method::PUT, &format!("/v1/templates/{name}")).json(&files).send().await.json();
@@ -43,11 +44,15 @@ async fn assert_template_and_brand_pinned(app: &TestApp, count: usize, version: 
         let notification = app.store.read(&acme(), id).await.unwrap().unwrap().notification;
         assert_eq!(notification.template.unwrap().version, version);
         assert_eq!(notification.brand.as_deref(), Some("north"));
+        assert!(matches!(
+            (summary["class"].as_str(), summary["category"].as_str()),
+            (Some("receipt"), Some("orders")) | (Some("code"), None)
+        ));
     }
 }
 
 fn notification_request() -> Value {
-    json!({"class": "receipt", "to": {"email": "ann@example.com"}, "template": "note", "brand": "north"})
+    json!({"category": "orders", "to": {"email": "ann@example.com"}, "template": "note", "brand": "north"})
 }
 
 #[tokio::test]
@@ -74,7 +79,7 @@ async fn a_login_code_uses_an_override_of_the_built_in_template() {
 #[tokio::test]
 async fn the_rows_of_a_broadcast_use_the_version_that_is_live_when_it_runs() {
     let (app, _) = publish_template_and_brand(TestApp::new().await, "note", "Helo").await;
-    let content = json!({"class": "receipt", "channels": ["email"], "template": "note", "brand": "north"});
+    let content = json!({"category": "orders", "channels": ["email"], "template": "note", "brand": "north"});
     let path = create_broadcast(&app, "k", &json!({"name": "news", "notification": content})).await;
     assert_eq!(upload(&app, &path, CSV, &audience_csv(2)).await.status, 200);
     let (app, version) = publish_template_and_brand(app, "note", "Hello").await;
@@ -101,7 +106,7 @@ async fn an_event_route_uses_the_stored_template_and_brand() {
     let (app, version) = publish_template_and_brand(TestApp::new().await, "note", "Hello").await;
     let route = EventRoute {
         kind: "*".into(),
-        class: "receipt".into(),
+        category: Some("orders".into()),
         template: "note".into(),
         to: [("email".to_owned(), "/data/email".to_owned())].into(),
         brand: Some("/data/shop".into()),

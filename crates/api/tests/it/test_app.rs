@@ -30,7 +30,6 @@ use belfry_service::accept::{Intake, IntakeDeps, PolicySource};
 use belfry_service::broadcasts::BroadcastService;
 use belfry_service::pauses::PauseService;
 use belfry_service::preferences::PreferenceService;
-use belfry_service::preferences::pages::PreferencePageService;
 use belfry_service::privacy::PrivacyService;
 use belfry_service::recipients::RecipientService;
 use belfry_service::restore::RestoreHoldService;
@@ -204,7 +203,6 @@ fn api_deps(
     telemetry: &Arc<RecordingTelemetry>,
 ) -> Deps {
     let shared_deps = intake_deps(&options, store, clock, telemetry);
-    let preferences = Arc::new(PreferenceService::new(store.clone(), clock.clone(), shared_deps.policy.clone()));
     let templates = stored_templates(&shared_deps, store);
     let inboxes = inboxes(&shared_deps, store);
     let intake = Arc::new(
@@ -214,7 +212,7 @@ fn api_deps(
     );
     let workflows = workflow_service(&intake, store);
     let restore_holds = RestoreHoldService::new(store.clone(), store.clone(), clock.clone(), telemetry.clone());
-    let suppressions = SuppressionService::new(store.clone(), clock.clone(), shared_deps.policy.clone(), &[7; 32]);
+    let suppressions = SuppressionService::new(store.clone(), clock.clone(), &[7; 32]);
     Deps {
         inboxes,
         intake: intake.clone(),
@@ -229,13 +227,7 @@ fn api_deps(
         restore_holds: Arc::new(restore_holds),
         recipients: Arc::new(RecipientService::new(store.clone(), clock.clone(), &[7; 32])),
         suppressions: Arc::new(suppressions),
-        preferences: preferences.clone(),
-        preference_pages: Arc::new(PreferencePageService::new(
-            (store.clone(), preferences),
-            clock.clone(),
-            telemetry.clone(),
-            shared_deps.policy.clone(),
-        )),
+        preferences: Arc::new(PreferenceService::new(intake.clone())),
         policy: shared_deps.policy.clone(),
         pauses: pause_service(store, clock, telemetry, &shared_deps.policy),
         topics: store.clone(),

@@ -8,6 +8,7 @@ pub mod store;
 
 use std::fmt;
 
+use belfry_domain::preferences::Settings;
 use serde::{Deserialize, Serialize};
 
 use crate::message::{Mailbox, mail};
@@ -46,6 +47,12 @@ pub struct Brand {
     /// The caller's own values for templates: a JSON object, as text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<String>,
+    /// Whether the brand's messages have their own preferences and unsubscribes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub workspace: bool,
+    /// Apply while the brand is a workspace.
+    #[serde(default, skip_serializing_if = "Settings::is_empty")]
+    pub defaults: Settings,
 }
 
 impl fmt::Debug for Brand {
@@ -55,6 +62,12 @@ impl fmt::Debug for Brand {
 }
 
 impl Brand {
+    /// Returns the copy to store with a message. It has no defaults, because they are read before each call.
+    #[must_use]
+    pub fn frozen(&self) -> Self {
+        Self { defaults: Settings::default(), ..self.clone() }
+    }
+
     /// Returns the From of the brand's emails. An address without a display name gets the brand's name.
     #[must_use]
     pub fn email_sender(&self) -> Option<Mailbox> {

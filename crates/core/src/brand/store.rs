@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use belfry_domain::{Key, UnixMs};
 
-use super::Brand;
+use super::{Brand, DEFAULT_BRAND};
 use crate::crypto::vault::{Document, Vault};
 use crate::document_cache::DocumentCache;
 use crate::ports::StoreError;
@@ -51,6 +51,13 @@ impl BrandStore {
         self.0.get(owner, id).await
     }
 
+    /// Returns a brand from the cache if it is a workspace. One whose encryption key is missing is none, so that
+    /// accepted messages and unsubscribes do not wait for the key.
+    pub async fn workspace(&self, owner: &Owner, id: Option<&str>) -> Result<Option<Arc<Brand>>> {
+        let Some(id) = id.filter(|id| *id != DEFAULT_BRAND) else { return Ok(None) };
+        Ok(self.get(owner, id).await.or_else(StoreError::absent_if_missing_key)?.filter(|brand| brand.workspace))
+    }
+
     /// Reads a brand from the store, bypassing the cache.
     pub async fn read(&self, owner: &Owner, id: &str) -> Result<Option<Brand>> {
         self.0.read(owner, id).await
@@ -63,15 +70,26 @@ impl BrandStore {
 
     /// Creates or replaces a brand.
     pub async fn put(&self, owner: &Owner, brand: &Brand) -> Result<PutBrandResult> {
-        let is_new = !self.0.exists(owner, &brand.id).await?;
+        self.put_with(owner, &brand.id, |_| brand.clone()).await.map(|(result, _)| result)
+    }
+
+    /// Atomically stores the brand that `build` derives from the stored one, and returns it.
+    pub async fn put_with(
+        &self,
+        owner: &Owner,
+        id: &str,
+        build: impl Fn(Option<&Brand>) -> Brand + Sync,
+    ) -> Result<(PutBrandResult, Brand)> {
+        let is_new = !self.0.exists(owner, id).await?;
         if is_new && self.0.count(owner, MAX_BRANDS).await? >= usize::from(MAX_BRANDS) {
-            return Ok(PutBrandResult::TooMany);
+            return Ok((PutBrandResult::TooMany, build(None)));
         }
-        let replace = |stored: &mut Option<Brand>| match stored.replace(brand.clone()) {
-            Some(_) => PutBrandResult::Replaced,
-            None => PutBrandResult::Created,
+        let replace = |stored: &mut Option<Brand>| {
+            let brand = build(stored.as_ref());
+            let previous = stored.replace(brand.clone());
+            (if previous.is_some() { PutBrandResult::Replaced } else { PutBrandResult::Created }, brand)
         };
-        self.0.replace(owner, &brand.id, replace).await
+        self.0.replace(owner, id, replace).await
     }
 
     /// Deletes a brand, if it exists.

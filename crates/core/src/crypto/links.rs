@@ -34,14 +34,20 @@ pub struct LinkPayload {
     pub recipient: Option<String>,
     #[serde(rename = "a", default, skip_serializing_if = "Option::is_none")]
     pub address: Option<LinkedAddress>,
-    /// The class of the message that contains the link.
+    /// The category, or else the class, of the message that contains the link.
     #[serde(rename = "c", default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
+    /// The class, if `category` is not one.
+    #[serde(rename = "k", default, skip_serializing_if = "Option::is_none")]
+    pub class: Option<String>,
     #[serde(rename = "l", default, skip_serializing_if = "Option::is_none")]
     pub locale: Option<String>,
     /// The id of the brand that the pages show.
     #[serde(rename = "b", default, skip_serializing_if = "Option::is_none")]
     pub brand: Option<String>,
+    /// Whether the brand was a workspace when the link was created. The link then acts within it.
+    #[serde(rename = "w", default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_workspace: bool,
     /// When the link expires; it still works for unsubscribing afterwards.
     #[serde(rename = "u")]
     pub expires_at: UnixMs,
@@ -237,6 +243,8 @@ mod tests {
             category: Some("marketing".into()),
             locale: Some("de-AT".into()),
             brand: None,
+            class: None,
+            is_workspace: false,
             expires_at: UnixMs(1_800_000_000_000),
         }
     }

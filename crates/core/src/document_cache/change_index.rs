@@ -101,7 +101,7 @@ impl ChangeIndex {
     }
 
     fn owner_key(&self, owner: &Owner) -> Key {
-        owner.document_key(self.kind, &["revision"])
+        owner.definition_key(self.kind, &["revision"])
     }
 
     /// Returns whether the caller must read the index. While the cached index is still valid, other callers use it

@@ -176,13 +176,13 @@ impl<T: Document + Sync> DocumentCache<T> {
     /// Returns a document's storage key. Writing to that key directly does not invalidate the nodes' caches.
     #[must_use]
     pub fn document_key(&self, owner: &Owner, name: &str) -> DocumentKey {
-        DocumentKey::in_list(self.list_key(owner), owner.document_key(self.kind, &["document", name]))
+        DocumentKey::in_list(self.list_key(owner), owner.definition_key(self.kind, &["document", name]))
     }
 
     /// Returns the key of the list of the owner's documents.
     #[must_use]
     pub fn list_key(&self, owner: &Owner) -> Key {
-        owner.document_key(self.kind, &["list"])
+        owner.definition_key(self.kind, &["list"])
     }
 
     fn insert(&self, owner: &Owner, name: &str, document: CachedDocument<T>) {

@@ -9,6 +9,7 @@ use belfry_domain::pause::{Pause, PauseTarget};
 use belfry_domain::{NotificationId, ReasonCode, UnixMs};
 
 use super::certificate::CertificateExpiry;
+use crate::generation::environment_name;
 use crate::ports::mail_receipts::ReceiptEvent;
 use crate::ports::pauses::{PauseId, PauseRecord};
 use crate::ports::schedules::Schedule;
@@ -101,7 +102,11 @@ pub struct ScheduleLabel {
 impl ScheduleLabel {
     #[must_use]
     pub fn new(schedule: &Schedule) -> Self {
-        Self { tenant: schedule.tenant.clone(), environment: schedule.environment.clone(), name: schedule.name.clone() }
+        Self {
+            tenant: schedule.tenant.clone(),
+            environment: environment_name(&schedule.environment).to_owned(),
+            name: schedule.name.clone(),
+        }
     }
 }
 

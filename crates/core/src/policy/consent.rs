@@ -5,6 +5,8 @@ use belfry_domain::preferences::Preferences;
 use belfry_domain::suppression::Suppression;
 use belfry_domain::{ChannelKind, Delivery, Notification};
 
+use super::defaults::{DefaultsSource, LoadedDefaults};
+use crate::brand::DEFAULT_BRAND;
 use crate::ports::StoreError;
 use crate::ports::deliveries::Owner;
 use crate::ports::preferences::{PreferenceStore, RecipientRef};
@@ -16,6 +18,15 @@ pub struct ConsentQuery {
     /// The delivery's address first, then any other spellings of it.
     addressees: Vec<Addressee>,
     recipient: Option<RecipientRef>,
+    /// Set if the message can have a workspace's or a category's defaults.
+    defaults: Option<DefaultsQuery>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct DefaultsQuery {
+    owner: Owner,
+    brand: Option<String>,
+    has_category: bool,
 }
 
 /// The suppressions and preferences that apply to one delivery.
@@ -23,6 +34,7 @@ pub struct ConsentQuery {
 pub struct Consent {
     pub suppressions: Vec<Suppression>,
     pub preferences: Preferences,
+    pub defaults: LoadedDefaults,
 }
 
 impl ConsentQuery {
@@ -33,11 +45,18 @@ impl ConsentQuery {
         let owner = || Owner::from_notification(notification);
         let (channel, address_hash) = (delivery.channel, &delivery.address_hash);
         let addressee = || Addressee { owner: owner(), channel, address_hash: address_hash.clone() };
+        let brand = notification.brand.as_ref().filter(|id| *id != DEFAULT_BRAND);
+        let has_category = notification.category.is_some();
         let recipient_ref = |recipient: &str| RecipientRef { owner: owner(), recipient: recipient.to_owned() };
         Self {
             addressees: supports_suppression(channel).then(addressee).into_iter().collect(),
             // Recipients cannot opt out of a required class.
             recipient: delivery.recipient_id(notification).filter(|_| !is_required).map(recipient_ref),
+            defaults: (!is_required && (has_category || brand.is_some())).then(|| DefaultsQuery {
+                owner: owner(),
+                brand: brand.cloned(),
+                has_category,
+            }),
         }
     }
 
@@ -57,19 +76,27 @@ impl ConsentQuery {
 
     #[must_use]
     pub const fn is_empty(&self) -> bool {
-        self.addressees.is_empty() && self.recipient.is_none()
+        self.addressees.is_empty() && self.recipient.is_none() && self.defaults.is_none()
     }
 }
 
 /// Returns the consent for each query in input order, or the error that prevented reading it.
 pub async fn load_consent(
     (suppression_store, preference_store): (&dyn SuppressionStore, &dyn PreferenceStore),
+    defaults_source: Option<&DefaultsSource>,
     queries: Vec<ConsentQuery>,
 ) -> Vec<Result<Consent, StoreError>> {
     let mut results = vec![Ok(Consent::default()); queries.len()];
     let (mut addressee_query_indexes, mut addressees) = (Vec::new(), Vec::new());
     let (mut recipient_query_indexes, mut recipients) = (Vec::new(), Vec::new());
+    let mut defaults_queries: Vec<(DefaultsQuery, Vec<usize>)> = Vec::new();
     for (index, query) in queries.into_iter().enumerate() {
+        if let Some(query) = query.defaults {
+            match defaults_queries.iter_mut().find(|(known, _)| *known == query) {
+                Some((_, indexes)) => indexes.push(index),
+                None => defaults_queries.push((query, vec![index])),
+            }
+        }
         for addressee in query.addressees {
             addressee_query_indexes.push(index);
             addressees.push(addressee);
@@ -95,7 +122,27 @@ pub async fn load_consent(
         let preferences = record.map(|record| record.map(|record| record.preferences).unwrap_or_default());
         merge_result(&mut results[index], preferences, |consent, preferences| consent.preferences = preferences);
     }
+    if let Some(source) = defaults_source.filter(|_| !defaults_queries.is_empty()) {
+        Box::pin(add_defaults(source, &defaults_queries, &mut results)).await;
+    }
     results
+}
+
+/// Loads each query's defaults into the results at its indexes.
+async fn add_defaults(
+    source: &DefaultsSource,
+    queries: &[(DefaultsQuery, Vec<usize>)],
+    results: &mut [Result<Consent, StoreError>],
+) {
+    let loads: Vec<_> = queries
+        .iter()
+        .map(|(query, _)| source.load(&query.owner, query.brand.as_deref(), query.has_category))
+        .collect();
+    for (defaults, (_, indexes)) in futures::future::join_all(loads).await.into_iter().zip(queries) {
+        for index in indexes {
+            merge_result(&mut results[*index], defaults.clone(), |consent, defaults| consent.defaults = defaults);
+        }
+    }
 }
 
 /// Adds a lookup's value to `result` through `assign`. The first failed lookup turns `result` into its error.

@@ -58,6 +58,7 @@ pub struct EventRoute {
     #[serde(rename = "data")]
     pub data_pointer: Option<String>,
     pub brand: Option<String>,
+    pub category: Option<String>,
     pub scope: Option<String>,
     pub reference: Option<String>,
     pub group: Option<String>,
@@ -79,6 +80,7 @@ impl EventRoute {
     pub fn field_mappings(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let fields = [
             ("brand", &self.brand),
+            ("category", &self.category),
             ("scope", &self.scope),
             ("reference", &self.reference),
             ("group", &self.group),

@@ -2,6 +2,7 @@
 
 pub mod bounces;
 pub mod consent;
+pub mod defaults;
 pub mod event_routes;
 pub mod integrations;
 pub mod overrides;
@@ -22,6 +23,7 @@ use http::Uri;
 
 use crate::brand::senders::AllowedSenders;
 use crate::crypto::links::LinkPolicy;
+use crate::generation::environment_name;
 use crate::message::push_token::subscription_endpoint;
 use crate::ports::deliveries::Owner;
 use crate::ports::provider::Provider;
@@ -173,6 +175,7 @@ impl Policy {
     /// Whether `environment` may really send to `address`. If not, the message goes to the outbox.
     #[must_use]
     pub fn may_send(&self, channel: ChannelKind, environment: &str, address: &str) -> bool {
+        let environment = environment_name(environment);
         match self.environments.get(environment) {
             _ if channel == ChannelKind::Inbox && self.inbox_environments.contains(environment) => true,
             _ if environment == "test" => false,

@@ -28,6 +28,10 @@ pub struct SearchQuery {
     /// The notification's state.
     pub state: Option<StateName>,
     pub class: Option<String>,
+    /// A class's name matches its notifications without a category.
+    pub category: Option<String>,
+    /// `default` also matches notifications without a brand.
+    pub brand: Option<String>,
     /// Classes to exclude.
     pub excluded_classes: Vec<String>,
     pub channel: Option<ChannelKind>,
@@ -71,6 +75,8 @@ impl SearchQuery {
             reference: None,
             state: None,
             class: None,
+            category: None,
+            brand: None,
             excluded_classes: Vec::new(),
             channel: None,
             provider: None,

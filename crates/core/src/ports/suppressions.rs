@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use async_trait::async_trait;
 use belfry_domain::key::{KeyKind, ParseIdError, derive_key};
-use belfry_domain::suppression::{Suppression, SuppressionKind};
+use belfry_domain::suppression::{Resubscription, Suppression, SuppressionKind};
 use belfry_domain::{ChannelKind, Delivery, Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
@@ -14,16 +14,21 @@ use super::StoreError;
 use super::deliveries::{Owner, SmsSummary};
 
 /// Maximum number of entries for one address, not counting [`RESERVED_ENTRIES`].
-pub const MAX_ENTRIES_PER_ADDRESS: usize = 32;
+pub const MAX_ENTRIES_PER_ADDRESS: usize = 128;
 /// Extra capacity per address for entries without a category, so that category entries can never crowd out a bounce or
 /// a complaint.
 pub const RESERVED_ENTRIES: usize = 8;
 
-/// Returns the number of entries at which an address is full for a new entry with this `category`, or with none.
+/// Returns the number of entries at which an address is full for this new one.
 #[must_use]
-pub const fn max_entries(category: Option<&String>) -> usize {
-    if category.is_some() { MAX_ENTRIES_PER_ADDRESS } else { MAX_ENTRIES_PER_ADDRESS + RESERVED_ENTRIES }
+pub const fn max_entries(entry: &SuppressionEntry) -> usize {
+    match (&entry.category, &entry.brand) {
+        (Some(_), _) => MAX_ENTRIES_PER_ADDRESS,
+        (None, Some(_)) => MAX_ENTRIES_PER_ADDRESS + RESERVED_ENTRIES / 2,
+        (None, None) => MAX_ENTRIES_PER_ADDRESS + RESERVED_ENTRIES,
+    }
 }
+
 /// Maximum number of entries in one page.
 pub const MAX_SUPPRESSIONS_PER_PAGE: u16 = 500;
 
@@ -65,6 +70,12 @@ pub struct SuppressionEntry {
     /// See [`Suppression::category`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
+    /// See [`Suppression::brand`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub brand: Option<String>,
+    /// See [`Suppression::except`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub except: Vec<Resubscription>,
     /// See [`Suppression::sender`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<String>,
@@ -89,6 +100,8 @@ impl SuppressionEntry {
             address_mask: sms.address_mask,
             kind: SuppressionKind::Stop,
             category: None,
+            brand: None,
+            except: Vec::new(),
             sender: Some(sender.to_owned()),
             since: now,
             until: None,
@@ -106,6 +119,8 @@ impl SuppressionEntry {
             address_mask: delivery.address_mask.clone(),
             kind,
             category: None,
+            brand: None,
+            except: Vec::new(),
             sender: None,
             since: now,
             until: None,
@@ -119,12 +134,13 @@ impl SuppressionEntry {
         Addressee { owner: owner.clone(), channel: self.channel, address_hash: self.address_hash.clone() }
     }
 
-    /// Derives the id from the address, kind, category and sender, so a later entry with the same values replaces an
-    /// earlier one.
+    /// Derives the id from the address, kind, category, sender and brand, so a later entry with the same values
+    /// replaces an earlier one.
     #[must_use]
     pub fn id(&self, owner: &Owner) -> SuppressionId {
         let parts = [self.kind.name(), self.category.as_deref().unwrap_or(""), self.sender.as_deref().unwrap_or("")];
-        let rule_key = derive_key(KeyKind::Suppression, &parts.map(str::as_bytes));
+        let parts: Vec<&[u8]> = parts.into_iter().chain(self.brand.as_deref()).map(str::as_bytes).collect();
+        let rule_key = derive_key(KeyKind::Suppression, &parts);
         SuppressionId { address_key: self.addressee(owner).key(), rule_key }
     }
 
@@ -134,6 +150,8 @@ impl SuppressionEntry {
         Suppression {
             kind: self.kind,
             category: self.category.clone(),
+            brand: self.brand.clone(),
+            except: self.except.clone(),
             channel: Some(self.channel),
             sender: self.sender.clone(),
             since: self.since,
@@ -148,7 +166,7 @@ impl SuppressionEntry {
 }
 
 /// Id of a suppression: `sup_` and 48 hex digits. The first half is the key of the address, so a store can locate the
-/// entry from the id alone. The second half is the key of the kind, category and sender.
+/// entry from the id alone. The second half is the key of the kind, category, sender and brand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SuppressionId {
     pub address_key: Key,
@@ -265,6 +283,8 @@ mod tests {
             address_mask: "a…@example.com".into(),
             kind: SuppressionKind::Unsubscribe,
             category: Some("marketing".into()),
+            brand: None,
+            except: Vec::new(),
             sender: None,
             since: UnixMs(1),
             until: None,

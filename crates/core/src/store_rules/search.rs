@@ -6,6 +6,7 @@ use belfry_domain::delivery::StateName;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Delivery, Notification, NotificationId, UnixMs};
 
+use crate::brand::DEFAULT_BRAND;
 use crate::ports::search::SearchQuery;
 
 /// How far a node's clock may have lagged the others' when it accepted a notification. A search stops once all the
@@ -40,6 +41,8 @@ impl SearchQuery {
         };
         let template = notification.template.as_ref();
         is_match(&self.class, Some(&notification.class))
+            && self.category.as_deref().is_none_or(|category| category == notification.category())
+            && self.brand.as_deref().is_none_or(|brand| brand == notification.brand.as_deref().unwrap_or(DEFAULT_BRAND))
             && !self.excluded_classes.contains(&notification.class)
             && is_match(&self.reference, notification.reference.as_ref())
             && is_match(&self.requested_by, notification.requested_by.as_ref())

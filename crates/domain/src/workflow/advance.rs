@@ -1,10 +1,12 @@
 //! Decides what a run does next, and records the result.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::evaluator::{EvaluationError, Evaluator, evaluate, render_key};
 use super::run::{RunEnd, RunError, RunState, RunStatus, SendProgress, StepOutcome};
 use super::steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, Workflow, mentions};
+use crate::frequency::Frequency;
 use crate::key::{BatchId, Key, KeyKind, NotificationId, RunId, derive_key};
 use crate::time::UnixMs;
 
@@ -18,6 +20,12 @@ pub struct RunFacts<'a> {
     pub brand: Option<&'a str>,
     /// The name of the recipient's time zone, if known.
     pub zone: Option<&'a str>,
+    /// The recipient's frequency by category, for batch steps with `windows`. A missing one is `instant`.
+    pub frequencies: &'a BTreeMap<String, Frequency>,
+    /// Identifies the trigger's attachments. Only runs with the same ones are batched together.
+    pub attachments: Option<&'a str>,
+    /// Whether the run continues a batch of more than one item.
+    pub has_several_items: bool,
     pub evaluator: &'a dyn Evaluator,
 }
 
@@ -33,6 +41,8 @@ pub enum NextAction<'w> {
     Throttle(ReserveThrottle),
     /// Join the group's open batch or open one, then apply [`ActionResult::Joined`].
     JoinBatch(JoinBatch),
+    /// Call [`RunState::hand_on`], and store the run together with a new one for each of its items.
+    HandOn,
     /// Store the run and call [`next_action`] again at `until`.
     Sleep { until: UnixMs },
     /// Nothing happens until the batch closes.
@@ -132,7 +142,8 @@ pub fn next_action<'w>(
         match start_step(workflow, step, run, facts, now) {
             Ok(Some(_)) if must_save => return NextAction::Save,
             Ok(Some(action)) => return action,
-            Ok(None) => {}
+            // The recipient can change their frequency.
+            Ok(None) => must_save |= run.records.last().is_some_and(|record| record.outcome == StepOutcome::Instant),
             Err(error) => run.fail(error.code, now),
         }
     }
@@ -160,6 +171,7 @@ fn start_step<'w>(
     }
     run.status = RunStatus::Decided;
     let step_index = run.next_step();
+    let merged_by = run.first_step.checked_sub(1).and_then(|index| workflow.step(index));
     let outcome = match &step.kind {
         StepKind::Send(send) => {
             let id = facts.run_id.notification_id(&step.name);
@@ -170,11 +182,11 @@ fn start_step<'w>(
                 workflow, step, throttle, step_index, facts,
             )?)));
         }
-        // A run that was started by a closed batch is not batched again.
-        StepKind::Batch(_) if run.first_step > 0 => StepOutcome::Passed,
-        StepKind::Batch(batch) => {
-            return Ok(Some(NextAction::JoinBatch(plan_batch_join(workflow, step, batch, run, facts, now)?)));
-        }
+        StepKind::Batch(_) if merged_by.is_some_and(|earlier| !step.rebatches(earlier)) => StepOutcome::Passed,
+        StepKind::Batch(batch) => match plan_batch_join(workflow, step, batch, run, facts, now)? {
+            None => StepOutcome::Instant,
+            action => return Ok(action),
+        },
         StepKind::Delay(delay) => {
             StepOutcome::Delayed { until: delay.ends_at(&workflow.zone_for(facts.zone), facts.evaluator, now)? }
         }
@@ -206,6 +218,8 @@ fn plan_throttle_reservation(
     })
 }
 
+/// Returns `None` if the recipient's frequency skips the batch. Each frequency has its own group, so a change leaves the
+/// open batch as it is.
 fn plan_batch_join(
     workflow: &Workflow,
     step: &Step,
@@ -213,16 +227,24 @@ fn plan_batch_join(
     run: &RunState,
     facts: &RunFacts<'_>,
     now: UnixMs,
-) -> Result<JoinBatch, EvaluationError> {
+) -> Result<Option<NextAction<'static>>, EvaluationError> {
+    let Some((window, frequency)) = batch.windows.select(facts.frequencies) else { return Ok(None) };
+    if facts.has_several_items {
+        return Ok(Some(NextAction::HandOn));
+    }
     let key = render_key(batch.key.as_deref(), facts.evaluator)?;
-    let group = run_group_key(workflow, step, facts, &[&key, &workflow.version.to_string(), facts.brand.unwrap_or("")]);
-    Ok(JoinBatch {
+    let version = workflow.version.to_string();
+    let mut parts = vec![key.as_str(), &version, facts.brand.unwrap_or("")];
+    parts.extend(frequency.map(Frequency::name));
+    parts.extend(facts.attachments);
+    let group = run_group_key(workflow, step, facts, &parts);
+    Ok(Some(NextAction::JoinBatch(JoinBatch {
         step: run.next_step(),
         group,
         new_batch: BatchId::new(group, facts.run_id, run.redrives),
-        closes_at: batch.window.closes_at(&workflow.zone_for(facts.zone), now)?,
+        closes_at: window.closes_at(&workflow.zone_for(facts.zone), now)?,
         max_items: batch.max_items,
-    })
+    })))
 }
 
 fn run_group_key(workflow: &Workflow, step: &Step, facts: &RunFacts<'_>, extra_parts: &[&str]) -> Key {

@@ -5,9 +5,9 @@
 //! different result by then.
 
 use super::evaluator::{Evaluator, evaluate};
-use super::run::{Cause, RunEnd, RunError, RunState, RunStatus, StepOutcome};
+use super::run::{Cause, Parent, RunEnd, RunError, RunState, RunStatus, StepOutcome};
 use super::steps::{BatchStep, StepKind, Workflow};
-use crate::key::BatchId;
+use crate::key::{BatchId, RunId};
 use crate::time::UnixMs;
 
 /// The decision for one item of a closing batch.
@@ -16,6 +16,8 @@ pub enum ItemDecision {
     Keep,
     /// The `drop_if` condition was true.
     Drop(Option<Cause>),
+    /// See [`BatchStep::drops_as_muted`].
+    Muted,
     Cancelled,
     /// Evaluating `drop_if` failed for this item. The other items are not affected.
     Failed(RunError),
@@ -29,6 +31,7 @@ pub fn decide_item(workflow: &Workflow, batch_step: u8, item: &RunState, evaluat
         None => {}
         Some(RunEnd::Merged) => return ItemDecision::Keep,
         Some(RunEnd::Dropped(cause)) => return ItemDecision::Drop(cause),
+        Some(RunEnd::Muted) => return ItemDecision::Muted,
         Some(RunEnd::Failed(error)) => return ItemDecision::Failed(error),
         Some(RunEnd::Cancelled | RunEnd::Completed | RunEnd::Stopped | RunEnd::Throttled) => {
             return ItemDecision::Cancelled;
@@ -46,7 +49,23 @@ pub fn decide_item(workflow: &Workflow, batch_step: u8, item: &RunState, evaluat
     }
 }
 
+impl BatchStep {
+    /// Whether an item is dropped because its trigger would no longer reach the recipient. `is_named` says whether the
+    /// trigger named them beside its `topics`.
+    pub fn drops_as_muted(&self, topics: &[String], is_named: bool, follows: impl Fn(&String) -> bool) -> bool {
+        self.drop_muted && !is_named && !topics.is_empty() && !topics.iter().any(follows)
+    }
+}
+
 impl RunState {
+    /// Ends the merged run `id` at a batch step, and returns the state in which each of its items continues there.
+    #[must_use]
+    pub fn hand_on(&mut self, id: RunId, now: UnixMs) -> Self {
+        let item = Self { parent: Some(Parent { run: id, step: self.next_step() }), ..self.clone() };
+        self.record(StepOutcome::HandedOn, now);
+        item
+    }
+
     /// Moves this run, an item of a batch that is being split, to the batch `part`.
     pub fn move_to_batch(&mut self, part: BatchId) {
         let outcome = self.records.last_mut().map(|record| &mut record.outcome);
@@ -66,6 +85,7 @@ impl RunState {
             let end = match decision {
                 ItemDecision::Keep => RunEnd::Merged,
                 ItemDecision::Drop(cause) => RunEnd::Dropped(cause),
+                ItemDecision::Muted => RunEnd::Muted,
                 ItemDecision::Cancelled => RunEnd::Cancelled,
                 ItemDecision::Failed(error) => RunEnd::Failed(error),
             };

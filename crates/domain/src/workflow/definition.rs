@@ -18,9 +18,14 @@ pub struct Definition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 500, nullable = false)]
     pub description: Option<String>,
-    /// The class of every `send` step that names none.
+    /// The class of every `send` step that names neither a class nor a category. Required without `category`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schema(min_length = 1, max_length = 64, examples("transactional"))]
     pub class: String,
+    /// The category of every `send` step that names none. It implies its class.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 64, nullable = false)]
+    pub category: Option<String>,
     /// The IANA time zone of recipients whose own is unknown. Defaults to UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -73,6 +78,10 @@ pub struct SendDefinition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 1, max_length = 64, nullable = false)]
     pub class: Option<String>,
+    /// A stored category, or the name of a class.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 64, nullable = false)]
+    pub category: Option<String>,
 }
 
 /// A duration such as `10m`, or an object.
@@ -115,9 +124,13 @@ pub struct DelayFields {
 #[serde(deny_unknown_fields)]
 #[schema(as = WorkflowBatch)]
 pub struct BatchDefinition {
-    /// A duration, or a time of day or cron expression in the recipient's time zone.
-    #[schema(examples("10m", "0 8 * * mon"))]
-    pub window: String,
+    /// A duration, or a time of day or cron expression in the recipient's time zone. Required without `windows`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(examples("10m", "0 8 * * mon"), nullable = false)]
+    pub window: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub windows: Option<WindowsDefinition>,
     /// A template such as `{{ data.document }}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 1000, nullable = false)]
@@ -130,6 +143,28 @@ pub struct BatchDefinition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 1000, nullable = false)]
     pub drop_if: Option<String>,
+    /// Leaves out the items whose topics the recipient has all muted or left, unless the trigger named the recipient.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub drop_muted: Option<bool>,
+    /// Also batches the items of an earlier batch step that has an `if`. Implied by `windows`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub rebatch: Option<bool>,
+}
+
+/// A window for each frequency. The recipient's frequency for the category of the next `send` step selects one, and
+/// `instant` skips the batch. A missing window defaults to the other.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = WorkflowBatchWindows)]
+pub struct WindowsDefinition {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(examples("08:00"), nullable = false)]
+    pub daily: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(examples("0 8 * * mon"), nullable = false)]
+    pub weekly: Option<String>,
 }
 
 /// Lets at most `limit` runs per recipient and key pass in any `window`, and ends the others.
@@ -184,12 +219,28 @@ impl<'de> Visitor<'de> for DelayVisitor {
 }
 
 impl Definition {
+    /// Returns a field whose use version 0.2 would refuse, if there is one.
+    #[must_use]
+    pub fn newer_field(&self) -> Option<&'static str> {
+        let mut is_batched = false;
+        let in_step = |step: &StepDefinition| match (&step.send, &step.batch) {
+            (Some(send), _) => send.category.as_ref().and(Some("category")),
+            (_, Some(batch)) if batch.windows.is_some() => Some("batch.windows"),
+            (_, Some(batch)) if batch.drop_muted.is_some() => Some("batch.drop_muted"),
+            (_, Some(batch)) if batch.rebatch.is_some() => Some("batch.rebatch"),
+            (_, Some(_)) => std::mem::replace(&mut is_batched, step.condition.is_none()).then_some("batch after batch"),
+            (None, None) => None,
+        };
+        self.category.as_ref().and(Some("category")).or_else(|| self.steps.iter().find_map(in_step))
+    }
+
     /// Returns the hash of the content. It does not depend on the format, the order of keys or comments. Absent fields
     /// are not hashed, so adding an optional field to the format keeps existing versions.
     #[must_use]
     pub fn version(&self) -> Key {
-        let Self { description, class, zone, steps } = self.clone();
-        let mut fields = vec![("description", description), ("class", Some(class)), ("zone", zone)];
+        let Self { description, class, category, zone, steps } = self.clone();
+        let mut fields =
+            vec![("description", description), ("class", Some(class)), ("category", category), ("zone", zone)];
         fields.extend(steps.into_iter().flat_map(step_fields));
         let parts: Vec<&[u8]> = fields
             .iter()
@@ -204,17 +255,20 @@ impl Definition {
 fn step_fields(step: StepDefinition) -> Vec<(&'static str, Option<String>)> {
     let StepDefinition { name, condition, send, delay, batch, throttle, stop_if } = step;
     let mut fields = vec![("step", Some(name)), ("if", condition), ("stop_if", stop_if)];
-    if let Some(SendDefinition { template, channels, class }) = send {
+    if let Some(SendDefinition { template, channels, class, category }) = send {
         let channels = channels.map(|channels| channels.join(","));
-        fields.extend([("send", Some(template)), ("channels", channels), ("class", class)]);
+        fields.extend([("send", Some(template)), ("channels", channels), ("class", class), ("category", category)]);
     }
     if let Some(DelayFields { duration, local_time, until, before, after }) = delay.map(|delay| delay.to_fields()) {
         fields.extend([("duration", duration), ("local_time", local_time), ("until", until)]);
         fields.extend([("before", before), ("after", after)]);
     }
-    if let Some(BatchDefinition { window, key, max_items, drop_if }) = batch {
+    if let Some(BatchDefinition { window, windows, key, max_items, drop_if, drop_muted, rebatch }) = batch {
         let max_items = max_items.map(|count| count.to_string());
-        fields.extend([("batch", Some(window)), ("key", key), ("max_items", max_items), ("drop_if", drop_if)]);
+        fields.extend([("batch", window), ("key", key), ("max_items", max_items), ("drop_if", drop_if)]);
+        let WindowsDefinition { daily, weekly } = windows.unwrap_or_default();
+        let [drop_muted, rebatch] = [drop_muted, rebatch].map(|flag| flag.map(|flag| flag.to_string()));
+        fields.extend([("daily", daily), ("weekly", weekly), ("drop_muted", drop_muted), ("rebatch", rebatch)]);
     }
     if let Some(ThrottleDefinition { limit, window, key }) = throttle {
         fields.extend([("throttle", Some(window)), ("key", key), ("limit", limit.map(|limit| limit.to_string()))]);

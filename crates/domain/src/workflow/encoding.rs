@@ -1,11 +1,15 @@
 //! The stored form of a run's state. Numbers are LEB128, and times are offsets from the run's start, so a typical step
 //! takes 3 to 15 bytes. Never change a tag or the order of fields: stored runs depend on them.
 
-use super::run::{Cause, RunEnd, RunError, RunState, RunStatus, SendFact, SendProgress, StepOutcome, StepRecord};
-use crate::key::{BatchId, Key};
+use super::run::{
+    Cause, Parent, RunEnd, RunError, RunState, RunStatus, SendFact, SendProgress, StepOutcome, StepRecord,
+};
+use crate::key::{BatchId, Key, RunId};
 use crate::time::UnixMs;
 
 const FORMAT_VERSION: u8 = 1;
+/// Precedes the parent of a run that has one, and both precede the format version.
+const PARENT_TAG: u8 = 0x80;
 
 impl RunState {
     #[must_use]
@@ -19,12 +23,22 @@ impl RunState {
             writer.write_time(record.at);
             writer.write_outcome(record.outcome);
         }
-        writer.bytes
+        match self.parent {
+            Some(Parent { run, step }) => [&[PARENT_TAG, step][..], run.0.as_bytes(), &writer.bytes].concat(),
+            None => writer.bytes,
+        }
     }
 
     /// Returns `None` if the bytes are damaged or in a format of a later version.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let (parent, bytes) = match bytes {
+            [PARENT_TAG, step, rest @ ..] => {
+                let (run, rest) = rest.split_first_chunk()?;
+                (Some(Parent { run: RunId(Key::from_bytes(*run)), step: *step }), rest)
+            }
+            _ => (None, bytes),
+        };
         let mut reader = Reader { bytes: bytes.strip_prefix(&[FORMAT_VERSION])?, origin: UnixMs(0) };
         let first_step = reader.read_byte()?;
         let started_at = reader.read_time()?;
@@ -35,7 +49,7 @@ impl RunState {
         while !reader.bytes.is_empty() {
             records.push(StepRecord { at: reader.read_time()?, outcome: reader.read_outcome()? });
         }
-        Some(Self { started_at, first_step, records, status, redrives })
+        Some(Self { started_at, first_step, records, status, redrives, parent })
     }
 }
 
@@ -96,6 +110,7 @@ impl Writer {
             RunEnd::Merged => self.bytes.push(4),
             RunEnd::Dropped(cause) => self.write_tag(5).write_cause(cause),
             RunEnd::Failed(error) => self.bytes.extend([6, error as u8]),
+            RunEnd::Muted => self.bytes.push(7),
         }
     }
 
@@ -119,6 +134,8 @@ impl Writer {
             StepOutcome::Passed => self.bytes.push(5),
             StepOutcome::Throttled => self.bytes.push(6),
             StepOutcome::Stopped(cause) => self.write_tag(7).write_cause(cause),
+            StepOutcome::Instant => self.bytes.push(8),
+            StepOutcome::HandedOn => self.bytes.push(9),
         }
     }
 }
@@ -186,6 +203,7 @@ impl Reader<'_> {
             4 => RunEnd::Merged,
             5 => RunEnd::Dropped(self.read_cause()?),
             6 => RunEnd::Failed(*RunError::ALL.get(usize::from(self.read_byte()?))?),
+            7 => RunEnd::Muted,
             _ => return None,
         })
     }
@@ -200,6 +218,8 @@ impl Reader<'_> {
             5 => StepOutcome::Passed,
             6 => StepOutcome::Throttled,
             7 => StepOutcome::Stopped(self.read_cause()?),
+            8 => StepOutcome::Instant,
+            9 => StepOutcome::HandedOn,
             _ => return None,
         })
     }

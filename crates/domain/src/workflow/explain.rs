@@ -31,7 +31,8 @@ pub fn explain_run(
     format_time: &dyn Fn(UnixMs) -> String,
 ) -> Vec<StepExplanation> {
     let explainer = Explainer { workflow, run, format_time };
-    let end_index = if run.end() == Some(RunEnd::Merged) { run.next_step() } else { u8::MAX };
+    let was_handed_on = run.records.last().is_some_and(|record| record.outcome == StepOutcome::HandedOn);
+    let end_index = if was_handed_on || run.end() == Some(RunEnd::Merged) { run.next_step() } else { u8::MAX };
     (run.first_step..end_index)
         .map_while(|index| {
             let step = workflow.step(index)?;
@@ -101,6 +102,8 @@ impl Explainer<'_> {
                 ConfigDuration(throttle.window)
             ),
             (StepOutcome::Throttled, _) => "ended the run: the limit was reached".to_owned(),
+            (StepOutcome::Instant, _) => "passed: the recipient's frequency is instant".to_owned(),
+            (StepOutcome::HandedOn, _) => "batches the items again, each as a run of its own trigger".to_owned(),
             (StepOutcome::Passed, StepKind::StopIf(condition)) => format!("passed: `{condition}` was false"),
             (StepOutcome::Passed, StepKind::Batch(_)) => "passed: the run was already batched".to_owned(),
             (StepOutcome::Passed, _) => "passed: within the limit".to_owned(),
@@ -167,6 +170,9 @@ impl Explainer<'_> {
                 "merged",
                 format!("merged into a batch at {}, which continues as {}", self.time(at), RunId::from_batch(batch)),
             ),
+            RunStatus::Ended { end: RunEnd::Muted, .. } => {
+                ("dropped", "dropped from the batch: the recipient has muted or left the topic".to_owned())
+            }
             RunStatus::Ended { end: RunEnd::Dropped(cause), .. } => (
                 "dropped",
                 format!(

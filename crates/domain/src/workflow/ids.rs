@@ -54,6 +54,13 @@ impl RunId {
         Self(derive_key(KeyKind::Run, &[batch.0.as_bytes().as_slice()]).in_partition_of(batch.0))
     }
 
+    /// Derives the id of the run that takes this merged run's item from `trigger` to another batch.
+    #[must_use]
+    pub fn for_item(self, trigger: TriggerId) -> Self {
+        let parts: [&[u8]; 3] = [b"item", self.0.as_bytes(), trigger.0.as_bytes()];
+        Self(derive_key(KeyKind::Run, &parts).in_partition_of(self.0))
+    }
+
     /// Derives the id of the notification of this run's `send` step.
     #[must_use]
     pub fn notification_id(self, step_name: &str) -> NotificationId {

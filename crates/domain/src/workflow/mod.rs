@@ -21,13 +21,14 @@ pub use advance::{ActionResult, JoinBatch, NextAction, ReserveThrottle, RunFacts
 pub use batch::{ItemDecision, decide_item};
 pub use definition::{
     BatchDefinition, Definition, DelayDefinition, DelayFields, SendDefinition, StepDefinition, ThrottleDefinition,
+    WindowsDefinition,
 };
 pub use evaluator::{EvaluationError, Evaluator, StepFacts};
 pub use explain::{StepExplanation, explain_run};
 pub use ids::recipient_partition;
-pub use run::{Cause, RunEnd, RunError, RunState, RunStatus, SendFact, SendProgress, StepOutcome, StepRecord};
+pub use run::{Cause, Parent, RunEnd, RunError, RunState, RunStatus, SendFact, SendProgress, StepOutcome, StepRecord};
 pub use steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, Workflow};
-pub use timing::{Delay, Window};
+pub use timing::{Delay, Window, Windows};
 pub use trigger_check::{DataError, PossibleSend, check_trigger};
 pub use validation::{
     DefinitionError, MAX_BATCH_ITEMS, MAX_EXPRESSION_LENGTH, MAX_KEY_LENGTH, MAX_STEPS, MAX_WAIT, check_workflow_name,

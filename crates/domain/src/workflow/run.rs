@@ -1,7 +1,7 @@
 //! The state of a run: what each step did, and what the run waits for. It holds no data, names or addresses.
 
 use crate::delivery::{Delivery, State};
-use crate::key::BatchId;
+use crate::key::{BatchId, RunId};
 use crate::lane::named_enum;
 use crate::time::UnixMs;
 use crate::timeline::{ReceiptKind, TimelineEvent};
@@ -17,6 +17,15 @@ pub struct RunState {
     pub status: RunStatus,
     /// How often the run was redriven after a failure.
     pub redrives: u16,
+    /// Set for an item that a merged run has handed on to another batch.
+    pub parent: Option<Parent>,
+}
+
+/// The run that took the steps before `step`. Their records are copies of that run's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Parent {
+    pub run: RunId,
+    pub step: u8,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +61,8 @@ pub enum RunEnd {
     Merged,
     /// The batch's `drop_if` condition was true for this run.
     Dropped(Option<Cause>),
+    /// The batch's `drop_muted` applied to this run.
+    Muted,
     /// The next step failed. The run is a dead letter until it is redriven.
     Failed(RunError),
 }
@@ -99,8 +110,12 @@ pub enum StepOutcome {
         closes_at: UnixMs,
     },
     /// A throttle was under its limit, a `stop_if` condition was false, or a run started by a closed batch reached
-    /// another batch step.
+    /// an alternative batch step.
     Passed,
+    /// The recipient's frequency skipped a batch step.
+    Instant,
+    /// A merged run reached another batch step, and ended. Each of its items continues as a run of its own.
+    HandedOn,
     Throttled,
     Stopped(Option<Cause>),
 }
@@ -155,7 +170,7 @@ impl RunEnd {
             Self::Throttled => "throttled",
             Self::Cancelled => "cancelled",
             Self::Merged => "merged",
-            Self::Dropped(_) => "dropped",
+            Self::Dropped(_) | Self::Muted => "dropped",
             Self::Failed(_) => "failed",
         }
     }
@@ -170,7 +185,7 @@ impl StepOutcome {
             Self::NoAddress => "no_address",
             Self::Delayed { .. } => "delayed",
             Self::Joined { .. } => "batched",
-            Self::Passed => "passed",
+            Self::Passed | Self::Instant | Self::HandedOn => "passed",
             Self::Throttled => "throttled",
             Self::Stopped(_) => "stopped",
         }
@@ -245,7 +260,14 @@ impl RunState {
     /// Creates the run of a trigger's recipient.
     #[must_use]
     pub const fn new(now: UnixMs) -> Self {
-        Self { started_at: now, first_step: 0, records: Vec::new(), status: RunStatus::Ready, redrives: 0 }
+        Self {
+            started_at: now,
+            first_step: 0,
+            records: Vec::new(),
+            status: RunStatus::Ready,
+            redrives: 0,
+            parent: None,
+        }
     }
 
     /// Creates the run that continues after the batch of step `batch_step` has closed.
@@ -273,6 +295,17 @@ impl RunState {
     /// Returns the records with their step indexes.
     pub fn steps(&self) -> impl Iterator<Item = (u8, &StepRecord)> {
         (self.first_step..=u8::MAX).zip(&self.records)
+    }
+
+    /// Like [`Self::steps`], without those that the run's parent took.
+    pub fn own_steps(&self) -> impl Iterator<Item = (u8, &StepRecord)> {
+        self.steps().filter(|(index, _)| self.inherited_from(*index).is_none())
+    }
+
+    /// Returns the run's parent if it took step `index`, so that the step's notification is the parent's.
+    #[must_use]
+    pub fn inherited_from(&self, index: u8) -> Option<RunId> {
+        self.parent.filter(|parent| index < parent.step).map(|parent| parent.run)
     }
 
     #[must_use]
@@ -363,9 +396,12 @@ impl RunState {
             StepOutcome::Joined { batch, .. } => RunStatus::Batched { batch },
             StepOutcome::Throttled => RunStatus::Ended { at: now, end: RunEnd::Throttled },
             StepOutcome::Stopped(_) => RunStatus::Ended { at: now, end: RunEnd::Stopped },
-            StepOutcome::Skipped(_) | StepOutcome::Accepted(_) | StepOutcome::NoAddress | StepOutcome::Passed => {
-                RunStatus::Ready
-            }
+            StepOutcome::HandedOn => RunStatus::Ended { at: now, end: RunEnd::Completed },
+            StepOutcome::Skipped(_)
+            | StepOutcome::Accepted(_)
+            | StepOutcome::NoAddress
+            | StepOutcome::Passed
+            | StepOutcome::Instant => RunStatus::Ready,
         };
     }
 

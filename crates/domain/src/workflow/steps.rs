@@ -1,9 +1,10 @@
 //! A valid workflow and its steps.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::definition::Definition;
-use super::timing::{Delay, Window};
+use super::timing::{Delay, Window, Windows};
 use crate::key::Key;
 use crate::lane::ChannelKind;
 use crate::zone::Zone;
@@ -38,8 +39,10 @@ pub enum StepKind {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SendStep {
-    /// The step's own class, or else the workflow's.
+    /// The step's own class, or else the workflow's. If only `category` implies it, it is empty until
+    /// [`Workflow::with_classes`].
     pub class: String,
+    pub category: Option<String>,
     pub template: String,
     /// Channel names as in a notification request, including `push`. Empty means that the class's channels apply.
     pub channels: Vec<String>,
@@ -50,10 +53,12 @@ pub struct SendStep {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchStep {
-    pub window: Window,
+    pub windows: Windows,
     pub key: Option<String>,
     pub max_items: u16,
     pub drop_if: Option<String>,
+    pub drop_muted: bool,
+    pub rebatch: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,13 +82,26 @@ impl Workflow {
         })
     }
 
+    /// Returns the workflow with the class of each step's category, given the classes by category.
+    #[must_use]
+    pub fn with_classes(mut self, classes: &BTreeMap<String, String>) -> Self {
+        for step in &mut self.steps {
+            if let StepKind::Send(SendStep { class, category: Some(category), .. }) = &mut step.kind
+                && let Some(resolved) = classes.get(category)
+            {
+                class.clone_from(resolved);
+            }
+        }
+        self
+    }
+
     /// Whether a run needs the stored recipient, for a condition or for the time zone.
     #[must_use]
     pub fn reads_recipient(&self) -> bool {
         self.steps.iter().any(|step| {
             let uses_zone = match &step.kind {
                 StepKind::Delay(delay) => !matches!(delay, Delay::For(_)),
-                StepKind::Batch(batch) => !matches!(batch.window, Window::Fixed(_)),
+                StepKind::Batch(batch) => !matches!(batch.windows, Windows::Single(Window::Fixed(_))),
                 _ => false,
             };
             uses_zone || step.conditions().any(|condition| mentions(condition, "recipient"))
@@ -104,6 +122,18 @@ impl Workflow {
 }
 
 impl Step {
+    #[must_use]
+    pub const fn batch(&self) -> Option<&BatchStep> {
+        if let StepKind::Batch(batch) = &self.kind { Some(batch) } else { None }
+    }
+
+    /// Whether this step batches what the batch step `earlier` has merged. After a batch step with an `if`, a later one
+    /// is by default its alternative.
+    #[must_use]
+    pub fn rebatches(&self, earlier: &Self) -> bool {
+        self.batch().is_some_and(|batch| batch.rebatch || earlier.condition.is_none())
+    }
+
     /// Returns the step's `if`, and its `stop_if` or `drop_if`.
     pub fn conditions(&self) -> impl Iterator<Item = &str> {
         let kind_condition = match &self.kind {

@@ -3,6 +3,7 @@
 //! A duration is exact: `1d` is 24 hours, also when clocks change. A local time follows the recipient's clock, by the
 //! rules of [`crate::schedule`].
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -12,6 +13,7 @@ use super::evaluator::{EvaluationError, Evaluator};
 use super::run::RunError;
 use super::validation::MAX_WAIT;
 use crate::duration::ConfigDuration;
+use crate::frequency::Frequency;
 use crate::schedule::{Cron, Recurrence};
 use crate::time::UnixMs;
 use crate::zone::Zone;
@@ -39,6 +41,33 @@ pub enum Window {
     Fixed(Duration),
     /// Until the next cron match in the recipient's zone.
     LocalTime(Cron),
+}
+
+/// The windows of a batch step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Windows {
+    Single(Window),
+    /// Selected by the recipient's frequency for `category`.
+    ByFrequency {
+        category: String,
+        daily: Window,
+        weekly: Window,
+    },
+}
+
+impl Windows {
+    /// Returns the recipient's window, with the frequency that selected it, if any. `None` if they want no batch.
+    #[must_use]
+    pub fn select(&self, frequencies: &BTreeMap<String, Frequency>) -> Option<(&Window, Option<Frequency>)> {
+        match self {
+            Self::Single(window) => Some((window, None)),
+            Self::ByFrequency { category, daily, weekly } => match frequencies.get(category)? {
+                Frequency::Instant => None,
+                Frequency::Weekly if weekly != daily => Some((weekly, Some(Frequency::Weekly))),
+                Frequency::Daily | Frequency::Weekly => Some((daily, Some(Frequency::Daily))),
+            },
+        }
+    }
 }
 
 impl Delay {

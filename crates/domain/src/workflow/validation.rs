@@ -8,7 +8,7 @@ use super::definition::{
     BatchDefinition, Definition, DelayDefinition, DelayFields, SendDefinition, StepDefinition, ThrottleDefinition,
 };
 use super::steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, Workflow};
-use super::timing::{Delay, Window, parse_local_time};
+use super::timing::{Delay, Window, Windows, parse_local_time};
 use crate::caps::Cap;
 use crate::duration::ConfigDuration;
 use crate::lane::ChannelKind;
@@ -101,7 +101,7 @@ impl Workflow {
         if let Err(problem) = check_workflow_name(name) {
             add_error("", format!("the workflow's name {problem}"));
         }
-        if let Err((field, problem)) = check_length("class", &definition.class, MAX_NAME_LENGTH) {
+        if let Err((field, problem)) = check_class_and_category(&definition) {
             add_error(field, problem);
         }
         if definition.description.as_ref().is_some_and(|text| text.chars().count() > MAX_DESCRIPTION_LENGTH) {
@@ -118,7 +118,7 @@ impl Workflow {
         }
         let mut steps = Vec::new();
         for (index, step) in definition.steps.iter().enumerate().take(MAX_STEPS) {
-            match read_step(step, &definition.steps[..index], &definition.class) {
+            match read_step(&definition, index) {
                 Ok(step) => steps.push(step),
                 Err((field, problem)) => errors.push(DefinitionError::in_step(index, &step.name, field, problem)),
             }
@@ -137,16 +137,32 @@ impl Workflow {
         let channels = Some(send.channels.clone()).filter(|channels| !channels.is_empty());
         let step = StepDefinition {
             name: "send".to_owned(),
-            send: Some(SendDefinition { template: send.template.clone(), channels, class: None }),
+            send: Some(SendDefinition { template: send.template.clone(), channels, class: None, category: None }),
             ..StepDefinition::default()
         };
-        let definition = Definition { class: send.class.clone(), steps: vec![step], ..Definition::default() };
+        let definition = Definition {
+            class: send.class.clone(),
+            category: send.category.clone(),
+            steps: vec![step],
+            ..Definition::default()
+        };
         let steps = vec![Step { name: "send".to_owned(), condition: None, kind: StepKind::Send(send) }];
         Self { name: name.to_owned(), version: definition.version(), definition, fallback_zone: Zone::UTC, steps }
     }
 }
 
-fn read_step(step: &StepDefinition, earlier_steps: &[StepDefinition], default_class: &str) -> Result<Step, FieldError> {
+fn check_class_and_category(Definition { class, category, .. }: &Definition) -> Result<(), FieldError> {
+    match category {
+        Some(category) => check_length("category", category, MAX_NAME_LENGTH)?,
+        None if class.is_empty() => return Err(("class", "is required unless `category` is given".to_owned())),
+        None => {}
+    }
+    if class.is_empty() { Ok(()) } else { check_length("class", class, MAX_NAME_LENGTH) }
+}
+
+fn read_step(definition: &Definition, index: usize) -> Result<Step, FieldError> {
+    let step = &definition.steps[index];
+    let earlier_steps = &definition.steps[..index];
     let is_identifier = step.name.len() <= MAX_NAME_LENGTH
         && step.name.starts_with(|c: char| c.is_ascii_lowercase())
         && step.name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
@@ -159,9 +175,13 @@ fn read_step(step: &StepDefinition, earlier_steps: &[StepDefinition], default_cl
         return Err(("name", "an earlier step has the same name".to_owned()));
     }
     let kind = match (&step.send, &step.delay, &step.batch, &step.throttle, &step.stop_if) {
-        (Some(send), None, None, None, None) => StepKind::Send(read_send(send, earlier_steps, default_class)?),
+        (Some(send), None, None, None, None) => StepKind::Send(read_send(send, earlier_steps, definition)?),
         (None, Some(delay), None, None, None) => StepKind::Delay(read_delay(delay)?),
-        (None, None, Some(batch), None, None) => StepKind::Batch(read_batch(batch, earlier_steps)?),
+        (None, None, Some(batch), None, None) => {
+            let next_send = definition.steps[index..].iter().find_map(|step| step.send.as_ref());
+            let category = next_send.and_then(|send| send.category.as_ref().or(definition.category.as_ref()));
+            StepKind::Batch(read_batch(batch, category)?)
+        }
         (None, None, None, Some(throttle), None) => StepKind::Throttle(read_throttle(throttle)?),
         (None, None, None, None, Some(condition)) => {
             check_length("stop_if", condition, MAX_EXPRESSION_LENGTH)?;
@@ -174,10 +194,17 @@ fn read_step(step: &StepDefinition, earlier_steps: &[StepDefinition], default_cl
     Ok(Step { name: step.name.clone(), condition: read_expression("if", step.condition.as_deref())?, kind })
 }
 
-fn read_send(send: &SendDefinition, earlier_steps: &[StepDefinition], class: &str) -> Result<SendStep, FieldError> {
+fn read_send(
+    send: &SendDefinition,
+    earlier_steps: &[StepDefinition],
+    definition: &Definition,
+) -> Result<SendStep, FieldError> {
     check_length("send/template", &send.template, MAX_TEMPLATE_NAME_LENGTH)?;
     if let Some(class) = &send.class {
         check_length("send/class", class, MAX_NAME_LENGTH)?;
+    }
+    if let Some(category) = &send.category {
+        check_length("send/category", category, MAX_NAME_LENGTH)?;
     }
     if send.channels.as_ref().is_some_and(Vec::is_empty) {
         return Err(("send/channels", "must name a channel; leave it out to use the class's channels".to_owned()));
@@ -195,8 +222,10 @@ fn read_send(send: &SendDefinition, earlier_steps: &[StepDefinition], class: &st
             return Err(("send/channels", format!("names `{channel}` twice")));
         }
     }
+    let default_class = if send.category.is_some() { "" } else { &definition.class };
     Ok(SendStep {
-        class: send.class.as_deref().unwrap_or(class).to_owned(),
+        class: send.class.as_deref().unwrap_or(default_class).to_owned(),
+        category: send.category.clone().or_else(|| definition.category.clone()),
         template: send.template.clone(),
         channels,
         follows_batch: earlier_steps.iter().any(|step| step.batch.is_some()),
@@ -231,26 +260,48 @@ fn read_delay(delay: &DelayDefinition) -> Result<Delay, FieldError> {
     }
 }
 
-fn read_batch(batch: &BatchDefinition, earlier_steps: &[StepDefinition]) -> Result<BatchStep, FieldError> {
-    if let Some(unconditional_batch) =
-        earlier_steps.iter().find(|step| step.batch.is_some() && step.condition.is_none())
-    {
-        let name = unconditional_batch.name.escape_debug();
-        return Err(("batch", format!("a run is batched at most once, and step `{name}` batches every run")));
-    }
-    let text = batch.window.trim();
-    let is_local_time = text.contains([':', '*', '@']) || text.split_whitespace().count() == 5;
-    let window = if is_local_time {
-        Window::LocalTime(parse_local_time(text).map_err(|problem| ("batch/window", problem))?)
+fn read_window(field: &'static str, text: &str) -> Result<Window, FieldError> {
+    let text = text.trim();
+    if text.contains([':', '*', '@']) || text.split_whitespace().count() == 5 {
+        parse_local_time(text).map(Window::LocalTime).map_err(|problem| (field, problem))
     } else {
-        Window::Fixed(read_duration("batch/window", text, MAX_WAIT)?)
+        read_duration(field, text, MAX_WAIT).map(Window::Fixed)
+    }
+}
+
+fn read_windows(batch: &BatchDefinition, category: Option<&String>) -> Result<Windows, FieldError> {
+    let windows = match (&batch.window, &batch.windows) {
+        (Some(window), None) => return read_window("batch/window", window).map(Windows::Single),
+        (None, Some(windows)) => windows,
+        _ => return Err(("batch", "must have exactly one of `window` and `windows`".to_owned())),
     };
+    let daily = windows.daily.as_ref().map(|text| read_window("batch/windows/daily", text)).transpose()?;
+    let weekly = windows.weekly.as_ref().map(|text| read_window("batch/windows/weekly", text)).transpose()?;
+    let Some(daily) = daily.or_else(|| weekly.clone()) else {
+        return Err(("batch/windows", "must have `daily`, `weekly` or both".to_owned()));
+    };
+    let Some(category) = category.cloned() else {
+        return Err(("batch/windows", "needs a `category` on the workflow or on the next `send` step".to_owned()));
+    };
+    Ok(Windows::ByFrequency { category, weekly: weekly.unwrap_or_else(|| daily.clone()), daily })
+}
+
+/// `category` is that of the next `send` step.
+fn read_batch(batch: &BatchDefinition, category: Option<&String>) -> Result<BatchStep, FieldError> {
+    let windows = read_windows(batch, category)?;
     let max_items = batch.max_items.map_or(Some(DEFAULT_BATCH_ITEMS), |count| u16::try_from(count).ok());
     let Some(max_items) = max_items.filter(|count| (1..=MAX_BATCH_ITEMS).contains(count)) else {
         return Err(("batch/max_items", format!("must be from 1 to {MAX_BATCH_ITEMS}")));
     };
     let key = read_template("batch/key", batch.key.as_deref())?;
-    Ok(BatchStep { window, key, max_items, drop_if: read_expression("batch/drop_if", batch.drop_if.as_deref())? })
+    Ok(BatchStep {
+        windows,
+        key,
+        max_items,
+        drop_if: read_expression("batch/drop_if", batch.drop_if.as_deref())?,
+        drop_muted: batch.drop_muted.unwrap_or(false),
+        rebatch: batch.rebatch.unwrap_or(batch.windows.is_some()),
+    })
 }
 
 fn read_throttle(throttle: &ThrottleDefinition) -> Result<ThrottleStep, FieldError> {

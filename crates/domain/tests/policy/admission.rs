@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
-use belfry_domain::admission::{AdmissionContext, AdmissionRules, AdmissionVerdict, check_admission, full_cap_verdict};
+use belfry_domain::admission::{
+    AdmissionContext, AdmissionRules, AdmissionVerdict, check_admission, full_cap_verdict, max_expiry,
+};
 use belfry_domain::caps::{Cap, CapDimension, CapFull, OverCapAction};
 use belfry_domain::delivery::{DeferReason, State, StopRequest};
 use belfry_domain::pause::{Pause, PauseTarget};
-use belfry_domain::preferences::{ChannelToggles, Preferences};
-use belfry_domain::quiet_hours::QuietHours;
+use belfry_domain::precedence::TenantDefaults;
+use belfry_domain::preferences::{ChannelToggles, Preferences, Settings};
+use belfry_domain::quiet_hours::{OwnQuietHours, QuietHours};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::suppression::{Suppression, SuppressionKind, find_blocking};
 use belfry_domain::{
@@ -48,11 +51,32 @@ impl AdmissionCase {
                 ..AdmissionRules::default()
             },
             suppressions: vec![suppression(SuppressionKind::Unsubscribe), suppression(SuppressionKind::HardBounce)],
-            preferences: Preferences { every: all_off, ..Preferences::default() },
+            preferences: Preferences {
+                general: Settings { every: all_off, ..Settings::default() },
+                ..Preferences::default()
+            },
             pauses: vec![pause(PauseTarget::All)],
             newest_version: 3,
             class,
         }
+    }
+
+    /// Returns a case that nothing blocks, and that expires in an hour.
+    fn admitted() -> Self {
+        let mut case = Self {
+            rules: AdmissionRules::default(),
+            suppressions: Vec::new(),
+            preferences: Preferences::default(),
+            pauses: Vec::new(),
+            newest_version: 2,
+            ..Self::all_blocking()
+        };
+        case.class.expiry = seconds(3_600);
+        case.notification.created_at = NOW;
+        case.notification.expires_at = NOW.plus(case.class.expiry);
+        case.delivery.expires_at = case.notification.expires_at;
+        case.delivery.stop_request = None;
+        case
     }
 
     fn decide(&self) -> AdmissionVerdict {
@@ -61,6 +85,8 @@ impl AdmissionCase {
             rules: &self.rules,
             suppressions: &self.suppressions,
             preferences: &self.preferences,
+            tenant_defaults: TenantDefaults::default(),
+            max_expiry: max_expiry(&self.notification, &self.class),
             time_zone: Some("Africa/Nairobi"),
             pauses: &self.pauses,
         };
@@ -69,7 +95,16 @@ impl AdmissionCase {
 }
 
 fn suppression(kind: SuppressionKind) -> Suppression {
-    Suppression { kind, category: None, channel: None, sender: None, since: UnixMs(0), until: None }
+    Suppression {
+        kind,
+        category: None,
+        brand: None,
+        except: Vec::new(),
+        channel: None,
+        sender: None,
+        since: UnixMs(0),
+        until: None,
+    }
 }
 
 fn pause(target: PauseTarget) -> Pause {
@@ -97,7 +132,7 @@ fn a_suppression_describes_its_category_and_duration() {
         since: NOW,
         ..suppression(SuppressionKind::Manual)
     };
-    assert_eq!(entry.describe(), "class marketing, since 2023-11-14T22:14:20Z until 2023-11-14T22:14:20Z");
+    assert_eq!(entry.describe("marketing"), "class marketing, since 2023-11-14T22:14:20Z until 2023-11-14T22:14:20Z");
 }
 
 #[test]
@@ -230,8 +265,7 @@ fn a_stop_reply_blocks_only_the_sender_number_it_was_sent_to() {
 
 #[test]
 fn the_most_specific_preference_wins() {
-    let case = AdmissionCase::all_blocking();
-    let subject = CallSubject::from_delivery(&case.delivery, &case.notification, &case.class);
+    let mut case = AdmissionCase::admitted();
     let (on, off) = (Some(true), Some(false));
     // Columns: class default, global switch, channel, category, category on the channel, expected result.
     let table = [
@@ -253,36 +287,64 @@ fn the_most_specific_preference_wins() {
     for (class_default, global_setting, channel_setting, category_setting, category_channel_setting, is_allowed) in
         table
     {
-        let preferences = Preferences {
+        case.preferences.general = Settings {
             every: toggles(global_setting, channel_setting),
             categories: [
                 ("marketing".into(), toggles(category_setting, category_channel_setting)),
                 ("digest".into(), toggles(off, off)),
             ]
             .into(),
+            ..Settings::default()
         };
-        let defaults = toggles(None, class_default);
-        assert_eq!(preferences.allows(&subject, &defaults), is_allowed, "{preferences:?} {defaults:?}");
-        assert!(preferences.allows(&CallSubject { is_required: true, ..subject }, &defaults));
+        case.rules.defaults = toggles(None, class_default);
+        assert_eq!(case.decide() == AdmissionVerdict::Call, is_allowed, "{:?}", case.preferences);
+    }
+}
+
+fn with_own_quiet_hours(start: &str, end: &str) -> AdmissionCase {
+    let mut case = AdmissionCase::admitted();
+    case.preferences.general.quiet_hours =
+        Some(OwnQuietHours { start: start.into(), end: end.into(), time_zone: None });
+    case
+}
+
+/// Returns the next full `hour` in Nairobi.
+fn at_hour(hour: u64) -> UnixMs {
+    NOW.plus(seconds(hour * 3_600 - 4_460))
+}
+
+#[test]
+fn own_quiet_hours_combine_with_the_classes_and_move_the_expiry() {
+    for (own, class_hours, end_hour) in [
+        (("22:00", "07:00"), None, 7),
+        (("22:00", "07:00"), Some(("06:00", "09:00")), 9),
+        (("02:00", "07:00"), Some(("22:00", "03:00")), 7),
+    ] {
+        let mut case = with_own_quiet_hours(own.0, own.1);
+        case.rules.quiet_hours = class_hours.map(|(from, to)| QuietHours::new(from, to, "UTC").unwrap());
+        let next = step(&case.delivery, &case.class, DeliveryEvent::Admitted(case.decide()), step_context(false))
+            .unwrap()
+            .next;
+        assert_eq!(next.state, State::Deferred { until: at_hour(end_hour), reason: DeferReason::QuietHours });
+        assert_eq!(next.expires_at, at_hour(end_hour + 1));
+        assert_eq!(next.due_at, NOW.plus(seconds(300)), "a change is noticed at the next check");
     }
 }
 
 #[test]
-fn preferences_that_disable_required_classes_are_detected() {
-    let required_class = |name: &str| Class { name: name.into(), required: true, ..class(SendOrder::SendThenRecord) };
-    let classes = [
-        required_class("code"),
-        required_class("security"),
-        required_class("receipt"),
-        class(SendOrder::RecordThenSend),
+fn own_quiet_hours_hold_nothing_that_cannot_wait() {
+    let exemptions: [fn(&mut AdmissionCase); 5] = [
+        |case| case.class.required = true,
+        |case| case.delivery.channel = ChannelKind::Inbox,
+        |case| case.notification.expires_at = NOW.plus(seconds(60)),
+        |case| case.rules.quiet_hours = QuietHours::new("06:00", "23:00", "UTC").ok(),
+        |case| case.preferences.general.quiet_hours.as_mut().unwrap().time_zone = Some("America/Lima".into()),
     ];
-    let sms_off = ChannelToggles { all: Some(true), channels: [(ChannelKind::Sms, false)].into() };
-    let off = ChannelToggles { all: Some(false), ..ChannelToggles::default() };
-    let on = ChannelToggles { all: Some(true), ..ChannelToggles::default() };
-    let categories = [("code", off.clone()), ("security", sms_off), ("receipt", on), ("marketing", off.clone())];
-    let categories = categories.map(|(name, toggles)| (name.into(), toggles)).into();
-    let preferences = Preferences { every: off, categories };
-    assert_eq!(preferences.disabled_required_categories(&classes), ["code", "security"]);
+    for (index, exempt) in exemptions.into_iter().enumerate() {
+        let mut case = with_own_quiet_hours("22:00", "07:00");
+        exempt(&mut case);
+        assert_eq!(case.decide(), AdmissionVerdict::Call, "{index}");
+    }
 }
 
 #[test]

@@ -103,3 +103,12 @@ fn a_login_code_escalates_without_waiting_for_a_retry_and_ignores_an_accepted_bc
         );
     }
 }
+
+#[test]
+fn a_later_stage_does_not_expire_while_an_earlier_one_waits_for_the_recipient() {
+    let mut push_delivery = first_stage_delivery(State::Queued, false, false);
+    let expires_at = UnixMs(push_delivery.expires_at.0 + 1_000);
+    push_delivery.timeline.push_deferral(ACCEPTED_AT, push_delivery.expires_at, DeferReason::QuietHours, None);
+    push_delivery.expires_at = expires_at;
+    assert_eq!(next_stage_decision(push_delivery, SkipCondition::Seen, 1), EscalationDecision::Extend { expires_at });
+}

@@ -20,6 +20,7 @@ mod golden;
 mod inbox;
 mod login_codes;
 mod message_ids;
+mod precedence;
 mod properties;
 mod quiet_hours;
 mod reasons;

@@ -10,28 +10,38 @@ use belfry_domain::Key;
 use super::RecordInboxes;
 use super::layout::{Entry, Head, MIN_TOMBSTONE_LIFETIME, edit_list, folder_list};
 use super::read::keys_of;
-use crate::{Changes, Event, Folder, Removal, StreamPosition};
+use crate::{Changes, Event, Filter, Folder, Removal, StreamPosition};
 
 /// The sizes of the reads from one list. A stream that is further behind is reset.
 const READ_SIZES: [u16; 4] = [2, 16, 128, 256];
 
-/// Events with their versions, by sequence number.
-type Events = BTreeMap<u32, (u64, Event)>;
+/// Changes by sequence number.
+type Events = BTreeMap<u32, LastChange>;
 
-/// Returns the sequence number, version and event of a record's last change.
-fn last_change(entry: Entry) -> Option<(u32, u64, Event)> {
+struct LastChange {
+    sequence: u32,
+    version: u64,
+    brand: Option<String>,
+    event: Event,
+}
+
+fn last_change(entry: Entry) -> Option<LastChange> {
     match entry {
         Entry::Item(item) => {
             let sequence = item.edit.map_or(item.position, |edit| edit.position);
             let version = item.message.version;
+            let brand = item.message.group.brand.clone();
             let event = match item.message.snoozed_until {
                 Some(_) => Event::Removed { id: item.message.id, reason: Removal::Snoozed },
                 None => Event::Message(item.message.into()),
             };
-            Some((sequence, version, event))
+            Some(LastChange { sequence, version, brand, event })
         }
-        Entry::Tombstone(tombstone) => tombstone.removed.map(|removed| {
-            (removed.edit.position, removed.version, Event::Removed { id: removed.id, reason: removed.reason })
+        Entry::Tombstone(tombstone) => tombstone.removed.map(|removed| LastChange {
+            sequence: removed.edit.position,
+            version: removed.version,
+            brand: removed.brand,
+            event: Event::Removed { id: removed.id, reason: removed.reason },
         }),
         Entry::Head(_) | Entry::MarkAll(_) | Entry::Withdrawal(_) => None,
     }
@@ -47,7 +57,13 @@ impl Head {
 }
 
 impl RecordInboxes {
-    pub(crate) async fn changes(&self, recipient: &RecipientRef, since: Option<StreamPosition>) -> Result<Changes> {
+    /// Like [`Inboxes::changes`](crate::Inboxes::changes), for the messages of `brands` unless that is empty.
+    pub async fn changes(
+        &self,
+        recipient: &RecipientRef,
+        since: Option<StreamPosition>,
+        brands: &[String],
+    ) -> Result<Changes> {
         let inbox = recipient.inbox_key();
         let known_head = since.and_then(|since| since.head);
         if known_head.is_none() {
@@ -73,14 +89,16 @@ impl RecordInboxes {
             // The tombstones of removals since then may have expired.
             None => (1..head.removed.min(self.now().minus(MIN_TOMBSTONE_LIFETIME).0.unsigned_abs())).contains(&after),
         };
-        let mut events: Vec<_> = events.into_values().collect();
+        let filter = Filter::for_brands(brands.to_vec());
+        events.retain(|_, change| filter.matches_brand(change.brand.as_deref()));
+        let mut events: Vec<_> = events.into_values().map(|change| (change.version, change.event)).collect();
         // A stream that breaks within a transaction's events must resume before all of them.
         for index in 1..events.len() {
             if events[index - 1].0 == events[index].0 {
                 events[index - 1].0 -= 1;
             }
         }
-        Ok(Changes { is_reset, events, unread: head.counts.unread(), position })
+        Ok(Changes { is_reset, events, unread: filter.select(&head.counts).unread(), position })
     }
 
     /// Reads a list's changes between the version `after` and `head`. Also returns whether it has reached `after`.
@@ -92,13 +110,13 @@ impl RecordInboxes {
             let entries = self.newest(&[list], through, limit).await?;
             for record in self.records.get_all::<Entry>(keys_of(&entries)).await? {
                 let added = record.value.item().filter(|_| !is_edit_list).map(|item| item.added);
-                let Some((sequence, version, event)) = last_change(record.value) else { continue };
-                if added.unwrap_or(version) <= after {
+                let Some(change) = last_change(record.value) else { continue };
+                if added.unwrap_or(change.version) <= after {
                     return Ok((events, true));
                 }
                 // A change after `head` belongs to the next call.
-                if version <= head.version {
-                    events.insert(sequence, (version, event));
+                if change.version <= head.version {
+                    events.insert(change.sequence, change);
                 }
             }
             let Some(last) = entries.get(usize::from(limit) - 1) else { return Ok((events, true)) };

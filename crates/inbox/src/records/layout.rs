@@ -94,6 +94,9 @@ pub(super) struct RemovedItem {
     pub id: Key,
     #[serde(rename = "r")]
     pub reason: Removal,
+    /// `None` if it is unknown.
+    #[serde(rename = "b", skip_serializing_if = "Option::is_none")]
+    pub brand: Option<String>,
     #[serde(rename = "p")]
     pub position: u32,
     #[serde(rename = "v")]

@@ -17,6 +17,8 @@ pub struct MarkAllRequest {
     pub state: MessageState,
     /// The newest message to mark.
     pub up_to: Option<Key>,
+    /// A message of any other brand counts as unknown for `up_to`.
+    pub scope: Filter,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,8 +65,10 @@ impl RecordInboxes {
         let version = snapshot.head.version;
         let through = match bound.map(|key| snapshot.get(key)) {
             None => snapshot.head.sequence,
-            Some(Some(Entry::Item(item))) => item.position,
-            Some(Some(Entry::Tombstone(Tombstone { removed: Some(removed), .. }))) => {
+            Some(Some(Entry::Item(item))) if request.scope.matches(&item.message.group) => item.position,
+            Some(Some(Entry::Tombstone(Tombstone { removed: Some(removed), .. })))
+                if request.scope.matches_brand(removed.brand.as_deref()) =>
+            {
                 // If the inbox has been empty since, all of its messages are newer.
                 if removed.version < snapshot.head.epoch { 0 } else { removed.position }
             }

@@ -28,6 +28,8 @@ pub(super) struct StoredItem {
     brand: Option<String>,
     #[serde(rename = "c")]
     class: String,
+    #[serde(rename = "g", skip_serializing_if = "Option::is_none")]
+    category: Option<String>,
     #[serde(rename = "m")]
     payload: String,
     #[serde(rename = "t")]
@@ -73,6 +75,7 @@ impl From<Item> for StoredItem {
             delivery: message.delivery.0,
             brand: Some(message.group.brand.unwrap_or_default()).filter(|brand| brand != DEFAULT_BRAND),
             class: message.group.class,
+            category: message.group.category,
             payload: message.payload,
             created_at: message.created_at,
             expires_at: offset(message.expires_at),
@@ -99,7 +102,7 @@ impl From<StoredItem> for Item {
             id: stored.id,
             notification: NotificationId(stored.notification),
             delivery: DeliveryId(stored.delivery),
-            group: Group { brand, class: stored.class },
+            group: Group { brand, class: stored.class, category: stored.category },
             payload: stored.payload,
             created_at: stored.created_at,
             expires_at: time(stored.expires_at),

@@ -9,9 +9,10 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::RecordInboxes;
 use super::layout::{Edit, Entry, Head, Item, MIN_TOMBSTONE_LIFETIME, RemovedItem, Tombstone, edit_list, item_key};
-use crate::{Message, NewMessage, Removal};
+use crate::{Group, Message, NewMessage, Removal};
 
-/// Limits the size of the head and the cost of a filter. The messages of further groups get an unknown brand.
+/// Limits the size of the head and the cost of a filter. The messages of further groups lose their category and, at
+/// twice as many, their brand, which hides them from tokens with a brand.
 const MAX_GROUPS: usize = 256;
 
 pub(super) struct Transaction<'a> {
@@ -166,7 +167,11 @@ impl Transaction<'_> {
         let mut message =
             Message { state: MessageState::Unread, snoozed_until: None, version: self.version, ..message };
         let groups = &self.head.counts.0;
-        if groups.len() >= MAX_GROUPS && groups.iter().all(|(group, _)| *group != message.group) {
+        let exceeds = |limit, new: &Group| groups.len() >= limit && groups.iter().all(|(group, _)| group != new);
+        if exceeds(MAX_GROUPS, &message.group) {
+            message.group.category = None;
+        }
+        if exceeds(2 * MAX_GROUPS, &message.group) {
             message.group.brand = None;
         }
         let position = self.next_position();
@@ -206,8 +211,15 @@ impl Transaction<'_> {
 
     pub fn remove(&mut self, key: Key, reason: Removal) {
         let Some(Item { message, position, retry_until, seen_at, .. }) = self.item(key).cloned() else { return };
-        let removed =
-            RemovedItem { id: message.id, reason, position, version: self.version, edit: self.next_edit(), seen_at };
+        let removed = RemovedItem {
+            id: message.id,
+            reason,
+            brand: message.group.brand,
+            position,
+            version: self.version,
+            edit: self.next_edit(),
+            seen_at,
+        };
         let until = retry_until.max(self.now.plus(MIN_TOMBSTONE_LIFETIME));
         self.head.removed = self.version;
         self.set(key, Entry::Tombstone(Tombstone { until, removed: Some(removed), is_block: false }));

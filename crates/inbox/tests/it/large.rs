@@ -11,8 +11,8 @@ use crate::harness::{Harness, ann, id, numbers, person, query, records};
 async fn cost_of_reads(harness: &Harness, node: &Inboxes) -> Vec<(&'static str, usize)> {
     harness.state().calls.clear();
     for names in [[None; 3], [Some("b1"), None, None], [None, Some("c1"), None], [Some("b1"), None, Some("c0")]] {
-        let [brand, class, category] = names.map(|name| name.map(str::to_owned));
-        let filter = Filter { brand, class, category };
+        let [brands, classes, categories] = names.map(|name| Vec::from_iter(name.map(str::to_owned)));
+        let filter = Filter { brands, classes, categories };
         records(node).await.counts(&ann(), &filter).await.unwrap();
         assert_eq!(node.page(&ann(), &PageQuery { filter, ..query(2) }).await.unwrap().messages.len(), 2);
     }
@@ -45,7 +45,12 @@ async fn another_node_finishes_a_mark_all_without_undoing_later_changes() {
     let harness = Harness::new();
     let node = harness.node();
     harness.deliver(&node, 0..450).await;
-    let request = MarkAllRequest { filter: Filter::default(), state: MessageState::Read, up_to: Some(id(448)) };
+    let request = MarkAllRequest {
+        filter: Filter::default(),
+        state: MessageState::Read,
+        up_to: Some(id(448)),
+        scope: Filter::default(),
+    };
     let result = records(&node).await.mark_all(&ann(), request, &*harness).await.unwrap();
     assert_eq!(result, Some(MarkAllResult { unread: 250, is_finished: false }));
     for state in [MessageState::Read, MessageState::Unread] {

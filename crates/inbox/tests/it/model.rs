@@ -40,7 +40,7 @@ impl Operation {
             Self::Mark(id, state) => node.set_state(&ann(), &[id], state, harness).await.map(drop),
             Self::MarkAll(filter, state, id) => records(node)
                 .await
-                .mark_all(&ann(), MarkAllRequest { filter, state, up_to: Some(id) }, harness)
+                .mark_all(&ann(), MarkAllRequest { filter, state, up_to: Some(id), scope: Filter::default() }, harness)
                 .await
                 .map(drop),
             Self::Delete(id) => records(node).await.delete(&ann(), &[id], harness).await.map(drop),
@@ -159,9 +159,9 @@ struct Simulation {
 
 impl Simulation {
     fn filter(&mut self) -> Filter {
-        let [brand, class, category] =
-            ["b", "c", "c"].map(|prefix| self.rng.chance(30).then(|| format!("{prefix}{}", self.rng.below(2))));
-        Filter { brand, class, category }
+        let [brands, classes, categories] = ["b", "c", "c"]
+            .map(|prefix| (0..2).filter(|_| self.rng.chance(20)).map(|number| format!("{prefix}{number}")).collect());
+        Filter { brands, classes, categories }
     }
 
     fn operation(&mut self, step: u64) -> Operation {

@@ -133,7 +133,7 @@ async fn filtered_lists_are_repaired_once_after_an_unreadable_inbox_is_cleared()
         harness.work_after(&node, delay).await;
         harness.deliver(&node, 7..10).await;
         let mut filtered = query(1);
-        filtered.filter.class = Some("c1".into());
+        filtered.filter.classes = vec!["c1".into()];
         let page = node.page(&ann(), &filtered).await.unwrap();
         assert_eq!((numbers(&page), page.unread, page.next_cursor), (vec![7], 1, None));
     }

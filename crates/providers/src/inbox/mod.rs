@@ -82,7 +82,7 @@ impl InboxProvider {
             id: outgoing.send_key,
             notification: notification.id,
             delivery: outgoing.delivery,
-            group: Group { brand: Some(brand), class: outgoing.class.clone() },
+            group: Group { brand: Some(brand), class: outgoing.class.clone(), category: notification.category.clone() },
             payload: payload.to_owned(),
             created_at: now,
             expires_at: now.plus(self.retention),

@@ -76,7 +76,7 @@ impl Intake {
         let (deps, query_count) = (&self.deps, queries.len());
         tokio::select! {
             biased;
-            results = consent::load_consent((&*deps.suppressions, &*deps.preferences), queries) => results,
+            results = consent::load_consent((&*deps.suppressions, &*deps.preferences), Some(&self.defaults), queries) => results,
             () = deps.clock.sleep_until(deps.clock.monotonic() + CONSENT_LOOKUP_TIMEOUT) => {
                 vec![Err(StoreError::Unavailable("timed out".into())); query_count]
             }
@@ -92,11 +92,14 @@ fn suppress_if_blocked(
     consent: &Consent,
 ) -> Option<(Delivery, Vec<StepTelemetry>)> {
     let now = delivery.created_at;
+    let subject = CallSubject::from_delivery(delivery, notification, class);
     let context = AdmissionContext {
-        subject: CallSubject::from_delivery(delivery, notification, class),
+        subject,
         rules,
         suppressions: &consent.suppressions,
         preferences: &consent.preferences,
+        tenant_defaults: consent.defaults.for_kind(subject.kind()),
+        max_expiry: delivery.expires_at,
         time_zone: None,
         pauses: &[],
     };

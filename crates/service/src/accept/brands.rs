@@ -49,8 +49,8 @@ pub fn find_brand_id(request: RawJson<'_>) -> Option<String> {
 
 impl Intake {
     #[must_use]
-    pub const fn brands(&self) -> &BrandStore {
-        &self.brands
+    pub fn brands(&self) -> &BrandStore {
+        &self.defaults.brands
     }
 
     /// Loads the brands with these ids, and the default brand. They usually come from the node's cache.
@@ -60,11 +60,11 @@ impl Intake {
     pub async fn load_brands(&self, caller: &Caller, mut ids: BTreeSet<String>) -> Result<LoadedBrands, StoreError> {
         let owner = &caller.owner();
         let mut brands = BTreeMap::new();
-        if !self.brands.is_used_by(owner).await? {
+        if !self.defaults.brands.is_used_by(owner).await? {
             return Ok(LoadedBrands(brands));
         }
         ids.insert(DEFAULT_BRAND.to_owned());
-        let read_brand = |id: String| async move { self.brands.get(owner, &id).await };
+        let read_brand = |id: String| async move { self.defaults.brands.get(owner, &id).await };
         let mut reads = stream::iter(ids).map(read_brand).buffer_unordered(MAX_CONCURRENT_READS);
         while let Some(brand) = reads.next().await {
             brands.extend(brand?.map(|brand| (brand.id.clone(), brand)));
@@ -103,5 +103,5 @@ pub(super) fn read_brand(
         let detail = format!("cannot be used: the `{field}` of brand {} {error}", brand.id);
         problems.add_transient(FieldProblem::new("/brand", detail));
     }
-    Some(Box::new(brand.clone()))
+    Some(Box::new(brand.frozen()))
 }

@@ -173,7 +173,11 @@ pub(super) fn digest_group_key(notification: &Notification, delivery: &Delivery)
     ]);
     // A digest has one sender and one design, so the brand is part of the key. Without a brand the key is left
     // unchanged, so that it still matches slots that are already open.
-    notification.brand.as_deref().map_or(key, |brand| digest::digest_group_key([key.to_string().as_str(), brand]))
+    let key =
+        notification.brand.as_deref().map_or(key, |brand| digest::digest_group_key([key.to_string().as_str(), brand]));
+    // Likewise the category, whose opt-outs and unsubscribe link apply to the whole digest.
+    let with_category = |category| digest::digest_group_key([key.to_string().as_str(), "category", category]);
+    notification.category.as_deref().map_or(key, with_category)
 }
 
 impl Intake {

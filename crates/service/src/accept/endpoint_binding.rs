@@ -15,12 +15,12 @@ use crate::request::fields::FieldProblem;
 
 /// Returns the key of the list that holds an owner's endpoints.
 pub(crate) fn endpoint_list_key(owner: &Owner) -> Key {
-    owner.document_key("endpoints", &[])
+    owner.definition_key("endpoints", &[])
 }
 
 /// Returns the key under which an endpoint is stored.
 pub(crate) fn endpoint_document_key(owner: &Owner, name: &str) -> DocumentKey {
-    DocumentKey::in_list(endpoint_list_key(owner), owner.document_key("endpoint", &[name]))
+    DocumentKey::in_list(endpoint_list_key(owner), owner.definition_key("endpoint", &[name]))
 }
 
 impl Intake {

@@ -59,7 +59,7 @@ request! {
         /// the like) are not allowed.
         pub headers: Vec<(String, String)> = custom(Kind::StringMap, read_headers),
         /// At most 10 MiB in total after decoding.
-        pub attachments: Vec<InputAttachment> = sparse_list(MAX_ATTACHMENTS, nested()).then(validate_attachments),
+        pub attachments: Vec<InputAttachment> = attachment_list(),
         /// Further forms of the email's body beside `text` and `html`, such as a calendar invitation or AMP.
         pub alternatives: Vec<AlternativeBody> = list(MAX_ALTERNATIVES, nested().then(validate_alternative)),
         /// Email headers that are written after `headers`, in this order. A name may repeat, and an ASCII value is written
@@ -112,6 +112,10 @@ impl Content {
         };
         Some(ParsedContent { inline, cc: self.cc, bcc: self.bcc })
     }
+}
+
+pub fn attachment_list<'a>() -> Rule<impl Reader<'a, Vec<InputAttachment>>> {
+    rules::sparse_list(MAX_ATTACHMENTS, rules::nested()).then(validate_attachments)
 }
 
 fn content_type<'a>() -> Rule<impl Reader<'a, String>> {

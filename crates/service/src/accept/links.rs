@@ -33,6 +33,7 @@ pub struct LinkSealer {
 pub(crate) struct LinkContext<'a> {
     pub caller: &'a Caller,
     pub class: &'a Class,
+    pub category: Option<&'a str>,
     pub inputs: &'a RenderInputs,
     pub slots: &'a [AddressSlot],
     /// Whether the template uses an unsubscribe or preferences link.
@@ -49,7 +50,7 @@ impl LinkSealer {
 
     /// Creates a token for each copy of an email whose class allows unsubscribing or whose template uses a link.
     pub(crate) fn create_links(&self, policy: &Policy, context: LinkContext<'_>) -> Option<RecipientLinks> {
-        let LinkContext { caller, class, inputs, slots, template_uses_links, now } = context;
+        let LinkContext { caller, class, category, inputs, slots, template_uses_links, now } = context;
         let page = policy.links.pages.get(&class.name);
         let unsubscribe = page.is_some_and(|page| page.offers_unsubscribe);
         if !unsubscribe && !template_uses_links {
@@ -70,9 +71,11 @@ impl LinkSealer {
                     environment: caller.environment.clone(),
                     recipient,
                     address: Some(address),
-                    category: unsubscribe.then(|| class.name.clone()),
+                    category: unsubscribe.then(|| category.unwrap_or(&class.name).to_owned()),
+                    class: category.filter(|_| unsubscribe).map(|_| class.name.clone()),
                     locale: inputs.locale.clone(),
                     brand: inputs.brand.as_ref().map(|brand| brand.id.clone()),
+                    is_workspace: inputs.brand.as_ref().is_some_and(|brand| brand.workspace),
                     expires_at: now.plus(PREFERENCES_LINK_TTL),
                 },
             )

@@ -7,6 +7,7 @@ pub mod batch;
 pub mod brands;
 mod candidate;
 pub mod canonical;
+pub mod categories;
 pub mod channels;
 pub mod content_check;
 pub mod digest_items;
@@ -39,6 +40,7 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::format_switch::FormatSwitch;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::policy::Policy;
+use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::claim_at_accept::LocalWorker;
 use belfry_core::ports::clock::{Clock, Rng};
@@ -82,8 +84,7 @@ pub struct Intake {
     pub(super) deps: IntakeDeps,
     secret: Secret,
     link_sealer: LinkSealer,
-    brands: BrandStore,
-    categories: Arc<CategoryStore>,
+    defaults: DefaultsSource,
     people_format: Arc<FormatSwitch>,
     stored_templates: Option<Arc<StoredTemplates>>,
     inboxes: Option<Arc<Inboxes>>,
@@ -99,14 +100,13 @@ impl Intake {
     #[must_use]
     pub fn new(deps: IntakeDeps, secret: &[u8; 32]) -> Self {
         let link_sealer = LinkSealer::new(deps.policy.clone(), secret);
-        let brands = BrandStore::new(deps.vault.clone(), deps.clock.clone());
+        let brands = Arc::new(BrandStore::new(deps.vault.clone(), deps.clock.clone()));
         let categories = Arc::new(CategoryStore::new(deps.vault.clone(), deps.clock.clone()));
         Self {
             deps,
             secret: Secret::new(secret),
             link_sealer,
-            brands,
-            categories,
+            defaults: DefaultsSource { brands, categories },
             people_format: Arc::new(FormatSwitch::switched(Marker::People)),
             stored_templates: None,
             inboxes: None,
@@ -135,7 +135,12 @@ impl Intake {
 
     #[must_use]
     pub const fn categories(&self) -> &Arc<CategoryStore> {
-        &self.categories
+        &self.defaults.categories
+    }
+
+    #[must_use]
+    pub const fn defaults(&self) -> &DefaultsSource {
+        &self.defaults
     }
 
     /// Returns `None` in an application without inboxes.

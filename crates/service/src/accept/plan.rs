@@ -120,7 +120,7 @@ pub fn plan(
             workflow: None,
             message_id_version,
             brand: submission.inputs.brand.map(|brand| brand.id),
-            category: None,
+            category: submission.category,
         },
     };
     planned.collapse_groups =

@@ -1,4 +1,5 @@
-//! Turns a request into a [`Candidate`]: validates, fingerprints and plans it, without reading a store.
+//! Turns a request into a [`Candidate`]: validates, fingerprints and plans it. It reads no store, except to
+//! refresh the cache of categories.
 
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use belfry_templates::cells::Cells;
 use super::canonical::fingerprint;
 use super::plan::{Arrival, PlanContext, derive_notification_id, plan};
 use super::stored_recipients::RequestContext;
-use super::submission::{Refusal, ValidationContext, business_key, validate_in_any_region, validate_request};
+use super::submission::{Refusal, ValidationContext, validate_in_any_region, validate_request};
 use super::{Candidate, Intake};
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
@@ -28,10 +29,22 @@ impl Intake {
         node: &Node<'_>,
         ignored_member: Option<&str>,
     ) -> Candidate {
-        let business_key = business_key(node);
+        let text = |name| node.member(name).and_then(Node::text);
+        let mut category_class = None;
+        if let (None, Some(category), Some(_)) = (text("class"), text("category"), text("unique")) {
+            category_class = Some(Box::pin(self.business_key_class(&context.caller.owner(), category)).await);
+        }
+        let business_key = text("class").or_else(|| category_class.as_ref()?.as_deref().ok()).zip(text("unique"));
         let id = derive_notification_id(context.caller, &arrival.key, business_key);
         let entry_point = if business_key.is_some() { EntryPoint::Unique } else { arrival.via };
-        self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member).await
+        let mut candidate = self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member).await;
+        // Without the class the id is wrong, even if validation has found the category since.
+        if let Some(Err(problem)) = category_class
+            && !candidate.problems().contains(&problem)
+        {
+            candidate.refuse(problem);
+        }
+        candidate
     }
 
     /// Prepares the notification that a schedule sends at time `slot`. The id derives only from the owner, the
@@ -127,9 +140,10 @@ impl Intake {
         ignored_member: Option<&str>,
     ) -> Candidate {
         let ValidationContext { policy, now, request_context: RequestContext { caller, .. }, .. } = validation;
+        let is_accepted_work = matches!(entry_point, EntryPoint::Workflow | EntryPoint::Broadcast);
         let request_fingerprint = fingerprint(&self.secret, node, ignored_member);
         let plan_context = PlanContext { policy, secret: &self.secret, caller, now };
-        let planned = validate_request(node, ignored_member, validation)
+        let planned = validate_request(node, ignored_member, ValidationContext { is_accepted_work, ..validation })
             .await
             .map(|submission| Some(Box::new(plan(submission, id, arrival, request_fingerprint.clone(), plan_context))));
         Candidate { id, entry_point, fingerprint: request_fingerprint, legacy_fingerprint: None, plan: planned }
@@ -147,6 +161,8 @@ impl Intake {
             content_check: &*self.deps.content_check,
             request_context: context,
             link_sealer: &self.link_sealer,
+            categories: self.categories(),
+            is_accepted_work: false,
             escalation: None,
             cells: None,
             rules: self.render_rules(),

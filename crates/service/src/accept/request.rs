@@ -15,7 +15,10 @@ request! {
     /// A request to send one notification to one recipient. Give either `template` or `content`, not both.
     pub struct NewNotification<'a> {
         /// A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one of your own.
-        pub class: Option<String> = text(64).required().example("receipt"),
+        /// Required unless `category` is set.
+        pub class: Field<String> = text(64).example("receipt"),
+        /// The category that the recipient can opt out of, such as `mentions`. It implies its class.
+        pub category: Field<String> = text(64),
         pub to: Option<RecipientRequest> = nested::<RecipientRequest>().required(),
         /// The name of a template.
         pub template: Field<String> = text(128),

@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use belfry_core::category::CategoryStore;
 use belfry_core::message::RenderedContent;
 use belfry_core::policy::Policy;
 use belfry_domain::device::SkippedDevice;
@@ -23,7 +24,7 @@ use super::inline::{self, ParsedContent};
 use super::links::{LinkContext, LinkSealer};
 use super::request::NewNotification;
 use super::stored_recipients::RequestContext;
-use super::{brands, channels, digest_items, provider_limits, send_window};
+use super::{brands, categories, channels, digest_items, provider_limits, send_window};
 use crate::request::address;
 use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::{Node, RawJson};
@@ -49,6 +50,9 @@ pub struct ValidationContext<'a> {
     pub content_check: &'a dyn ContentCheck,
     pub request_context: RequestContext<'a>,
     pub link_sealer: &'a LinkSealer,
+    pub categories: &'a CategoryStore,
+    /// Whether the request is part of an accepted trigger or broadcast, which outlives its category.
+    pub is_accepted_work: bool,
     /// Overrides the class's escalation.
     pub escalation: Option<&'a Escalation>,
     /// Present if the request's data comes from a row of a table.
@@ -62,11 +66,22 @@ impl ValidationContext<'_> {
         Self { content_check: self.request_context.templates.content_check(name, self.content_check), ..self }
     }
 
-    fn create_links(&self, class: &Class, inputs: &RenderInputs, slots: &[AddressSlot]) -> Option<RecipientLinks> {
+    fn is_digest_class(&self, class: &Class) -> bool {
+        self.policy.admission_rules(&class.name).digest.is_some()
+    }
+
+    fn create_links(
+        &self,
+        class: &Class,
+        category: Option<&str>,
+        inputs: &RenderInputs,
+        slots: &[AddressSlot],
+    ) -> Option<RecipientLinks> {
         let uses_links = self.content_check.inputs_use_links(inputs);
         let link_context = LinkContext {
             caller: self.request_context.caller,
             class,
+            category,
             inputs,
             slots,
             template_uses_links: uses_links,
@@ -80,6 +95,8 @@ impl ValidationContext<'_> {
 #[derive(Debug)]
 pub struct Submission {
     pub class: Class,
+    /// `None` if it is the class.
+    pub category: Option<String>,
     pub inputs: RenderInputs,
     pub slots: Vec<AddressSlot>,
     /// The order in which channels are tried, if not all at once.
@@ -118,12 +135,6 @@ impl Refusal {
     }
 }
 
-/// Returns the business key as `(class, unique)`, if the request has both as strings.
-#[must_use]
-pub fn business_key<'n>(node: &'n Node<'_>) -> Option<(&'n str, &'n str)> {
-    Some((node.member("class")?.text()?, node.member("unique")?.text()?))
-}
-
 /// Validates one request. `extra_member` names a member that is allowed but is not part of the request (a batch item's
 /// `key`).
 ///
@@ -154,9 +165,8 @@ pub(super) async fn validate_in_any_region(
     };
     let context = context.for_template(node.member("template").and_then(Node::text));
     let mut validator = RequestValidator { request, node, context, problems };
-    let class = validator.read_class();
-    let is_digest_class =
-        class.as_ref().is_some_and(|class| context.policy.admission_rules(&class.name).digest.is_some());
+    let (class, category) = validator.read_class().await;
+    let is_digest_class = class.as_ref().is_some_and(|class| context.is_digest_class(class));
     let mut parsed_to = validator.request.to.take().map(ParsedRecipient::from).unwrap_or_default();
     let mut skipped_devices = context.request_context.recipients.fill_from_profile(&mut parsed_to);
     let ParsedRecipient { to, locale, time_zone } = parsed_to;
@@ -184,10 +194,11 @@ pub(super) async fn validate_in_any_region(
     if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
         let push_format = push_format(&slots);
         let mut inputs = RenderInputs { to, source, locale, time_zone, links: None, code: None, push_format, brand };
-        inputs.links = context.create_links(&class, &inputs, &slots);
+        inputs.links = context.create_links(&class, category.as_deref(), &inputs, &slots);
         if let Some(content_hashes) = validator.render_content_hashes(&class, &inputs, &slots, is_digest_class).await {
             return Ok(Submission {
                 class,
+                category,
                 inputs,
                 slots,
                 escalation,
@@ -229,15 +240,17 @@ struct RequestValidator<'n, 'a> {
 }
 
 impl RequestValidator<'_, '_> {
-    fn read_class(&mut self) -> Option<Class> {
-        let name = self.request.class.take()?;
+    /// Returns the class, and the category if it is not the class.
+    async fn read_class(&mut self) -> (Option<Class>, Option<String>) {
+        let names = categories::read_class_and_category(&mut self.request, self.context, &mut self.problems).await;
+        let Some((name, category)) = names else { return (None, None) };
         let class = self.context.policy.classes.get(&name).cloned();
         if class.is_none() {
             let class_names: Vec<_> = self.context.policy.classes.keys().map(String::as_str).collect();
             let detail = format!("is not a configured class; must be one of {}", class_names.join(", "));
             self.problems.add_transient(FieldProblem::new("/class", detail));
         }
-        class
+        (class, category)
     }
 
     /// Renders the message for every slot and returns the hashes, or records why it cannot be rendered or sent.

@@ -1,5 +1,6 @@
 //! Pauses the broadcasts that would keep producing notifications matched by a cancel-by-filter request.
 
+use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::BroadcastId;
@@ -47,6 +48,8 @@ impl BroadcastService {
         let matches_filter =
             |filter: &Option<String>, value: Option<&str>| filter.is_none() || filter.as_deref() == value;
         Ok(matches_filter(&query.class, Some(&broadcast.class))
+            && matches_filter(&query.category, text_member("category").or(Some(&broadcast.class)))
+            && matches_filter(&query.brand, text_member("brand").or(Some(DEFAULT_BRAND)))
             && !query.excluded_classes.contains(&broadcast.class)
             && matches_filter(&query.requested_by, Some(&broadcast.created_by))
             && matches_filter(&query.template, text_member("template"))

@@ -23,6 +23,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{BroadcastStore, CreateBroadcastResult, broadcast_owner};
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::store_deadline;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, HaltReason, NewBroadcast};
 use belfry_domain::{BroadcastId, UnixMs};
 
@@ -192,6 +193,22 @@ impl BroadcastService {
     /// As [`Self::create`].
     pub async fn list(&self, owner: &Owner) -> Result<Vec<Broadcast>, StoreError> {
         self.store.list_broadcasts(owner).await
+    }
+
+    /// Aborts all of an owner's broadcasts, and deletes those whose audience the worker has already deleted.
+    ///
+    /// # Errors
+    /// As [`Self::create`].
+    pub async fn abort_all(&self, owner: &Owner) -> Result<(), StoreError> {
+        for broadcast in self.list(owner).await? {
+            if broadcast.is_finished() && !broadcast.needs_worker() {
+                self.store.remove_broadcast(&broadcast).await?;
+            } else {
+                self.execute_command(owner, broadcast.id, BroadcastCommand::Abort).await?;
+            }
+            store_deadline::renew();
+        }
+        Ok(())
     }
 
     /// Executes a command and returns the updated broadcast, or `None` if it does not exist.

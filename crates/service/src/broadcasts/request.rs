@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::row::{AudienceRow, BroadcastContent, NOTIFICATION_MEMBER, PER_ROW_MEMBERS};
 use crate::accept::Intake;
 use crate::accept::brands::LoadedBrands;
+use crate::accept::categories;
 use crate::accept::request::NewNotification;
 use crate::accept::send_window::local_time_text;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
@@ -114,7 +115,9 @@ pub async fn parse_create_request(
     NewBroadcast::parse_with(node, |request, problems| {
         let NewBroadcast { name, notification: _, canary, rate, starts_at, local_time } = request;
         for problem in notification_problems.into_sorted() {
-            problems.add(format!("/{NOTIFICATION_MEMBER}{}", problem.pointer), problem.detail);
+            problems
+                .permanent
+                .push(FieldProblem { pointer: format!("/{NOTIFICATION_MEMBER}{}", problem.pointer), ..problem });
         }
         if starts_at.is_some_and(|at| at > now.plus(MAX_SCHEDULE_AHEAD)) {
             problems.add("/starts_at", "must be within 90 days from now");
@@ -134,7 +137,7 @@ async fn validate_notification(
 ) -> Option<String> {
     check_fields(node, &NewNotification::field_names_except(PER_ROW_MEMBERS), problems)?;
     // Problems of the other fields are found below, in the request for a placeholder row.
-    let NewNotification { class, mut template, mut data, .. } =
+    let NewNotification { mut class, mut category, mut template, mut data, .. } =
         NewNotification::read_fields(node, &mut Problems::default());
     if data.is_present() {
         data.take(problems)?;
@@ -153,7 +156,7 @@ async fn validate_notification(
         let depends_on_row = problem.pointer.starts_with("/to")
             || (uses_template && ["/data", "/template"].iter().any(|prefix| problem.pointer.starts_with(prefix)));
         if !depends_on_row {
-            problems.add(problem.pointer, problem.detail);
+            problems.permanent.push(problem);
         }
     }
     if let Some(name) = template.take(problems)
@@ -165,7 +168,11 @@ async fn validate_notification(
     if !uses_template && data.is_present() {
         problems.add("/data", "is allowed only with template, not with inline content");
     }
-    class
+    if class.is_present() || !problems.is_empty() {
+        return class.take(&mut Problems::default());
+    }
+    let class = intake.resolve_category(&caller.owner(), None, &category.take(problems)?).await;
+    class.unwrap_or_else(|_| Err(categories::unreadable())).map_err(|problem| problems.permanent.push(problem)).ok()
 }
 
 fn validate_rate(BroadcastRate { rows, per }: BroadcastRate, problems: &mut Problems) -> Option<Rate> {

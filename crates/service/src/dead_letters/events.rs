@@ -55,14 +55,14 @@ impl Document for DeadEventPayload {
 
 /// Returns the key of the list that holds an owner's dead events.
 fn list_key(owner: &Owner) -> Key {
-    owner.document_key("dead letters", &[])
+    owner.definition_key("dead letters", &[])
 }
 
 /// Returns the document keys of a dead event and of its payload. They derive from the owner, so that no id can reach
 /// another owner's document or a document of another kind.
 fn document_keys(owner: &Owner, id: Key) -> (DocumentKey, DocumentKey) {
     let [event_key, payload_key] =
-        ["dead letter", "dead event"].map(|kind| owner.document_key(kind, &[&id.to_string()]));
+        ["dead letter", "dead event"].map(|kind| owner.definition_key(kind, &[&id.to_string()]));
     (DocumentKey::in_list(list_key(owner), event_key), payload_key.into())
 }
 
@@ -79,7 +79,7 @@ impl DeadLetterService {
         let attributes = event.attributes.iter().flat_map(|(name, text)| [name.as_bytes(), text.as_bytes()]);
         let hashed_parts: Vec<&[u8]> = attributes.chain([event.body.as_slice()]).collect();
         let (id, now) = (
-            owner.document_key("letter", &[source, &hex(&self.intake.secret().hash(&hashed_parts))]),
+            owner.definition_key("letter", &[source, &hex(&self.intake.secret().hash(&hashed_parts))]),
             self.intake.deps.clock.now(),
         );
         let (event_key, payload_key) = document_keys(owner, id);
@@ -179,7 +179,7 @@ impl DeadLetterService {
             (self.intake.deps.policy)()
                 .sources
                 .get(&dead_event.source)
-                .filter(|rules| rules.owner == *owner)
+                .filter(|rules| rules.owner == owner.in_generation(0))
                 .map(|rules| SourceRules { accepts_expired: true, ..rules.clone() }),
         ))
     }

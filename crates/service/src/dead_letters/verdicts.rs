@@ -119,15 +119,19 @@ impl DeadLetterService {
         let Some(class) = policy.classes.get(&notification.class) else { return Ok(false) };
         let consent = consent::load_consent(
             (&*deps.suppressions, &*deps.preferences),
+            Some(self.intake.defaults()),
             vec![ConsentQuery::new(delivery, notification, class.required)],
         )
         .await
         .remove(0)?;
+        let subject = CallSubject::from_delivery(delivery, notification, class);
         let admission = AdmissionContext {
-            subject: CallSubject::from_delivery(delivery, notification, class),
+            subject,
             rules: policy.admission_rules(&notification.class),
             suppressions: &consent.suppressions,
             preferences: &consent.preferences,
+            tenant_defaults: consent.defaults.for_kind(subject.kind()),
+            max_expiry: delivery.expires_at,
             time_zone: None,
             pauses: &[],
         };

@@ -34,7 +34,7 @@ use crate::accept::links::LinkContext;
 use crate::accept::plan::{Arrival, PlanContext, plan};
 use crate::accept::submission::Submission;
 use crate::deliveries::DeliveryService;
-use crate::request::caller::Caller;
+use crate::events::background_caller;
 use crate::telemetry::step_telemetry;
 
 /// Number of records read concurrently.
@@ -353,18 +353,15 @@ impl DigestService {
             return DigestPlan::Unrenderable;
         };
         let Some((inputs, slot)) = digest_inputs(newest_item, items) else { return DigestPlan::Unrenderable };
-        let caller = Caller {
-            tenant: due_slot.owner.tenant.clone(),
-            environment: due_slot.owner.environment.clone(),
-            namespace: String::new(),
-            key_id: String::new(),
-        };
+        let caller = background_caller(&due_slot.owner, "");
+        let category = &newest_item.record.notification.category;
         let now = self.intake.deps.clock.now();
         let slots = vec![slot];
         let uses_links = content_check.inputs_use_links(&inputs);
         let link_context = LinkContext {
             caller: &caller,
             class,
+            category: category.as_deref(),
             inputs: &inputs,
             slots: &slots,
             template_uses_links: uses_links,
@@ -387,6 +384,7 @@ impl DigestService {
         let submission = Submission {
             escalation: None,
             class: class.clone(),
+            category: category.clone(),
             inputs,
             slots,
             skipped_devices: Vec::new(),

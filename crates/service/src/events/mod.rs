@@ -9,6 +9,7 @@ pub mod publisher;
 mod route;
 mod triggers;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use belfry_core::policy::event_routes::SourceRules;
@@ -146,6 +147,7 @@ impl EventService {
         rules: &SourceRules,
         events: &[ReceivedMessage],
     ) -> Result<Vec<EventOutcome>> {
+        let rules = &*self.in_current_generation(rules).await?;
         let (mut outcomes, mut routed_events) = (vec![EventOutcome::Unrouted; events.len()], Vec::new());
         for (index, event) in events.iter().enumerate() {
             match route_event(event, source, rules, self.intake.deps.clock.now()) {
@@ -182,6 +184,7 @@ impl EventService {
         rules: &SourceRules,
         event: &ReceivedMessage,
     ) -> Result<Option<EventPreview>> {
+        let rules = &*self.in_current_generation(rules).await?;
         let Ok(routed_events) = route_event(event, source, rules, self.intake.deps.clock.now()) else {
             return Ok(None);
         };
@@ -208,6 +211,11 @@ impl EventService {
             }
         }
         Ok(Some(preview))
+    }
+
+    async fn in_current_generation<'r>(&self, rules: &'r SourceRules) -> Result<Cow<'r, SourceRules>> {
+        let owner = rules.owner.current(&self.intake.deps.vault).await?;
+        Ok(if owner == rules.owner { Cow::Borrowed(rules) } else { Cow::Owned(SourceRules { owner, ..rules.clone() }) })
     }
 
     async fn prepare_candidates(

@@ -1,5 +1,6 @@
 //! Formats a delivery's state change or `seen` receipt as a CloudEvent, without any address or content.
 
+use belfry_core::generation::environment_name;
 use belfry_core::ports::events::{OutboundEvent, STRUCTURED_CONTENT_TYPE};
 use belfry_core::ports::journal::JournalEntry;
 use belfry_domain::Delivery;
@@ -39,7 +40,7 @@ fn build_event(
     let (state, subject) = (change.state.name(), notification.id.to_string());
     let mut event = json!({
         "specversion": "1.0", "id": id, "type": event_type, "subject": subject, "datacontenttype": "application/json",
-        "source": format!("/belfry/{}/{}", notification.tenant, notification.environment),
+        "source": format!("/belfry/{}/{}", notification.tenant, environment_name(&notification.environment)),
         "time": rfc3339(change.at.unwrap_or(delivery.created_at)),
     });
     let mut headers = vec![("content-type".into(), STRUCTURED_CONTENT_TYPE.into())];

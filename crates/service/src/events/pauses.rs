@@ -20,7 +20,7 @@ impl Document for SourcePause {
 }
 
 fn pause_key(owner: &Owner, source: &str) -> Key {
-    owner.document_key("source pause", &[source])
+    owner.definition_key("source pause", &[source])
 }
 
 impl EventService {

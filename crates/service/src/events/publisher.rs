@@ -134,7 +134,7 @@ impl Publisher {
         let is_subscribed =
             |change: &JournalEntry| is_seen || self.states.is_empty() || self.states.contains(&change.state);
         for (change, owner) in newer_entries {
-            if owner == self.owner && is_subscribed(&change) {
+            if owner.in_generation(0) == self.owner && is_subscribed(&change) {
                 return Err(StoreError::Newer("a delivery or its notification"));
             }
             batch.removable.push(EventLocation::Journal(kind, change));
@@ -145,7 +145,9 @@ impl Publisher {
                 Some((stored.deliveries.iter().find(|candidate| candidate.id == change.delivery)?, stored))
             });
             batch.lost_count += u64::from(matches_filter && delivery_and_record.is_none());
-            let event = match delivery_and_record.filter(|(_, stored)| matches_filter && self.owner.owns(stored)) {
+            let event = match delivery_and_record.filter(|(_, stored)| {
+                matches_filter && self.owner.includes(&stored.notification.tenant, &stored.notification.environment)
+            }) {
                 Some((delivery, stored)) if is_seen => outbound::to_seen_event(&change, delivery, &stored.notification),
                 Some((delivery, stored)) => Some(outbound::to_cloud_event(&change, delivery, &stored.notification)),
                 None => None,

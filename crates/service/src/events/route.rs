@@ -228,7 +228,8 @@ impl StructuredEvent<'_> {
                 None => {}
             }
         }
-        let mut body = json!({"class": route.class, "template": route.template, "to": to});
+        let class = Some(&route.class).filter(|class| !class.is_empty());
+        let mut body = json!({"class": class, "template": route.template, "to": to});
         if !route.channels.is_empty() {
             body["channels"] = json!(route.channels);
         }

@@ -1,59 +1,76 @@
-//! Recipient preferences: validation, storage, and the effective setting for every configured category.
+//! Recipient preferences: validation, storage, and the effective setting for every category.
 
+pub mod effective;
 pub mod pages;
 pub mod request;
+pub mod snapshot;
+mod subscriptions;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::policy::Policy;
+use belfry_core::crypto::links::{LinkPayload, LinkedAddress};
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::preferences::{PreferenceRecord, PreferenceStore, RecipientRef};
-use belfry_domain::admission::AdmissionRules;
-use belfry_domain::preferences::Preferences;
-use belfry_domain::{ChannelKind, Class};
+use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
+use belfry_domain::frequency::Frequency;
+use belfry_domain::precedence::{MessageKind, Precedence};
+use belfry_domain::preferences::{Preferences, Settings};
 
-use self::request::PreferencesRequest;
-use crate::accept::PolicySource;
-use crate::recipients::Upserted;
-use crate::request::fields::FieldProblem;
-use crate::request::json::Node;
-use crate::request::object::RequestObject as _;
+use crate::accept::Intake;
 use crate::workflows::WorkflowChannels;
+
+type Result<T> = std::result::Result<T, StoreError>;
 
 /// Maximum compare-and-swap attempts when others write concurrently.
 const MAX_WRITE_ATTEMPTS: usize = 16;
-
+/// Maximum size of a recipient's settings in all workspaces, as JSON. Every send to the recipient reads them.
+pub const MAX_WORKSPACE_BYTES: usize = 64 * 1024;
 /// Default lifetime of a link to a recipient's preferences page.
 pub const DEFAULT_LINK_TTL: Duration = Duration::from_secs(24 * 3600);
 
-/// The effective preferences for one category.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EffectivePreference {
-    pub category: String,
-    /// Whether the category cannot be turned off.
-    pub required: bool,
-    /// Whether each channel is enabled. Covers the class's own channels and `channels_in_use`.
-    pub channels: BTreeMap<ChannelKind, bool>,
-    /// The channels that the category's requests, escalation and workflows use by default, and that can deliver.
-    pub channels_in_use: BTreeSet<ChannelKind>,
+/// Whose preferences, and which level of them.
+pub struct PreferenceScope {
+    pub owner: Owner,
+    /// `None` for a link that knows only an address.
+    pub recipient: Option<String>,
+    /// `None` for the general settings.
+    pub workspace: Option<String>,
+    /// Takes the place of the recipient's stored address on its channel.
+    pub address: Option<LinkedAddress>,
 }
 
-/// Service for storing and reading recipients' preferences.
+impl PreferenceScope {
+    #[must_use]
+    pub fn of_link(link: &LinkPayload) -> Self {
+        let workspace = link.brand.clone().filter(|_| link.is_workspace);
+        Self { owner: link.owner(), recipient: link.recipient.clone(), workspace, address: link.address.clone() }
+    }
+
+    #[must_use]
+    pub fn recipient_ref(&self) -> Option<RecipientRef> {
+        Some(RecipientRef { owner: self.owner.clone(), recipient: self.recipient.clone()? })
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeOutcome {
+    Created,
+    Updated,
+    /// The scope has no recipient, or the change would exceed [`MAX_WORKSPACE_BYTES`].
+    NotStored,
+}
+
+/// Stores and reads recipients' preferences. Every fallible method fails with a [`StoreError`] and is safe to retry.
 pub struct PreferenceService {
-    store: Arc<dyn PreferenceStore>,
-    clock: Arc<dyn Clock>,
-    policy: PolicySource,
+    intake: Arc<Intake>,
     workflows: Option<Arc<dyn WorkflowChannels>>,
 }
 
 impl PreferenceService {
     #[must_use]
-    pub fn new(store: Arc<dyn PreferenceStore>, clock: Arc<dyn Clock>, policy: PolicySource) -> Self {
-        Self { store, clock, policy, workflows: None }
+    pub const fn new(intake: Arc<Intake>) -> Self {
+        Self { intake, workflows: None }
     }
 
     /// Makes the effective preferences include the channels that workflows send on.
@@ -62,117 +79,95 @@ impl PreferenceService {
         Self { workflows: Some(workflows), ..self }
     }
 
-    /// Parses a recipient's new preferences.
-    ///
-    /// # Errors
-    /// Every invalid field.
-    pub fn parse(&self, node: &Node<'_>) -> Result<Preferences, Vec<FieldProblem>> {
-        PreferencesRequest::parse_with(node, |request, problems| Some(request.validate(&(self.policy)(), problems)))
-    }
-
-    /// Returns a recipient's stored preferences, or `None` if none were ever set.
-    ///
-    /// # Errors
-    /// [`StoreError`]: this and every other method here is safe to retry.
-    pub async fn get(&self, owner: &Owner, recipient: &str) -> Result<Option<PreferenceRecord>, StoreError> {
-        self.load(&recipient_ref(owner, recipient)).await
-    }
-
-    async fn load(&self, recipient: &RecipientRef) -> Result<Option<PreferenceRecord>, StoreError> {
-        self.store.get_preferences(vec![recipient.clone()]).await.pop().unwrap_or(Ok(None))
+    async fn load(&self, scope: &PreferenceScope) -> PreferenceLookup {
+        let Some(recipient) = scope.recipient_ref() else { return Ok(None) };
+        self.intake.deps.preferences.get_preferences(vec![recipient]).await.pop().unwrap_or(Ok(None))
     }
 
     /// Applies `change` to the stored preferences; an identical result changes nothing. `actor` identifies who made the
     /// change.
-    ///
-    /// # Errors
-    /// As [`Self::get`].
     pub async fn change(
         &self,
-        (owner, recipient): (&Owner, &str),
+        scope: &PreferenceScope,
         actor: &str,
-        change: impl Fn(Preferences) -> Preferences + Send + Sync,
-    ) -> Result<Upserted<PreferenceRecord>, StoreError> {
-        let target = recipient_ref(owner, recipient);
+        change: impl Fn(&mut Preferences) + Send + Sync,
+    ) -> Result<ChangeOutcome> {
+        self.swap(scope, actor, |mut preferences| {
+            change(&mut preferences);
+            Some(preferences)
+        })
+        .await
+    }
+
+    /// Deletes one level of settings. Deleting the general ones also removes a record that cannot be read.
+    pub async fn delete(&self, scope: &PreferenceScope, actor: &str) -> Result<()> {
+        let clear = |mut preferences: Preferences| {
+            preferences.edit(scope.workspace.as_deref(), |settings| *settings = Settings::default());
+            (preferences != Preferences::default()).then_some(preferences)
+        };
+        match (self.swap(scope, actor, clear).await, scope.recipient_ref()) {
+            (Err(StoreError::Corrupt(_) | StoreError::Newer(_)), Some(recipient)) if scope.workspace.is_none() => {
+                self.intake.deps.preferences.remove_preferences(&recipient).await
+            }
+            (result, _) => result.map(drop),
+        }
+    }
+
+    async fn swap(
+        &self,
+        scope: &PreferenceScope,
+        actor: &str,
+        change: impl Fn(Preferences) -> Option<Preferences> + Send + Sync,
+    ) -> Result<ChangeOutcome> {
+        let Some(recipient) = scope.recipient_ref() else { return Ok(ChangeOutcome::NotStored) };
+        let deps = &self.intake.deps;
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let previous_record = self.load(&target).await?;
-            let current = previous_record.as_ref().map(|stored| stored.preferences.clone()).unwrap_or_default();
-            let preferences = change(current);
-            let is_new = previous_record.is_none();
-            let new_record = match &previous_record {
+            let previous = self.load(scope).await?;
+            let current = previous.as_ref().map(|stored| stored.preferences.clone()).unwrap_or_default();
+            let is_new = previous.is_none() || current.level(scope.workspace.as_deref()).is_none();
+            let updated = change(current);
+            if updated.as_ref().is_some_and(is_too_large) {
+                return Ok(ChangeOutcome::NotStored);
+            }
+            let record = updated.map(|preferences| match &previous {
                 Some(stored) if stored.preferences == preferences => stored.clone(),
-                _ => PreferenceRecord { preferences, changed_at: self.clock.now(), set_by: actor.to_owned() },
-            };
-            if self.store.swap_preferences(&target, previous_record.as_ref(), Some(&new_record)).await? {
-                return Ok(Upserted { value: new_record, is_new });
+                _ => PreferenceRecord { preferences, changed_at: deps.clock.now(), set_by: actor.to_owned() },
+            });
+            if deps.preferences.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
+                return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });
             }
         }
-        Err(contention_error())
+        Err(StoreError::Unavailable("too many concurrent updates to these preferences".into()))
     }
+}
 
-    /// Deletes a recipient's preferences.
-    ///
-    /// # Errors
-    /// As [`Self::get`].
-    pub async fn delete(&self, owner: &Owner, recipient: &str) -> Result<(), StoreError> {
-        self.store.remove_preferences(&recipient_ref(owner, recipient)).await
-    }
+fn is_too_large(preferences: &Preferences) -> bool {
+    serde_json::to_vec(&preferences.workspaces).is_ok_and(|json| json.len() > MAX_WORKSPACE_BYTES)
+}
 
-    /// Returns the effective preferences for each configured category. `known_channel` is one on which the recipient
-    /// has received a message, so it is listed even if it has no provider.
-    ///
-    /// # Errors
-    /// As [`Self::get`].
-    pub async fn effective_preferences(
+impl Intake {
+    /// Returns how often each recipient wants messages of this kind, from one read. An unavailable shard fails only its
+    /// own recipients.
+    pub async fn frequencies(
         &self,
         owner: &Owner,
-        preferences: &Preferences,
-        known_channel: Option<ChannelKind>,
-    ) -> Result<Vec<EffectivePreference>, StoreError> {
-        let (policy, mut effective_by_category) = ((self.policy)(), Vec::new());
-        for class in policy.classes.values() {
-            let workflow_channels = match &self.workflows {
-                Some(workflows) => workflows.workflow_channels(owner, class).await?,
-                None => BTreeSet::new(),
-            };
-            let AdmissionRules { defaults, .. } = policy.admission_rules(&class.name);
-            let channels_in_use = channels_in_use(&policy, class, workflow_channels, known_channel);
-            let is_enabled = |channel| class.required || preferences.wants(&class.name, channel, defaults);
-            let listed_channels = class.channels.iter().chain(&channels_in_use);
-            let channels = listed_channels.map(|channel| (*channel, is_enabled(*channel))).collect();
-            let (category, required) = (class.name.clone(), class.required);
-            effective_by_category.push(EffectivePreference { category, required, channels, channels_in_use });
-        }
-        Ok(effective_by_category)
+        kind: MessageKind<'_>,
+        recipients: &[String],
+    ) -> Result<Vec<Result<Frequency>>> {
+        let defaults = self.defaults().load(owner, kind.brand, kind.category != kind.class).await?;
+        let to_ref = |recipient: &String| RecipientRef { owner: owner.clone(), recipient: recipient.clone() };
+        let lookups = self.deps.preferences.get_preferences(recipients.iter().map(to_ref).collect()).await;
+        let policy = (self.deps.policy)();
+        let to_frequency = |record: Option<PreferenceRecord>| {
+            Precedence {
+                kind,
+                is_required: policy.classes.get(kind.class).is_some_and(|class| class.required),
+                preferences: &record.map(|record| record.preferences).unwrap_or_default(),
+                tenant_defaults: defaults.for_kind(kind),
+                class_defaults: &policy.admission_rules(kind.class).defaults,
+            }
+            .frequency()
+        };
+        Ok(lookups.into_iter().map(|lookup| lookup.map(to_frequency)).collect())
     }
-}
-
-fn contention_error() -> StoreError {
-    StoreError::Unavailable("too many concurrent updates to these preferences".into())
-}
-
-fn recipient_ref(owner: &Owner, recipient: &str) -> RecipientRef {
-    RecipientRef { owner: owner.clone(), recipient: recipient.to_owned() }
-}
-
-/// Returns `workflow_channels` plus the class's channels (its escalation's, if it has one), without those that cannot
-/// deliver.
-fn channels_in_use(
-    policy: &Policy,
-    class: &Class,
-    workflow_channels: BTreeSet<ChannelKind>,
-    known_channel: Option<ChannelKind>,
-) -> BTreeSet<ChannelKind> {
-    let mut channels = workflow_channels;
-    match &policy.admission_rules(&class.name).escalation {
-        Some(escalation) => channels.extend(escalation.channels()),
-        None => channels.extend(class.channels.iter().copied()),
-    }
-    let known_channel = known_channel.filter(|channel| channels.contains(channel) || class.channels.contains(channel));
-    // Until an external provider is configured, every channel delivers to the outbox.
-    if policy.routes.keys().any(|channel| *channel != ChannelKind::Inbox) {
-        channels.retain(|channel| policy.routes.contains_key(channel));
-    }
-    channels.extend(known_channel);
-    channels
 }

@@ -1,21 +1,24 @@
 //! Actions on a recipient's own pages: unsubscribe from a category, resubscribe, and choose which messages to receive.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use belfry_core::crypto::links::{LinkPayload, LinkedAddress};
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
-use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
+use belfry_core::crypto::links::LinkPayload;
+use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
-use belfry_core::ports::suppressions::{Addressee, PutSuppressionResult, SuppressionEntry, SuppressionStore};
+use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_domain::ChannelKind;
-use belfry_domain::preferences::Preferences;
-use belfry_domain::subject::CallSubject;
-use belfry_domain::suppression::{Suppression, SuppressionKind};
+use belfry_domain::frequency::Frequency;
+use belfry_domain::precedence::MessageKind;
+use belfry_domain::preferences::{Preferences, Settings};
+use belfry_domain::quiet_hours::OwnQuietHours;
+use belfry_domain::suppression::SuppressionKind;
 
-use super::PreferenceService;
-use crate::accept::PolicySource;
+use super::request::check_frequency;
+use super::snapshot::Snapshot;
+use super::{ChangeOutcome, PreferenceScope, PreferenceService, Result};
+
+/// The only channel whose messages have links.
+const LINK_CHANNEL: ChannelKind = ChannelKind::Email;
 
 /// A channel as recipients see it: all push channels count as one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,7 +87,7 @@ pub enum BlockScope {
 
 impl BlockScope {
     /// Returns the scope of a suppression other than the recipient's own unsubscribe.
-    fn from_suppression(entry: &Suppression) -> Self {
+    fn from_suppression(entry: &SuppressionEntry) -> Self {
         match (&entry.category, entry.kind.blocks_required()) {
             (Some(_), _) => Self::Category,
             (None, false) => Self::Optional,
@@ -99,18 +102,42 @@ pub struct PreferenceChoices {
     /// Set if the address in the page's signed link has a block that is not limited to one category.
     pub block_scope: Option<BlockScope>,
     pub categories: Vec<CategoryChoice>,
+    /// Those of the page's own level.
+    pub quiet_hours: Option<OwnQuietHours>,
+}
+
+/// The values of the preferences page's form.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct SubmittedChoices {
+    pub switches: BTreeMap<(String, ChannelGroup), bool>,
+    pub frequencies: BTreeMap<String, Frequency>,
+    /// `None` if the form did not show them.
+    pub quiet_hours: Option<Option<OwnQuietHours>>,
 }
 
 impl PreferenceChoices {
     /// Whether the current settings match every submitted choice that can be changed.
     #[must_use]
-    pub fn matches_submitted(&self, submitted: &[(String, ChannelGroup, bool)]) -> bool {
-        submitted.iter().all(|(category, group, is_enabled)| {
-            let category_choice =
-                self.categories.iter().find(|choice| choice.category == *category && !choice.required);
-            let status = category_choice.and_then(|choice| choice.by_channel.get(group));
-            status.is_none_or(|status| (*status == SubscriptionStatus::On) == *is_enabled)
-        })
+    pub fn matches_submitted(&self, submitted: &SubmittedChoices) -> bool {
+        self.changes(submitted) == SubmittedChoices::default()
+    }
+
+    /// Returns the choices that differ from the current ones. Storing the others would pin defaults, and overwrite
+    /// settings that the page does not show.
+    fn changes(&self, submitted: &SubmittedChoices) -> SubmittedChoices {
+        let find = |name: &str| self.categories.iter().find(|choice| choice.category == name && !choice.required);
+        let mut switches = submitted.switches.clone();
+        switches.retain(|(name, group), is_on| {
+            let wanted = if *is_on { SubscriptionStatus::On } else { SubscriptionStatus::Off };
+            find(name).and_then(|choice| choice.by_channel.get(group)).is_some_and(|status| *status != wanted)
+        });
+        let mut frequencies = submitted.frequencies.clone();
+        frequencies.retain(|name, frequency| find(name).is_some_and(|choice| choice.frequency != *frequency));
+        SubmittedChoices {
+            switches,
+            frequencies,
+            quiet_hours: submitted.quiet_hours.clone().filter(|hours| *hours != self.quiet_hours),
+        }
     }
 }
 
@@ -121,300 +148,219 @@ pub struct CategoryChoice {
     /// Whether the category cannot be turned off.
     pub required: bool,
     pub by_channel: BTreeMap<ChannelGroup, SubscriptionStatus>,
+    pub frequency: Frequency,
+    /// What the page offers.
+    pub frequencies: Vec<Frequency>,
 }
 
-/// Service behind the unsubscribe and preferences pages.
-pub struct PreferencePageService {
-    suppressions: Arc<dyn SuppressionStore>,
-    preferences: Arc<PreferenceService>,
-    clock: Arc<dyn Clock>,
-    telemetry: Arc<dyn TelemetrySink>,
-    policy: PolicySource,
+/// How much an unsubscribe on a page covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Extent {
+    /// The link's category, in the link's workspace if it has one.
+    Category,
+    Workspace,
+    Everything,
 }
 
-impl PreferencePageService {
-    #[must_use]
-    pub fn new(
-        (suppressions, preferences): (Arc<dyn SuppressionStore>, Arc<PreferenceService>),
-        clock: Arc<dyn Clock>,
-        telemetry: Arc<dyn TelemetrySink>,
-        policy: PolicySource,
-    ) -> Self {
-        Self { suppressions, preferences, clock, telemetry, policy }
+impl Extent {
+    fn brand(self, link: &LinkPayload) -> Option<&str> {
+        link.brand.as_deref().filter(|_| link.is_workspace && self != Self::Everything)
     }
 
-    /// Returns every category, sorted by name, with the required ones last.
-    ///
-    /// # Errors
-    /// [`StoreError`]: this and every other method here is safe to retry.
-    pub async fn choices(&self, link: &LinkPayload) -> Result<PreferenceChoices, StoreError> {
-        let preferences = self.load_preferences(link).await?;
-        let suppressions = self.active_suppressions(link).await?;
-        let mut categories: Vec<CategoryChoice> = Vec::new();
-        let (owner, link_channel) = (link.owner(), link.address.as_ref().map(|address| address.channel));
-        for effective_preference in self.preferences.effective_preferences(&owner, &preferences, link_channel).await? {
+    fn category(self, link: &LinkPayload) -> Option<&str> {
+        link.category.as_deref().filter(|_| self == Self::Category)
+    }
+}
+
+/// Returns the kind of the message that contained the link, unless it offered no way to unsubscribe.
+fn linked_kind(link: &LinkPayload) -> Option<MessageKind<'_>> {
+    let category = link.category.as_deref()?;
+    Some(MessageKind {
+        class: link.class.as_deref().unwrap_or(category),
+        category,
+        brand: Extent::Category.brand(link),
+    })
+}
+
+impl Snapshot<'_> {
+    /// Returns the status of the link's category.
+    #[must_use]
+    pub fn link_status(&self, link: &LinkPayload) -> SubscriptionStatus {
+        let Some(kind) = linked_kind(link) else { return SubscriptionStatus::On };
+        match self.status(kind, LINK_CHANNEL) {
+            SubscriptionStatus::On if self.catalog.is_required(kind.class) => SubscriptionStatus::Required,
+            status => status,
+        }
+    }
+
+    /// Returns the unsubscribe of exactly this extent.
+    #[must_use]
+    pub fn find_unsubscribe(&self, link: &LinkPayload, extent: Extent) -> Option<&SuppressionEntry> {
+        self.suppressions.iter().find(|entry| {
+            entry.kind == SuppressionKind::Unsubscribe
+                && entry.channel == LINK_CHANNEL
+                && entry.brand.as_deref() == extent.brand(link)
+                && entry.category.as_deref() == extent.category(link)
+        })
+    }
+
+    fn status(&self, kind: MessageKind<'_>, channel: ChannelKind) -> SubscriptionStatus {
+        let blocks = self.blocking(kind, channel).filter(|entry| entry.kind != SuppressionKind::Unsubscribe);
+        let is_on = self.precedence(kind).decide(channel).is_on && self.blocking(kind, channel).next().is_none();
+        match blocks.map(BlockScope::from_suppression).max() {
+            Some(scope) => SubscriptionStatus::Blocked(scope),
+            None if is_on => SubscriptionStatus::On,
+            None => SubscriptionStatus::Off,
+        }
+    }
+}
+
+impl PreferenceService {
+    /// Returns the stored categories, then the classes, with the required ones last.
+    pub async fn choices(&self, snapshot: &Snapshot<'_>) -> Result<PreferenceChoices> {
+        let scope = snapshot.scope;
+        let mut categories = Vec::new();
+        for effective in self.effective(snapshot).await? {
             let mut by_channel = BTreeMap::new();
-            for (channel, is_enabled) in &effective_preference.channels {
-                if !effective_preference.channels_in_use.contains(channel) {
-                    continue;
-                }
-                let linked_address = link.address.as_ref().filter(|address| address.channel == *channel);
-                // A link without a recipient can only configure the channel of its own address.
-                if linked_address.is_none() && link.recipient.is_none() {
-                    continue;
-                }
-                let suppressions: &[Suppression] = if linked_address.is_some() { &suppressions } else { &[] };
-                let status = self.compute_status(
-                    (&effective_preference.category, effective_preference.required),
-                    *channel,
-                    suppressions,
-                    *is_enabled,
-                );
+            // A link without a recipient can only configure the channel of its own address.
+            let is_offered = |channel: &ChannelKind| scope.recipient.is_some() || *channel == LINK_CHANNEL;
+            for channel in effective.channels_in_use.into_iter().filter(is_offered) {
+                let status = snapshot.status(snapshot.kind(&effective.category), channel);
                 // All push channels form one group, which is on if any of its channels is.
-                let group_status = by_channel.entry(ChannelGroup::from_channel(*channel)).or_insert(status);
+                let group_status = by_channel.entry(ChannelGroup::from_channel(channel)).or_insert(status);
                 if status == SubscriptionStatus::On {
                     *group_status = status;
                 }
             }
             if !by_channel.is_empty() {
                 categories.push(CategoryChoice {
-                    category: effective_preference.category,
-                    required: effective_preference.required,
+                    category: effective.category,
+                    required: effective.required,
                     by_channel,
+                    frequency: effective.frequency,
+                    frequencies: if scope.recipient.is_some() { effective.frequencies } else { Vec::new() },
                 });
             }
         }
-        categories.sort_by_key(|choice| choice.required);
-        let address_blocks = suppressions.iter().filter(|suppression| {
-            suppression.category.is_none()
-                && suppression.sender.is_none()
-                && suppression.kind != SuppressionKind::Unsubscribe
+        categories
+            .sort_by_key(|choice| (choice.required, !snapshot.catalog.categories.live.contains_key(&choice.category)));
+        let address_blocks = snapshot.suppressions.iter().filter(|entry| {
+            entry.channel == LINK_CHANNEL
+                && entry.category.is_none()
+                && entry.kind != SuppressionKind::Unsubscribe
+                && (entry.brand.is_none() || entry.brand == scope.workspace)
         });
-        Ok(PreferenceChoices { block_scope: address_blocks.map(BlockScope::from_suppression).max(), categories })
+        let settings = snapshot.preferences.level(scope.workspace.as_deref());
+        Ok(PreferenceChoices {
+            block_scope: address_blocks.map(BlockScope::from_suppression).max(),
+            categories,
+            quiet_hours: settings.and_then(|settings| settings.quiet_hours.clone()),
+        })
     }
 
-    /// Returns the status of the link's category on the link's channel.
-    ///
-    /// # Errors
-    /// As [`Self::choices`].
-    pub async fn link_status(&self, link: &LinkPayload) -> Result<SubscriptionStatus, StoreError> {
-        let (Some(address), Some(category)) = (&link.address, &link.category) else {
-            return Ok(SubscriptionStatus::On);
-        };
-        let required = self.is_required(category);
-        let (preferences, suppressions) = (self.load_preferences(link).await?, self.active_suppressions(link).await?);
-        let is_enabled = required || self.is_enabled(&preferences, category, address.channel);
-        let status = self.compute_status((category, required), address.channel, &suppressions, is_enabled);
-        Ok(if required && status == SubscriptionStatus::On { SubscriptionStatus::Required } else { status })
-    }
-
-    /// Computes a status by the same rules that are checked before a provider call.
-    fn compute_status(
-        &self,
-        (class, required): (&str, bool),
-        channel: ChannelKind,
-        suppressions: &[Suppression],
-        is_enabled: bool,
-    ) -> SubscriptionStatus {
-        let (subject, now) =
-            (CallSubject { is_required: required, ..CallSubject::generic(class, channel, "") }, self.clock.now());
-        let blocking_suppressions = suppressions.iter().filter(|suppression| suppression.blocks(&subject, now));
-        let non_unsubscribe_suppressions =
-            blocking_suppressions.clone().filter(|suppression| suppression.kind != SuppressionKind::Unsubscribe);
-        match non_unsubscribe_suppressions.map(BlockScope::from_suppression).max() {
-            Some(scope) => SubscriptionStatus::Blocked(scope),
-            None if is_enabled && blocking_suppressions.count() == 0 => SubscriptionStatus::On,
-            None => SubscriptionStatus::Off,
-        }
-    }
-
-    /// Stops sending the link's category to the link's address.
-    ///
-    /// # Errors
-    /// As [`Self::choices`].
-    pub async fn unsubscribe(&self, link: &LinkPayload) -> Result<(), StoreError> {
-        let (Some(address), Some(category)) = (&link.address, &link.category) else { return Ok(()) };
-        if self.is_required(category) {
-            // A suppression would have no effect on a required category.
+    /// Unsubscribes the link's address, which needs no read, or else the recipient's stored one.
+    pub async fn unsubscribe(&self, link: &LinkPayload, extent: Extent) -> Result<()> {
+        let policy = (self.intake.deps.policy)();
+        // A suppression would have no effect on a required class.
+        let is_required = |kind: MessageKind<'_>| policy.classes.get(kind.class).is_some_and(|class| class.required);
+        if extent == Extent::Category && linked_kind(link).is_none_or(is_required) {
             return Ok(());
         }
-        self.suppress_category(link, address, category).await?;
-        self.telemetry.record(&TelemetryEvent::Unsubscribed { class: category.clone(), resubscribed: false });
-        Ok(())
-    }
-
-    /// Resumes sending the link's category to the link's address.
-    ///
-    /// # Errors
-    /// As [`Self::choices`].
-    pub async fn resubscribe(&self, link: &LinkPayload) -> Result<(), StoreError> {
-        let (Some(address), Some(category)) = (&link.address, &link.category) else { return Ok(()) };
-        let group = ChannelGroup::from_channel(address.channel);
-        let mut changes = vec![(category.clone(), group, true)];
-        if self.active_suppressions(link).await?.iter().any(is_global_unsubscribe) {
-            // A global unsubscribe can only be lifted as a whole, so turn the other categories off individually.
-            let other_categories =
-                self.choices(link).await?.categories.into_iter().filter(|choice| choice.category != *category);
-            changes.extend(other_categories.map(|choice| (choice.category, group, false)));
-        }
-        self.save_choices(link, &changes).await?;
-        self.telemetry.record(&TelemetryEvent::Unsubscribed { class: category.clone(), resubscribed: true });
-        Ok(())
-    }
-
-    /// Saves the submitted choices, each a category, a channel group and whether it is on.
-    ///
-    /// # Errors
-    /// As [`Self::choices`].
-    pub async fn save_choices(
-        &self,
-        link: &LinkPayload,
-        submitted_choices: &[(String, ChannelGroup, bool)],
-    ) -> Result<(), StoreError> {
-        let policy = (self.policy)();
-        let is_optional = |(category, ..): &&(String, ChannelGroup, bool)| {
-            policy.classes.get(category).is_some_and(|class| !class.required)
+        let scope = PreferenceScope::of_link(link);
+        let address = match &link.address {
+            None => self.snapshot(&scope).await?.address(LINK_CHANNEL).cloned(),
+            linked => linked.clone(),
         };
-        // If a choice is submitted twice, the later one wins.
-        let latest_choices: BTreeMap<(&str, ChannelGroup), bool> = submitted_choices
-            .iter()
-            .filter(is_optional)
-            .map(|(category, group, is_enabled)| ((category.as_str(), *group), *is_enabled))
-            .collect();
-        let mut submitted_choices: Vec<(String, ChannelGroup, bool)> = latest_choices
-            .into_iter()
-            .map(|((category, group), is_enabled)| (category.to_owned(), group, is_enabled))
-            .collect();
-        let unsubscribed_from_all = self.active_suppressions(link).await?.iter().any(is_global_unsubscribe);
-        let address_group = link.address.as_ref().map(|address| ChannelGroup::from_channel(address.channel));
-        let current_choices = self.choices(link).await?;
-        // Drop unchanged choices, so that they do not overwrite stored settings that the page does not show.
-        submitted_choices.retain(|(category, group, is_enabled)| {
-            let shown_choice = current_choices.categories.iter().find(|choice| choice.category == *category);
-            let status = shown_choice.and_then(|choice| choice.by_channel.get(group));
-            // If a category is off only because the address unsubscribed from everything, its choice must still be
-            // stored explicitly.
-            let can_drop_if_unchanged = !(unsubscribed_from_all && address_group == Some(*group));
-            !(can_drop_if_unchanged
-                && status == Some(&if *is_enabled { SubscriptionStatus::On } else { SubscriptionStatus::Off }))
-        });
-        self.update_preferences(link, &submitted_choices).await?;
-        let Some(address) = &link.address else { return Ok(()) };
-        let address_choices = submitted_choices.iter().filter(|(_, group, _)| address_group == Some(*group));
-        let (enabled_choices, disabled_choices): (Vec<_>, Vec<_>) =
-            address_choices.partition(|(.., is_enabled)| *is_enabled);
-        for (category, ..) in &enabled_choices {
-            self.lift_unsubscribe(link, address, Some(category)).await?;
-        }
-        let mut stored_all_individually = true;
-        // Preferences are not stored for an address without a recipient id, so its opt-outs are stored as suppressions.
-        for (category, ..) in disabled_choices.iter().filter(|_| link.recipient.is_none()) {
-            stored_all_individually &= self.suppress_category(link, address, category).await?;
-        }
-        if !enabled_choices.is_empty() && stored_all_individually {
-            // Lift the global unsubscribe: the categories that stay off were just stored individually.
-            self.lift_unsubscribe(link, address, None).await?;
+        if let Some(address) = address {
+            self.suppress(&scope, &address, extent.brand(link), extent.category(link)).await?;
+            self.count(link, false);
         }
         Ok(())
     }
 
-    fn is_required(&self, category: &str) -> bool {
-        (self.policy)().classes.get(category).is_some_and(|class| class.required)
+    /// Undoes [`Self::unsubscribe`]. The link's category is also taken out of wider opt-outs.
+    pub async fn undo_unsubscribe(&self, link: &LinkPayload, extent: Extent) -> Result<()> {
+        let kind = linked_kind(link).filter(|_| extent == Extent::Category);
+        if extent == Extent::Category && kind.is_none() {
+            return Ok(());
+        }
+        let scope = PreferenceScope::of_link(link);
+        if let Some(entry) = self.snapshot(&scope).await?.find_unsubscribe(link, extent) {
+            self.lift(&scope, entry).await?;
+        }
+        if let Some(kind) = kind {
+            self.resubscribe(&self.snapshot(&scope).await?, kind, LINK_CHANNEL, SET_ON_PREFERENCES_PAGE).await?;
+        }
+        self.count(link, true);
+        Ok(())
     }
 
-    fn is_enabled(&self, preferences: &Preferences, category: &str, channel: ChannelKind) -> bool {
-        let policy = (self.policy)();
-        preferences.wants(category, channel, &policy.admission_rules(category).defaults)
+    /// Counts by class, because categories would make the metric's labels unbounded.
+    fn count(&self, link: &LinkPayload, resubscribed: bool) {
+        if let Some(kind) = linked_kind(link) {
+            self.intake
+                .deps
+                .telemetry
+                .record(&TelemetryEvent::Unsubscribed { class: kind.class.to_owned(), resubscribed });
+        }
     }
 
-    async fn load_preferences(&self, link: &LinkPayload) -> Result<Preferences, StoreError> {
-        let Some(recipient) = &link.recipient else { return Ok(Preferences::default()) };
-        let stored = self.preferences.get(&link.owner(), recipient).await?;
-        Ok(stored.map(|stored| stored.preferences).unwrap_or_default())
-    }
-
-    /// Returns the suppressions in effect for the link's address.
-    async fn active_suppressions(&self, link: &LinkPayload) -> Result<Vec<Suppression>, StoreError> {
-        let Some(address) = &link.address else { return Ok(Vec::new()) };
-        let entries = self
-            .suppressions
-            .find_suppressions(vec![addressee(link, address)])
-            .await
-            .pop()
-            .unwrap_or_else(|| Ok(Vec::new()));
-        let now = self.clock.now();
-        Ok(entries?.iter().filter(|entry| !entry.is_expired(now)).map(SuppressionEntry::to_rule).collect())
-    }
-
-    async fn update_preferences(
-        &self,
-        link: &LinkPayload,
-        choices: &[(String, ChannelGroup, bool)],
-    ) -> Result<(), StoreError> {
-        let Some(recipient) = link.recipient.as_ref().filter(|_| !choices.is_empty()) else { return Ok(()) };
-        let change = |mut preferences: Preferences| {
-            for (category, group, is_enabled) in choices {
-                let toggles = preferences.categories.entry(category.clone()).or_default();
-                toggles.set(group.channels(), *is_enabled);
+    /// Saves the form of the preferences page. Opt-outs are stored before any unsubscribe is lifted.
+    pub async fn save_choices(&self, scope: &PreferenceScope, submitted: &SubmittedChoices) -> Result<()> {
+        let mut snapshot = self.snapshot(scope).await?;
+        let mut changes = self.choices(&snapshot).await?.changes(submitted);
+        changes.frequencies.retain(|name, choice| check_frequency(&snapshot.catalog, name, *choice).is_ok());
+        if changes == SubmittedChoices::default() {
+            return Ok(());
+        }
+        self.save_switches(&snapshot, &changes).await?;
+        self.save_timing(scope, &changes).await?;
+        snapshot = self.snapshot(scope).await?;
+        for ((name, group), is_on) in &submitted.switches {
+            let Some(channel) = group.channels().next() else { continue };
+            let kind = snapshot.kind(name);
+            if *is_on && snapshot.catalog.class_of(name).is_ok() && snapshot.unsubscribes(kind, channel).count() > 0 {
+                self.resubscribe(&snapshot, kind, channel, SET_ON_PREFERENCES_PAGE).await?;
+                snapshot = self.snapshot(scope).await?;
             }
-            preferences
-        };
-        self.preferences.change((&link.owner(), recipient), SET_ON_PREFERENCES_PAGE, change).await.map(drop)
+        }
+        Ok(())
     }
 
-    /// Suppresses a category for the address. Returns `false` if everything had to be suppressed instead.
-    async fn suppress_category(
-        &self,
-        link: &LinkPayload,
-        address: &LinkedAddress,
-        category: &str,
-    ) -> Result<bool, StoreError> {
-        let entry = self.unsubscribe_entry(address, Some(category));
-        match self.suppressions.put_suppression(&link.owner(), &entry).await? {
-            PutSuppressionResult::Stored(_) => Ok(true),
-            // At the address's suppression limit, fall back to a global unsubscribe so that the opt-out is honoured.
-            PutSuppressionResult::TooMany => {
-                match self.suppressions.put_suppression(&link.owner(), &self.unsubscribe_entry(address, None)).await? {
-                    PutSuppressionResult::Stored(_) => Ok(false),
-                    PutSuppressionResult::TooMany => {
-                        Err(StoreError::Unavailable("the address has reached its limit of suppressions".into()))
-                    }
+    async fn save_switches(&self, snapshot: &Snapshot<'_>, changes: &SubmittedChoices) -> Result<()> {
+        let scope = snapshot.scope;
+        let change = |preferences: &mut Preferences| {
+            for ((name, group), is_on) in &changes.switches {
+                snapshot.set_switch(preferences, name, &Vec::from_iter(group.channels()), *is_on);
+            }
+        };
+        if self.change(scope, SET_ON_PREFERENCES_PAGE, change).await? != ChangeOutcome::NotStored {
+            return Ok(());
+        }
+        // Opt-outs that cannot be stored as preferences are stored for the address.
+        for ((name, group), is_on) in &changes.switches {
+            let address = group.channels().find_map(|channel| snapshot.address(channel));
+            if let Some(address) = address
+                && !is_on
+            {
+                self.suppress(scope, address, scope.workspace.as_deref(), Some(name)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn save_timing(&self, scope: &PreferenceScope, changes: &SubmittedChoices) -> Result<()> {
+        let is_changed = !changes.frequencies.is_empty() || changes.quiet_hours.is_some();
+        if is_changed && scope.recipient.is_some() && self.intake.people_format().try_switch().await? {
+            let apply = |settings: &mut Settings| {
+                settings.frequency.extend(changes.frequencies.clone());
+                if let Some(hours) = &changes.quiet_hours {
+                    settings.quiet_hours.clone_from(hours);
                 }
-            }
+            };
+            self.change(scope, SET_ON_PREFERENCES_PAGE, |stored| stored.edit(scope.workspace.as_deref(), apply))
+                .await?;
         }
+        Ok(())
     }
-
-    async fn lift_unsubscribe(
-        &self,
-        link: &LinkPayload,
-        address: &LinkedAddress,
-        category: Option<&str>,
-    ) -> Result<(), StoreError> {
-        let owner = link.owner();
-        self.suppressions.remove_suppression(&owner, self.unsubscribe_entry(address, category).id(&owner)).await
-    }
-
-    fn unsubscribe_entry(&self, address: &LinkedAddress, category: Option<&str>) -> SuppressionEntry {
-        SuppressionEntry {
-            channel: address.channel,
-            address_hash: address.hash.clone(),
-            address_mask: address.mask.clone(),
-            kind: SuppressionKind::Unsubscribe,
-            category: category.map(str::to_owned),
-            sender: None,
-            since: self.clock.now(),
-            until: None,
-            origin: SET_ON_PREFERENCES_PAGE.to_owned(),
-            note: None,
-        }
-    }
-}
-
-fn addressee(link: &LinkPayload, address: &LinkedAddress) -> Addressee {
-    Addressee { owner: link.owner(), channel: address.channel, address_hash: address.hash.clone() }
-}
-
-/// Whether the suppression is an unsubscribe from all categories.
-fn is_global_unsubscribe(suppression: &Suppression) -> bool {
-    suppression.kind == SuppressionKind::Unsubscribe && suppression.category.is_none() && suppression.sender.is_none()
 }

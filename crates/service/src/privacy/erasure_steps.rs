@@ -17,7 +17,6 @@ use super::erasure::{ErasureStage, ErasureStep, FIRST_RECORDS_STAGE};
 use super::{Result, profile_addresses};
 use crate::dead_letters::DeadLetterId;
 use crate::otp::CodeScope;
-use crate::preferences::PreferenceService;
 use crate::request::{address, instant, phone};
 use crate::schedules::trigger::ScheduledTrigger;
 
@@ -198,10 +197,10 @@ impl ErasureStep<'_> {
                     None => inboxes.clear(&recipient).await?,
                 }
             }
-            let preferences = PreferenceService::new(deps.preferences.clone(), deps.clock.clone(), deps.policy.clone());
             // This deletion has its own entry in the change log, which yields to newer preferences.
             if self.erased_at.is_none() {
-                preferences.delete(&self.owner, recipient_id).await?;
+                let recipient = RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() };
+                deps.preferences.remove_preferences(&recipient).await?;
             }
             self.privacy.topics.erase_recipient_topics(&self.owner, recipient_id).await?;
             for purpose in purposes {

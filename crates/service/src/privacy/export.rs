@@ -14,6 +14,7 @@ use belfry_inbox::Page;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 
 use super::{DataSubject, PrivacyService, Result};
+use crate::topic_details::TopicDetails;
 
 /// Records per page. The number is small because each record may have a mebibyte of content.
 const PAGE_SIZE: u16 = 20;
@@ -46,9 +47,13 @@ impl PrivacyService {
         owner: &Owner,
         subject: &DataSubject,
         after: &str,
-    ) -> Result<TopicPage<RecipientTopic>> {
+    ) -> Result<TopicPage<(RecipientTopic, TopicDetails)>> {
         let Some(recipient_id) = &subject.recipient else { return Ok(TopicPage::default()) };
-        self.topics.list_recipient_topics(owner, recipient_id, Some(after), MAX_TOPIC_PAGE_SIZE).await
+        let recipient = RecipientRef { owner: owner.clone(), recipient: recipient_id.clone() };
+        self.intake
+            .topic_details()
+            .list_for_recipient(&*self.topics, &recipient, None, Some(after), MAX_TOPIC_PAGE_SIZE)
+            .await
     }
 
     /// Returns a page of the person's inbox messages.

@@ -4,6 +4,7 @@ mod erasure;
 mod erasure_steps;
 mod export;
 mod replay;
+mod reset;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

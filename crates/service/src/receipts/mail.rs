@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use super::ReceiptService;
 use crate::deliveries::TransitionOutcome;
 use crate::request::address;
+use crate::suppressions::write_or_widen;
 
 /// `(hash of the content that a receipt token first arrived with, expiry of this record)`.
 #[derive(Serialize, Deserialize)]
@@ -135,10 +136,14 @@ impl ReceiptService {
         self.apply_receipt_event(provider, delivery, &event).await
     }
 
-    /// Unsubscribes the address from the delivery's class, as Belfry's own link in that email would.
+    /// Unsubscribes the address from the category and workspace, as Belfry's own link in that email would.
     async fn unsubscribe(&self, delivery: &Delivery) -> Result<ReceiptOutcome, StoreError> {
+        let Some(notification) = self.find_notification(delivery).await? else { return Ok(ReceiptOutcome::Applied) };
+        let owner = Owner::from_notification(&notification);
+        let workspace = self.brands.workspace(&owner, notification.brand.as_deref()).await?;
         let entry = SuppressionEntry {
-            category: Some(delivery.class.clone()),
+            category: Some(notification.category().to_owned()),
+            brand: workspace.map(|brand| brand.id.clone()),
             ..SuppressionEntry::from_delivery(delivery, SuppressionKind::Unsubscribe, self.clock.now())
         };
         self.suppress_delivery_address(delivery, &entry).await?;
@@ -244,7 +249,7 @@ impl ReceiptService {
     async fn suppress_delivery_address(&self, delivery: &Delivery, entry: &SuppressionEntry) -> Result<(), StoreError> {
         let Some(notification) = self.find_notification(delivery).await? else { return Ok(()) };
         let owner = Owner::from_notification(&notification);
-        let result = self.suppressions.write_suppression(&owner, entry, OnConflict::KeepLonger).await?;
+        let result = write_or_widen(&*self.suppressions, &owner, entry.clone(), OnConflict::KeepLonger).await?;
         if matches!(result, PutSuppressionResult::TooMany) {
             let event = ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::TooManySuppressions };
             self.telemetry.record(&TelemetryEvent::Provider { provider: delivery.lane.provider.clone(), event });

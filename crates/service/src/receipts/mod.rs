@@ -8,6 +8,7 @@ pub mod opt_outs;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::brand::store::BrandStore;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{ProviderEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::policy::sender_refusals::{SenderRefusal, SenderRefusals};
@@ -32,6 +33,7 @@ pub struct ReceiptService {
     deliveries: Arc<dyn DeliveryStore>,
     suppressions: Arc<dyn SuppressionStore>,
     vault: Arc<Vault>,
+    brands: Arc<BrandStore>,
     clock: Arc<dyn Clock>,
     telemetry: Arc<dyn TelemetrySink>,
     policy: PolicySource,
@@ -48,6 +50,7 @@ impl ReceiptService {
             deliveries: intake.deps.deliveries.clone(),
             suppressions: intake.deps.suppressions.clone(),
             vault: intake.deps.vault.clone(),
+            brands: intake.defaults().brands.clone(),
             clock: intake.deps.clock.clone(),
             telemetry: intake.deps.telemetry.clone(),
             policy: intake.deps.policy.clone(),

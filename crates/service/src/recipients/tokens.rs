@@ -49,6 +49,8 @@ impl TokenScope {
 pub struct TokenGrant {
     pub owner: Owner,
     pub scopes: BTreeSet<TokenScope>,
+    /// Limits the token to one brand's data.
+    pub brand: Option<String>,
     pub expires_at: UnixMs,
 }
 
@@ -72,9 +74,13 @@ impl RecipientTokens {
     }
 
     #[must_use]
-    pub fn issue(&self, recipient: &str, TokenGrant { owner, scopes, expires_at }: &TokenGrant) -> String {
+    pub fn issue(&self, recipient: &str, TokenGrant { owner, scopes, brand, expires_at }: &TokenGrant) -> String {
         let claims = (&owner.tenant, &owner.environment, expires_at, scopes);
-        format!("{RECIPIENT_TOKEN_PREFIX}{}", self.vault.seal_token(recipient_token_key(recipient), &claims))
+        let ciphertext = match brand {
+            Some(brand) => self.vault.seal_token(brand_token_key(recipient), &(claims, brand)),
+            None => self.vault.seal_token(recipient_token_key(recipient), &claims),
+        };
+        format!("{RECIPIENT_TOKEN_PREFIX}{ciphertext}")
     }
 
     /// Issues a token for one inbox, in the format that nodes of every version accept.
@@ -92,21 +98,29 @@ impl RecipientTokens {
         let claims = if let Some(ciphertext) = token.strip_prefix(INBOX_TOKEN_PREFIX) {
             let claims = self.vault.try_open_token(inbox_token_key(recipient), ciphertext)?;
             claims.map(|(tenant, environment, expires_at)| {
-                (tenant, environment, expires_at, BTreeSet::from([TokenScope::Inbox]))
+                ((tenant, environment, expires_at, BTreeSet::from([TokenScope::Inbox])), None)
             })
         } else if let Some(ciphertext) = token.strip_prefix(RECIPIENT_TOKEN_PREFIX) {
-            self.vault.try_open_token(recipient_token_key(recipient), ciphertext)?
+            match self.vault.try_open_token(recipient_token_key(recipient), ciphertext)? {
+                Some(claims) => Some((claims, None)),
+                None => self.vault.try_open_token(brand_token_key(recipient), ciphertext)?,
+            }
         } else {
             None
         };
-        let Some((tenant, environment, expires_at, scopes)) = claims else { return Ok(None) };
-        let grant = TokenGrant { owner: Owner { tenant, environment }, scopes, expires_at };
+        let Some(((tenant, environment, expires_at, scopes), brand)) = claims else { return Ok(None) };
+        let grant = TokenGrant { owner: Owner { tenant, environment }, scopes, brand, expires_at };
         Ok((self.clock.now() < grant.expires_at).then_some(grant))
     }
 }
 
 fn recipient_token_key(recipient: &str) -> Key {
     derive_key(KeyKind::Document, &[b"recipient token", recipient.as_bytes()])
+}
+
+/// Version 0.2 does not know this key, so it cannot take such a token for one without a brand.
+fn brand_token_key(recipient: &str) -> Key {
+    derive_key(KeyKind::Document, &[b"brand token", recipient.as_bytes()])
 }
 
 fn inbox_token_key(recipient: &str) -> Key {

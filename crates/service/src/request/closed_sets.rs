@@ -7,6 +7,7 @@ use belfry_domain::broadcast::HaltReason;
 use belfry_domain::delivery::StateName;
 use belfry_domain::device::{SkipReason, TokenRejection};
 use belfry_domain::endpoint::DisabledReason;
+use belfry_domain::frequency;
 use belfry_domain::inbox::MessageState;
 use belfry_domain::login_code::CodeVerdict;
 use belfry_domain::outcome::{OutcomeKind, ReasonCode};
@@ -134,4 +135,8 @@ closed_set!(Permission = variant_names(&KeyPermission::ALL, KeyPermission::name)
 closed_set!(
     MissedPolicy = MISSED_POLICIES.to_vec(),
     "`skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again."
+);
+closed_set!(
+    /// How often a recipient gets the messages of a category.
+    Frequency = variant_names(frequency::Frequency::ALL, frequency::Frequency::name)
 );

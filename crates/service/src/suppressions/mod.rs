@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
+use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::message::Address;
-use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
@@ -15,8 +15,8 @@ use belfry_core::ports::suppressions::{
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
 
-use crate::accept::PolicySource;
 use crate::accept::canonical::Secret;
+use crate::categories::Catalog;
 use crate::recipients::Upserted;
 use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::Node;
@@ -43,8 +43,10 @@ request! {
         pub kind: Option<SuppressionKind> = text(32)
             .parse(one_of(SETTABLE_KINDS, SuppressionKind::name, INVALID_KIND_MESSAGE))
             .doc_as::<closed_sets::SuppressionAsked>(),
-        /// A class name: only messages of this class are blocked. Not allowed with `hard_bounce`.
+        /// Blocks only this category, or this class and its categories. Not allowed with `hard_bounce`.
         pub category: Option<String> = text(64).example("marketing"),
+        /// Blocks only the messages of this workspace. Allowed with `unsubscribe` and `manual`.
+        pub brand: Option<String> = brand_id(),
         /// When the suppression expires.
         pub until: Option<UnixMs> = timestamp(),
         /// A free-text note.
@@ -73,6 +75,7 @@ pub struct NewSuppression {
     pub target: ChannelAddress,
     pub kind: SuppressionKind,
     pub category: Option<String>,
+    pub brand: Option<String>,
     pub until: Option<UnixMs>,
     pub note: Option<String>,
     pub on_conflict: OnConflict,
@@ -82,27 +85,21 @@ pub struct NewSuppression {
 pub struct SuppressionService {
     suppressions: Arc<dyn SuppressionStore>,
     clock: Arc<dyn Clock>,
-    policy: PolicySource,
     secret: Secret,
 }
 
 impl SuppressionService {
     #[must_use]
-    pub fn new(
-        suppressions: Arc<dyn SuppressionStore>,
-        clock: Arc<dyn Clock>,
-        policy: PolicySource,
-        secret: &[u8; 32],
-    ) -> Self {
-        Self { suppressions, clock, policy, secret: Secret::new(secret) }
+    pub fn new(suppressions: Arc<dyn SuppressionStore>, clock: Arc<dyn Clock>, secret: &[u8; 32]) -> Self {
+        Self { suppressions, clock, secret: Secret::new(secret) }
     }
 
     /// Parses a request for a suppression.
     ///
     /// # Errors
     /// Every invalid field.
-    pub fn parse(&self, node: &Node<'_>) -> Result<NewSuppression, Vec<FieldProblem>> {
-        parse_new_suppression(node, &(self.policy)(), self.clock.now())
+    pub fn parse(&self, node: &Node<'_>, catalog: &Catalog) -> Result<NewSuppression, Vec<FieldProblem>> {
+        parse_new_suppression(node, catalog, self.clock.now())
     }
 
     /// Stores a suppression set by `actor`. Returns `None` if the address already has the maximum number.
@@ -115,13 +112,15 @@ impl SuppressionService {
         actor: &str,
         new_suppression: NewSuppression,
     ) -> Result<Option<Upserted<SuppressionEntry>>, StoreError> {
-        let NewSuppression { target, kind, category, until, note, on_conflict } = new_suppression;
+        let NewSuppression { target, kind, category, brand, until, note, on_conflict } = new_suppression;
         let entry = SuppressionEntry {
             channel: target.channel,
             address_hash: address::hash(&self.secret, target.channel, &target.address.0),
             address_mask: address::mask(target.channel, &target.address),
             kind,
             category,
+            brand,
+            except: Vec::new(),
             sender: None,
             since: self.clock.now(),
             until,
@@ -132,7 +131,7 @@ impl SuppressionService {
         let existing_entries = self.find(entry.addressee(owner)).await?;
         let is_new =
             !existing_entries.iter().any(|existing| existing.id(owner) == id && !existing.is_expired(entry.since));
-        Ok(match self.suppressions.write_suppression(owner, &entry, on_conflict).await? {
+        Ok(match write_or_widen(&*self.suppressions, owner, entry, on_conflict).await? {
             suppressions::PutSuppressionResult::Stored(stored) => Some(Upserted { value: *stored, is_new }),
             suppressions::PutSuppressionResult::TooMany => None,
         })
@@ -182,6 +181,25 @@ impl SuppressionService {
     }
 }
 
+/// Stores an entry. An unsubscribe is never refused: if its address is full, it is widened to its workspace, and then
+/// to everything.
+pub(crate) async fn write_or_widen(
+    store: &dyn SuppressionStore,
+    owner: &Owner,
+    mut entry: SuppressionEntry,
+    mut on_conflict: OnConflict,
+) -> Result<suppressions::PutSuppressionResult, StoreError> {
+    loop {
+        let result = store.write_suppression(owner, &entry, on_conflict).await?;
+        let must_widen =
+            result == suppressions::PutSuppressionResult::TooMany && entry.kind == SuppressionKind::Unsubscribe;
+        if !must_widen || entry.category.take().or_else(|| entry.brand.take()).is_none() {
+            return Ok(result);
+        }
+        on_conflict = OnConflict::KeepLonger;
+    }
+}
+
 /// Error message for when an address has the maximum number of suppressions.
 #[must_use]
 pub fn limit_reached_message() -> String {
@@ -199,19 +217,23 @@ pub fn parse_lookup_request(node: &Node<'_>) -> Result<ChannelAddress, Vec<Field
     SuppressionQuery::parse_with(node, |query, problems| validate_address(query.channel, query.address?, problems))
 }
 
-fn parse_new_suppression(node: &Node<'_>, policy: &Policy, now: UnixMs) -> Result<NewSuppression, Vec<FieldProblem>> {
+fn parse_new_suppression(node: &Node<'_>, catalog: &Catalog, now: UnixMs) -> Result<NewSuppression, Vec<FieldProblem>> {
     SuppressionRequest::parse_with(node, |request, problems| {
-        let SuppressionRequest { channel, address, kind, category, until, note, keep_longer } = request;
+        let SuppressionRequest { channel, address, kind, category, brand, until, note, keep_longer } = request;
         let kind = kind.unwrap_or(SuppressionKind::Manual);
-        if let Some(detail) = category.as_deref().and_then(|name| category_error(name, kind, policy)) {
+        if let Some(detail) = category.as_deref().and_then(|name| category_error(name, kind, catalog)) {
             problems.add("/category", detail);
+        }
+        let brand = brand.filter(|id| id != DEFAULT_BRAND);
+        if brand.is_some() && !matches!(kind, SuppressionKind::Unsubscribe | SuppressionKind::Manual) {
+            problems.add("/brand", format!("is not allowed with {kind}, which applies in every workspace"));
         }
         if until.is_some_and(|until| until <= now) {
             problems.add("/until", "must be in the future");
         }
         let on_conflict = if keep_longer == Some(true) { OnConflict::KeepLonger } else { OnConflict::Replace };
         let target = validate_address(channel, address?, problems)?;
-        Some(NewSuppression { target, kind, category, until, note, on_conflict })
+        Some(NewSuppression { target, kind, category, brand, until, note, on_conflict })
     })
 }
 
@@ -240,18 +262,15 @@ fn validate_address(channel: Option<ChannelKind>, text: String, problems: &mut P
 }
 
 /// Rejects a category that would have no effect, so that nobody wrongly believes they have turned something off.
-fn category_error(name: &str, kind: SuppressionKind, policy: &Policy) -> Option<String> {
-    match policy.classes.get(name) {
-        None => {
-            let class_names: Vec<_> = policy.classes.keys().map(String::as_str).collect();
-            Some(format!("is not a configured class; must be one of {}", class_names.join(", ")))
-        }
-        Some(_) if kind == SuppressionKind::HardBounce => {
+fn category_error(name: &str, kind: SuppressionKind, catalog: &Catalog) -> Option<String> {
+    match catalog.class_of(name) {
+        Err(detail) => Some(detail),
+        Ok(_) if kind == SuppressionKind::HardBounce => {
             Some("is not allowed with hard_bounce, which applies to every category".into())
         }
-        Some(class) if class.required && !kind.blocks_required() => {
+        Ok(class) if catalog.is_required(class) && !kind.blocks_required() => {
             Some("is a required class; only a manual suppression can block it".into())
         }
-        Some(_) => None,
+        Ok(_) => None,
     }
 }

@@ -3,7 +3,7 @@
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
 use belfry_domain::UnixMs;
-use belfry_domain::preferences::{ChannelToggles, Preferences};
+use belfry_domain::preferences::{ChannelToggles, Preferences, Settings};
 use belfry_test_support::rng::SplitMix64;
 
 use super::on_every_store;
@@ -26,7 +26,7 @@ fn recipient_ref(name: &str) -> RecipientRef {
 fn preference_record(all_enabled: bool, offset_ms: i64) -> PreferenceRecord {
     let every = ChannelToggles { all: Some(all_enabled), ..ChannelToggles::default() };
     PreferenceRecord {
-        preferences: Preferences { every, ..Preferences::default() },
+        preferences: Preferences { general: Settings { every, ..Settings::default() }, ..Preferences::default() },
         changed_at: UnixMs(START.0 + offset_ms),
         set_by: "key_1".into(),
     }

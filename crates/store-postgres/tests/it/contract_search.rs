@@ -33,6 +33,8 @@ fn distinctive_entry(number: u64, tenant: &str) -> HistoryEntry {
         (notification.tenant, notification.class, notification.created_at) = (tenant.into(), "alert".into(), at(HOUR));
         (notification.reference, notification.group) = (Some("order\0 7".into()), Some("launch".into()));
         (notification.recipient, notification.requested_by) = (Some("ann".into()), Some("key_1".into()));
+        notification.brand = Some("north".into());
+        notification.category = Some("mentions".into());
         notification.event_id = Some("event 1".into());
         notification.traceparent = Some(format!("00-{TRACE_ID}-b7ad6b7169203331-01"));
         notification.template = Some(TemplateRef { name: "shipped".into(), version: "v1".into(), locale: "en".into() });
@@ -55,7 +57,9 @@ pub async fn every_filter_finds_its_record(store: &dyn HistoryStore) {
     let mut expired = distinctive_entry(5, "acme");
     (expired.row.expires_at, expired.content) = (at(2 * DAY), None);
     put(store, &[entry(1), distinctive_entry(2, "acme"), entry(3), distinctive_entry(4, "other"), expired]).await;
-    let filters: [fn(&mut SearchQuery); 16] = [
+    let filters: [fn(&mut SearchQuery); 18] = [
+        |query| query.brand = Some("north".into()),
+        |query| query.category = Some("mentions".into()),
         |query| query.reference = Some("order\0 7".into()),
         |query| query.state = Some(StateName::Failed),
         |query| query.class = Some("alert".into()),
@@ -139,6 +143,14 @@ pub async fn pages_continue_without_gaps(store: &dyn HistoryStore) {
         let oldest = find(store, |query| (query.group, query.after, query.limit) = (group.clone(), Some(22), 7)).await;
         assert_eq!(oldest, Vec::from_iter((1..22).rev()));
     }
+    assert_eq!(find(store, |query| query.category = Some("alert".into())).await, [2_100, 1]);
+    let unbranded = SearchQuery {
+        brand: Some("default".into()),
+        after: Some(22),
+        limit: 7,
+        ..SearchQuery::for_owner(owner("acme"))
+    };
+    assert_eq!(find(store, |query| *query = unbranded).await, Vec::from_iter((1..22).rev()));
     let range = (Some(at(298_000)), Some(at(302_000)));
     assert_eq!(find(store, |query| (query.accepted_from, query.accepted_until) = range).await, [301, 300, 299, 298]);
 

@@ -158,8 +158,9 @@ fn check_step_fact(name: &str, fact: &str, reading_step: &Step, earlier_steps: &
             earlier_steps.iter().filter(|step| is_send(step)).map(|step| step.name.as_str()).collect();
         return Err(format!("`{name}` is not an earlier `send` step{}", suggestion_suffix(name, &names)));
     };
-    // A run is batched at most once, so a later batch step acts only on runs that skipped the earlier ones.
-    if !is_batch(reading_step) && earlier_steps[position..].iter().any(is_batch) {
+    // An alternative batch step acts only on runs that skipped the earlier ones.
+    let mut batches_between = earlier_steps[position..].iter().filter(|step| is_batch(step));
+    if batches_between.any(|batch| !is_batch(reading_step) || reading_step.rebatches(batch)) {
         return Err(format!("`steps.{name}` differs for each item of the batch; use it in the batch's `drop_if`"));
     }
     let facts = SendFact::ALL.map(SendFact::name);

@@ -200,7 +200,7 @@ impl StoredTemplates {
 
     /// Increments the owner's template count, and returns whether the count is within [`MAX_TEMPLATES`].
     async fn reserve_template_quota(&self, owner: &Owner) -> Result<bool> {
-        let (key, limit) = (owner.document_key("template count", &[]), usize::from(MAX_TEMPLATES));
+        let (key, limit) = (owner.definition_key("template count", &[]), usize::from(MAX_TEMPLATES));
         let increment = |count: &mut Option<TemplateCount>| {
             let count = count.get_or_insert_default();
             count.0 += 1;

@@ -185,7 +185,7 @@ impl StoredTemplates {
 /// Returns the key of a version's document. The key includes the time of saving, so that pruning a version cannot
 /// delete a copy of it that is being saved concurrently.
 fn version_key(owner: &Owner, entry: &VersionEntry) -> Key {
-    owner.document_key("template version", &[&entry.version, &entry.created_at.0.to_string()])
+    owner.definition_key("template version", &[&entry.version, &entry.created_at.0.to_string()])
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

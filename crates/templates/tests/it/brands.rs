@@ -20,7 +20,7 @@ fn acme_brand() -> Brand {
         logo_url: Some("https://acme.example/logo.png?a=1&b=2".into()),
         color: Some("#fc0".parse().unwrap()),
         footer: Some("Acme Ltd\n1 Main Street".into()),
-        data: None,
+        ..Brand::default()
     }
 }
 

@@ -7,7 +7,7 @@
 
 use belfry_core::ports::records::Due;
 use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
-use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, StepKind, decide_item};
+use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, Step, decide_item};
 use belfry_domain::{Key, UnixMs};
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::background::TENANT_ROUND_BUDGET;
@@ -41,6 +41,7 @@ impl WorkflowService {
         let keys: Vec<Key> = batch.items.iter().map(|(run, _)| run.0).collect();
         let mut items = self.attach_triggers(self.records.get_all(keys.clone()).await?).await?;
         items.retain(|item| item.state().status == RunStatus::Batched { batch: batch.id });
+        let muted = self.find_muted(batch.step, &items).await?;
         let kept_keys = keys.get(..batch.kept_count.unwrap_or(0)).unwrap_or_default();
         let mut change = Change::default();
         let mut kept = Vec::new();
@@ -48,6 +49,8 @@ impl WorkflowService {
         for item in items {
             if item.is_cancelled() {
                 self.end_item(&mut change, item, ItemDecision::Cancelled);
+            } else if muted.contains(&item.id()) {
+                self.end_item(&mut change, item, ItemDecision::Muted);
             } else if has_drop_if(&item, batch.step) && !kept_keys.contains(&item.record.key) {
                 undecided.push(item);
             } else {
@@ -147,6 +150,5 @@ impl WorkflowService {
 }
 
 fn has_drop_if(item: &ActiveRun, step: u8) -> bool {
-    let kind = item.trigger.workflow.step(step).map(|step| &step.kind);
-    matches!(kind, Some(StepKind::Batch(batch)) if batch.drop_if.is_some())
+    item.trigger.workflow.step(step).and_then(Step::batch).is_some_and(|batch| batch.drop_if.is_some())
 }

@@ -14,7 +14,9 @@ use crate::runs::record::{ActiveRun, Run};
 
 impl WorkflowService {
     /// Adds one run per group to the group's batch. Returns the runs that must try again.
-    pub(crate) async fn join_batches(&self, joins: Vec<(ActiveRun, JoinBatch)>) -> Result<Vec<ActiveRun>> {
+    pub(crate) async fn join_batches(&self, mut joins: Vec<(ActiveRun, JoinBatch)>) -> Result<Vec<ActiveRun>> {
+        // Items that were handed on together arrive in any order, and the oldest must fill a batch first.
+        joins.sort_by_key(|(run, _)| run.state().parent.map(|_| run.trigger.state.created_at));
         let (mut seen_groups, mut keys, mut first_joins, mut runs_to_retry) =
             (BTreeSet::new(), Vec::new(), Vec::new(), Vec::new());
         for (run, join) in joins {
@@ -50,6 +52,23 @@ impl WorkflowService {
             }
         }
         Ok(runs_to_retry)
+    }
+
+    /// Builds the transaction that replaces a merged run with one run per item. Those join batches like any other run,
+    /// so each item has its own key and `drop_if`, and can be cancelled or erased alone.
+    pub(crate) fn plan_hand_on(&self, run: &mut ActiveRun) -> Change {
+        let id = run.id();
+        let now = self.now();
+        let state = run.record.value.state.hand_on(id, now);
+        let mut change = Change::default();
+        for trigger in &run.items {
+            let item =
+                Run { trigger: trigger.id, items: vec![trigger.id], state: state.clone(), ..run.record.value.clone() };
+            let mut item = ActiveRun::new(Tracked::new(id.for_item(trigger.id).0, item), trigger.clone());
+            self.put_run(&mut change, &mut item, now);
+        }
+        self.put_run(&mut change, run, now);
+        change
     }
 
     /// Whether the stored run is still the version that this worker last read or wrote.

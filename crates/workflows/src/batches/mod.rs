@@ -5,6 +5,7 @@
 //! only ids; the items' data stays with their triggers.
 
 mod actors;
+mod choices;
 mod close;
 mod join;
 mod split;

@@ -2,7 +2,7 @@
 //! like any other batch.
 
 use belfry_core::records::{Change, Result, Tracked};
-use belfry_domain::workflow::{BatchId, StepKind};
+use belfry_domain::workflow::{BatchId, Step, StepKind};
 
 use super::Batch;
 use crate::WorkflowService;
@@ -11,6 +11,18 @@ use crate::runs::record::ActiveRun;
 /// The variables whose values depend on a batch's items.
 const ITEM_VARIABLES: [&str; 4] = ["count", "items", "data", "actor"];
 
+/// Returns the steps after `batch`, up to one that batches the items again and so does its own splitting.
+fn steps_taken_together<'r>(batch: &Batch, run: &'r ActiveRun) -> Vec<(u8, &'r Step)> {
+    let workflow = &run.trigger.workflow;
+    let batches_again = |step: &Step| {
+        step.condition.is_none()
+            && workflow.step(batch.step).is_some_and(|earlier| step.rebatches(earlier))
+            && step.batch().is_some_and(|later| later.windows.select(&run.frequencies).is_some())
+    };
+    let later_steps = (0..=u8::MAX).zip(&workflow.steps).skip(run.state().first_step.into());
+    later_steps.take_while(|(_, step)| !batches_again(step)).collect()
+}
+
 impl WorkflowService {
     /// Whether a message of `run`, which continues a batch, is too large and would fit with fewer items.
     pub(super) async fn needs_split(&self, batch: &Batch, mut run: ActiveRun) -> Result<bool> {
@@ -18,15 +30,16 @@ impl WorkflowService {
             return Ok(false);
         }
         self.load_condition_inputs_of_all(std::slice::from_mut(&mut run)).await?;
+        self.load_frequencies(&mut run).await?;
         let mut smallest = run.clone();
         smallest.items = Vec::from_iter(run.items.iter().min_by_key(|item| item.content.data.len()).cloned());
-        let later_steps = (0..=u8::MAX).zip(&run.trigger.workflow.steps).skip(run.state().first_step.into());
-        for (index, step) in later_steps {
+        let later_steps = steps_taken_together(batch, &run);
+        for &(index, step) in &later_steps {
             if self.is_message_too_large(run.clone(), index, batch.closes_at).await?
                 && self.may_hold(&run, step.condition.as_deref()).await?
                 && !self.is_message_too_large(smallest.clone(), index, batch.closes_at).await?
             {
-                return self.halves_take_the_same_steps(&run).await;
+                return self.halves_take_the_same_steps(&run, &later_steps).await;
             }
         }
         Ok(false)
@@ -34,14 +47,14 @@ impl WorkflowService {
 
     /// Each half runs the later steps by itself, so a throttle or a condition such as `count >= 50` could drop items
     /// that the whole batch would send.
-    async fn halves_take_the_same_steps(&self, run: &ActiveRun) -> Result<bool> {
+    async fn halves_take_the_same_steps(&self, run: &ActiveRun, steps: &[(u8, &Step)]) -> Result<bool> {
         let halves = <[_; 2]>::from(run.items.split_at(run.items.len() / 2)).map(|items| {
             let mut half = run.clone();
             half.trigger = items.last().unwrap_or(&run.trigger).clone();
             half.items = items.to_vec();
             half
         });
-        for step in run.trigger.workflow.steps.iter().skip(run.state().first_step.into()) {
+        for (_, step) in steps {
             let stop_condition = match &step.kind {
                 StepKind::Throttle(_) => return Ok(false),
                 StepKind::StopIf(condition) => Some(condition),

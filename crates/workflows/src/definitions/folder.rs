@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use belfry_core::text::file;
-use belfry_domain::workflow::Workflow;
+use belfry_domain::workflow::{Definition, Workflow};
 use belfry_service::request::json;
 use serde_json::Value;
 
 use super::MAX_WORKFLOWS;
-use super::parse::{MAX_DEFINITION_BYTES, check_classes, parse_workflow, toml_to_json};
+use super::parse::{MAX_DEFINITION_BYTES, check_classes, deserialize, parse_workflow, toml_to_json};
 
 /// Default value of `workflows.path`.
 const DEFAULT_FOLDER: &str = "workflows";
@@ -53,13 +53,15 @@ impl WorkflowFolder {
     }
 
     /// Like [`Self::load`], for a folder that may belong to another program. The folder is ignored unless one of its
-    /// files looks like a workflow, i.e. has `steps` and names one of `classes`.
+    /// files looks like a workflow, i.e. has `steps` and names a category or one of `classes`.
     ///
     /// # Errors
     /// Every validation error, each with its file's path.
     pub fn load_unless_unrelated(dir: &Path, classes: &[&str]) -> Result<Self, Vec<String>> {
         let is_definition = |document: Value| {
-            document.get("steps").is_some() && document["class"].as_str().is_some_and(|class| classes.contains(&class))
+            let has_class = document["class"].as_str().is_some_and(|class| classes.contains(&class));
+            let has_category = document["category"].is_string() && deserialize::<Definition>(&document).is_ok();
+            document.get("steps").is_some() && (has_class || has_category)
         };
         let paths = list_toml_files(dir).unwrap_or_default();
         let mut files = paths.iter().filter(|path| path.is_file());

@@ -5,6 +5,7 @@
 //! deleted, so any node can read the version that a run started with, whatever has been saved, deleted or reloaded
 //! since.
 
+mod categories;
 mod folder;
 mod parse;
 #[cfg(test)]
@@ -22,6 +23,7 @@ use belfry_domain::workflow::{Definition, Workflow};
 use belfry_domain::{ChannelKind, Class, Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
+pub use categories::resolve_categories;
 pub use folder::{WorkflowFolder, load_file, read_document};
 pub(crate) use parse::deserialize;
 pub use parse::{
@@ -96,8 +98,8 @@ impl Document for StoredVersion {
     }
 }
 
-/// The channels that `send` steps name, by class. `None` stands for a step that uses the class's own channels.
-type ChannelsByClass = BTreeMap<String, BTreeSet<Option<ChannelKind>>>;
+/// The channels that `send` steps name, by category. `None` stands for a step that uses the class's channels.
+type ChannelsByCategory = BTreeMap<String, BTreeSet<Option<ChannelKind>>>;
 
 /// The workflows of all owners. Every fallible method fails with a [`StoreError`] and is safe to retry.
 pub struct Definitions {
@@ -108,7 +110,7 @@ pub struct Definitions {
     /// Versions that are known to be stored, by their document key.
     versions: Mutex<HashMap<Key, Arc<Workflow>>>,
     /// A cache of the channels that each owner's workflows use, with each entry's expiry time.
-    channels: Mutex<HashMap<Owner, (Arc<ChannelsByClass>, MonotonicTime)>>,
+    channels: Mutex<HashMap<Owner, (Arc<ChannelsByCategory>, MonotonicTime)>>,
 }
 
 impl Definitions {
@@ -216,14 +218,14 @@ impl Definitions {
             }
         };
         let result = self.stored.replace(owner, &workflow.name, replace).await;
-        lock(&self.channels).remove(owner);
+        lock(&self.channels).remove(&owner.in_generation(0));
         result
     }
 
     /// Deletes a stored workflow. Its runs continue, and new triggers use the folder's workflow of that name, if any.
     pub async fn delete(&self, owner: &Owner, name: &str) -> Result<DeleteResult> {
         let was_stored = self.stored.remove(owner, name).await?;
-        lock(&self.channels).remove(owner);
+        lock(&self.channels).remove(&owner.in_generation(0));
         Ok(match (was_stored, self.folder().get(name)) {
             (true, _) => DeleteResult::Deleted,
             (false, Some(_)) => DeleteResult::InFolder,
@@ -231,24 +233,30 @@ impl Definitions {
         })
     }
 
-    /// Returns the channels on which the owner's current workflows send messages of `class`.
-    pub async fn channels_of_class(&self, owner: &Owner, class: &Class) -> Result<BTreeSet<ChannelKind>> {
+    /// Returns the channels on which the owner's current workflows send messages of `category`, which is in `class`.
+    pub async fn channels_of_category(
+        &self,
+        owner: &Owner,
+        class: &Class,
+        category: &str,
+    ) -> Result<BTreeSet<ChannelKind>> {
+        let owner = &owner.in_generation(0);
         let now = self.clock.monotonic();
         let cached = lock(&self.channels).get(owner).filter(|(_, expires_at)| now < *expires_at).cloned();
-        let by_class = match cached {
-            Some((by_class, _)) => by_class,
+        let by_category = match cached {
+            Some((by_category, _)) => by_category,
             None => {
                 let workflows = match self.list(owner).await {
                     // People must be able to see and change their preferences whatever a workflow uses.
                     Err(error) if error.is_newer_or_missing_key() => self.list_readable(owner).await?,
                     workflows => workflows?,
                 };
-                let by_class = Arc::new(channels_by_class(&workflows));
-                lock(&self.channels).insert(owner.clone(), (by_class.clone(), now + MAX_STALENESS));
-                by_class
+                let by_category = Arc::new(channels_by_category(&workflows));
+                lock(&self.channels).insert(owner.clone(), (by_category.clone(), now + MAX_STALENESS));
+                by_category
             }
         };
-        let step_channels = by_class.get(&class.name).into_iter().flatten();
+        let step_channels = by_category.get(category).into_iter().flatten();
         Ok(step_channels
             .flat_map(|channel| channel.map_or_else(|| class.channels.clone(), |channel| vec![channel]))
             .collect())
@@ -309,16 +317,16 @@ pub(crate) fn compile(name: &str, definition: Definition) -> Result<Arc<Workflow
 }
 
 pub(crate) fn version_key(owner: &Owner, name: &str, version: Key) -> Key {
-    owner.document_key("workflow_version", &[name, &version.to_string()])
+    owner.definition_key("workflow_version", &[name, &version.to_string()])
 }
 
-fn channels_by_class(workflows: &[CurrentWorkflow]) -> ChannelsByClass {
-    let mut by_class = ChannelsByClass::new();
+fn channels_by_category(workflows: &[CurrentWorkflow]) -> ChannelsByCategory {
+    let mut by_category = ChannelsByCategory::new();
     for (_, send) in workflows.iter().flat_map(|current| current.workflow.sends()) {
-        let channels = by_class.entry(send.class.clone()).or_default();
+        let channels = by_category.entry(send.category.as_ref().unwrap_or(&send.class).clone()).or_default();
         channels.extend(send.channel_kinds().into_iter().map(Some).chain(send.channels.is_empty().then_some(None)));
     }
-    by_class
+    by_category
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -92,7 +92,7 @@ fn prefix_step_and_field(problem: FieldProblem, document: &Value) -> FieldProble
     FieldProblem::new(problem.pointer.clone(), format!("{step}{field}{}", problem.detail))
 }
 
-fn to_problems(errors: &[DefinitionError]) -> Vec<FieldProblem> {
+pub(super) fn to_problems(errors: &[DefinitionError]) -> Vec<FieldProblem> {
     errors.iter().map(|error| FieldProblem::new(error.pointer(), error.to_string())).collect()
 }
 
@@ -114,8 +114,9 @@ pub fn check_classes(workflow: &Workflow, classes: &[&str]) -> Vec<FieldProblem>
             class_problem(step.send.as_ref()?.class.as_deref()?)?,
         ))
     });
-    let default_class_error =
-        class_problem(&definition.class).map(|problem| DefinitionError::outside_steps("class", problem));
+    let default_class_error = class_problem(&definition.class)
+        .filter(|_| !definition.class.is_empty())
+        .map(|problem| DefinitionError::outside_steps("class", problem));
     to_problems(&default_class_error.into_iter().chain(step_errors).collect::<Vec<_>>())
 }
 

@@ -80,11 +80,18 @@ async fn the_channels_of_a_class_come_from_stored_and_folder_workflows() {
     let (node, _, _) = two_nodes(folder_with(&[("comment.toml", COMMENT_TOML)]).unwrap());
     let acme = owner("acme");
     let class = Class { channels: vec![ChannelKind::Sms], ..Class::unconfigured("transactional", Duration::ZERO) };
-    assert_eq!(node.channels_of_class(&acme, &class).await.unwrap(), BTreeSet::from([ChannelKind::Inbox]));
+    assert_eq!(
+        node.channels_of_category(&acme, &class, &class.name).await.unwrap(),
+        BTreeSet::from([ChannelKind::Inbox])
+    );
     node.save(&acme, workflow("w", "t"), "key").await.unwrap();
     let both = BTreeSet::from([ChannelKind::Sms, ChannelKind::Inbox]);
-    assert_eq!(node.channels_of_class(&acme, &class).await.unwrap(), both);
-    assert!(node.channels_of_class(&acme, &Class::unconfigured("code", Duration::ZERO)).await.unwrap().is_empty());
+    assert_eq!(node.channels_of_category(&acme, &class, &class.name).await.unwrap(), both);
+    assert!(node.channels_of_category(&acme, &class, "mentions").await.unwrap().is_empty());
+    let steps = json!([{"name": "mail", "send": {"template": "t", "channels": ["email"]}}]);
+    let mention = parse_workflow("m", &json!({"category": "mentions", "steps": steps})).unwrap();
+    node.save(&acme, mention, "key").await.unwrap();
+    assert_eq!(node.channels_of_category(&acme, &class, "mentions").await.unwrap(), [ChannelKind::Email].into());
 }
 
 #[tokio::test(start_paused = true)]
@@ -120,4 +127,25 @@ fn loading_a_folder_reports_each_invalid_file_with_its_error() {
     let problems = folder_with(&[("a.toml", "class = \"x\"\nsteps = = 1"), ("b.toml", &wrong_class)]).unwrap_err();
     assert!(problems[0].contains("a.toml: line 2: "), "{problems:?}");
     assert!(problems[1].ends_with("b.toml: `class`: unknown class; did you mean `transactional`?"), "{problems:?}");
+}
+
+#[test]
+fn mistakes_in_a_second_batch_name_their_field() {
+    for (batch, field, cause) in [
+        (json!({}), "", "exactly one of"),
+        (json!({"windows": {}}), "/windows", "`daily`, `weekly` or both"),
+        (json!({"windows": {"daily": "8:00"}}), "/windows", "needs a `category`"),
+        (json!({"windows": {"weekly": "25:00"}}), "/windows/weekly", "time of day"),
+        (json!({"window": "1h", "drop_if": "steps.a.seen"}), "/drop_if", "differs for each item"),
+    ] {
+        let send = |name| json!({"name": name, "send": {"template": "t"}});
+        let steps = [
+            send("a"),
+            json!({"name": "b", "batch": {"window": "1m"}}),
+            json!({"name": "c", "batch": batch}),
+            send("d"),
+        ];
+        let problem = parse_workflow("w", &json!({"class": "c", "steps": steps})).unwrap_err().remove(0);
+        assert!(problem.pointer == format!("/steps/2/batch{field}") && problem.detail.contains(cause), "{problem:?}");
+    }
 }

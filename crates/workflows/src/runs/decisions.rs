@@ -70,6 +70,9 @@ impl WorkflowService {
                 recipient: run.recipient(),
                 brand: run.trigger.content.brand_id(),
                 zone: run.profile.as_ref().and_then(|profile| profile.time_zone.as_deref()),
+                frequencies: &run.frequencies,
+                attachments: run.trigger.content.attachments.as_ref().map(|attachments| attachments.digest.as_str()),
+                has_several_items: run.items.len() > 1,
                 evaluator,
             };
             let mut state = state.clone();

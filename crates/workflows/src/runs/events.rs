@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use belfry_core::generation::environment_name;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::ports::deliveries::Owner;
@@ -94,7 +95,7 @@ impl WorkflowService {
     /// Adds the events about the end of `run` to `change`.
     pub(super) fn put_run_events(&self, change: &mut Change, run: &ActiveRun, end: RunEnd) {
         let (state, ended_at) = (&run.trigger.state, run.record.value.ended_at().unwrap_or_else(|| self.now()));
-        let is_owner = |owner: &Owner| owner.tenant == state.tenant && owner.environment == state.environment;
+        let is_owner = |owner: &Owner| owner.includes(&state.tenant, &state.environment);
         for (sink, _) in self.run_event_sinks.get().into_iter().flatten().filter(|(_, owner)| is_owner(owner)) {
             // A redriven run ends a second time, so the key includes the run's previous version stamp to give each end
             // its own event.
@@ -102,7 +103,7 @@ impl WorkflowService {
             let key = derive_key(KeyKind::Document, &key_parts).in_partition_of(run.record.key);
             let event = RunEvent {
                 sink: sink.clone(),
-                source: format!("/belfry/{}/{}", state.tenant, state.environment),
+                source: format!("/belfry/{}/{}", state.tenant, environment_name(&state.environment)),
                 run: run.id(),
                 trigger: run.trigger.id,
                 workflow: state.workflow.clone(),

@@ -99,6 +99,7 @@ impl WorkflowService {
         if self.now().since(accepted_at) >= window / 2 {
             return Ok(true);
         }
+        let _memory = self.reserve_attachment_memory(std::slice::from_ref(&send.run)).await;
         let caller = send.run.trigger.caller();
         let candidate = match self.load_send_inputs(&caller, std::slice::from_ref(&send)).await {
             Ok((recipients, templates)) => {

@@ -102,6 +102,7 @@ impl SendPreparer<'_> {
 impl WorkflowService {
     /// Whether the message that `run` would send at `step` exceeds a limit of one of its channels or providers.
     pub(crate) async fn is_message_too_large(&self, run: ActiveRun, step: u8, due_at: UnixMs) -> Result<bool> {
+        let _memory = self.reserve_attachment_memory(std::slice::from_ref(&run)).await;
         let caller = run.trigger.caller();
         // The notification is never accepted, so any id will do.
         let pending = PendingSend { id: run.id().notification_id(""), run, step };

@@ -25,7 +25,7 @@ impl WorkflowService {
         let unseen_send_steps: Vec<u8> = run.state().unseen_sends().collect();
         for index in unseen_send_steps {
             let Some(step) = workflow.step(index) else { continue };
-            let id = run.id().notification_id(&step.name);
+            let id = run.state().inherited_from(index).unwrap_or(run.id()).notification_id(&step.name);
             let progress = match self.deps.intake.deps().deliveries.read(&owner, id).await? {
                 Some(record) => {
                     let now = self.now();

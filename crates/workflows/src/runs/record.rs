@@ -7,6 +7,7 @@ use belfry_core::observe::WorkflowEvent;
 use belfry_core::ports::recipients::Profile;
 use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
 use belfry_core::records::{Change, Index, Result, Tracked};
+use belfry_domain::frequency::Frequency;
 use belfry_domain::inbox::MessageSources;
 use belfry_domain::workflow::{RunEnd, RunId, RunState, RunStatus, StepOutcome, TriggerId};
 use belfry_domain::{Key, UnixMs};
@@ -101,7 +102,7 @@ impl Run {
 
     /// Returns the index and the time of each step whose notification was accepted.
     pub fn accepted_sends(&self) -> impl Iterator<Item = (u8, UnixMs)> {
-        let accepted = self.state.steps().filter(|(_, record)| matches!(record.outcome, StepOutcome::Accepted(_)));
+        let accepted = self.state.own_steps().filter(|(_, record)| matches!(record.outcome, StepOutcome::Accepted(_)));
         accepted.map(|(index, record)| (index, record.at))
     }
 
@@ -113,7 +114,7 @@ impl Run {
         } else if OPEN_STATES.contains(&self.state_name()) {
             counters.extend(self.items.iter().map(|item| (item.0, OPEN_BATCH_RUNS_COUNTER.to_owned())));
         }
-        if self.state.records.iter().any(|record| record.outcome == StepOutcome::NoAddress) {
+        if self.state.own_steps().any(|(_, record)| record.outcome == StepOutcome::NoAddress) {
             counters.push((self.trigger.0, NO_ADDRESS_COUNTER.to_owned()));
         }
         let list = List::runs_of_trigger(self.trigger).key;
@@ -138,7 +139,7 @@ impl Run {
             }
             _ => failed_at.map(|_| (self.state.next_step(), "failed")),
         };
-        let outcomes = self.state.steps().map(|(step, record)| (step, record.outcome.name()));
+        let outcomes = self.state.own_steps().map(|(step, record)| (step, record.outcome.name()));
         for (step, outcome) in outcomes.chain(current_step) {
             index
                 .counters
@@ -157,6 +158,8 @@ pub(crate) struct ActiveRun {
     pub items: Vec<Arc<Trigger>>,
     /// The recipient's profile. Loaded only if the workflow reads it.
     pub profile: Option<Profile>,
+    /// By category, for the batch steps with `windows` that lie ahead.
+    pub frequencies: BTreeMap<String, Frequency>,
     /// When to copy the progress of the run's notifications, because one of their records is about to expire.
     pub progress_check_at: Option<UnixMs>,
     /// The key of the list of the recipient's runs, which every write needs.
@@ -166,7 +169,15 @@ pub(crate) struct ActiveRun {
 impl ActiveRun {
     pub fn new(record: Tracked<Run>, trigger: Arc<Trigger>) -> Self {
         let recipient_list = List::runs_of_recipient(&trigger.state.owner(), &record.value.recipient).key;
-        Self { record, trigger, items: Vec::new(), profile: None, progress_check_at: None, recipient_list }
+        Self {
+            record,
+            trigger,
+            items: Vec::new(),
+            profile: None,
+            frequencies: BTreeMap::new(),
+            progress_check_at: None,
+            recipient_list,
+        }
     }
 
     /// Returns `None` if the run's trigger does not exist.

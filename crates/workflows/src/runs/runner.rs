@@ -2,6 +2,8 @@
 //! run is written by compare-and-set. After a crash, or on a second worker, the step is repeated under the same ids and
 //! has no further effect.
 
+use std::time::Duration;
+
 use belfry_core::ports::records::{CommitResult, Due};
 use belfry_core::records::{Change, Index, Result};
 use belfry_domain::workflow::{ActionResult, NextAction, RunEnd, RunError, StepOutcome};
@@ -18,20 +20,27 @@ use crate::{WORK_LEASE, WorkflowService};
 /// Maximum number of rounds per call to `resume`. Each run takes one action per round. The limit is high because only
 /// one run per round can join a given batch.
 const MAX_ROUNDS: usize = 512;
+/// How long other work waits for leased runs with attachments. The rest are taken again when their lease expires.
+const MAX_ATTACHMENT_TURN: Duration = Duration::from_secs(2);
 
 impl WorkflowService {
     /// Advances runs that this worker has leased until each waits or ends. Returns the lanes of the new deliveries.
     /// Store errors are reported, and the runs are resumed again when their lease expires.
     pub(crate) async fn resume(&self, mut runs: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Vec<Lane> {
         let mut lanes = Vec::new();
-        let lease_ends_at = self.records.clock.monotonic() + WORK_LEASE;
+        let started_at = self.records.clock.monotonic();
         // Slow runs advance in small groups, each of which stores its progress. Those that are left when the lease ends
         // are read again, because they may have been cancelled or taken by another worker.
         while let Some(run) = runs.first()
-            && self.records.clock.monotonic() < lease_ends_at
+            && self.records.clock.monotonic() < started_at + WORK_LEASE
         {
             let group_size = self.runs_within_budget(&run.trigger.state.tenant);
-            let later_runs = runs.split_off(runs.len().min(group_size.into()));
+            let group = self.reserve_attachment_memory(&runs[..runs.len().min(group_size.into())]).await;
+            if group.permit.is_some() && self.records.clock.monotonic() >= started_at + MAX_ATTACHMENT_TURN {
+                runs.retain(|run| run.trigger.content.attachments.is_none());
+                continue;
+            }
+            let later_runs = runs.split_off(group.run_count);
             lanes.extend(self.resume_together(runs, restored_at).await);
             runs = later_runs;
         }
@@ -122,6 +131,7 @@ impl WorkflowService {
             return Ok(run);
         }
         self.load_condition_inputs(&mut run).await?;
+        self.load_frequencies(&mut run).await?;
         if run.is_cancelled() {
             self.recover_sends(&mut run).await?;
             run.record.value.state.cancel(self.now());
@@ -196,6 +206,10 @@ impl WorkflowService {
                 NextAction::Send(send) => sends.push(PendingSend { run, step: send.step, id: send.id }),
                 NextAction::Throttle(throttle) => throttles.push((run, throttle)),
                 NextAction::JoinBatch(join) => joins.push((run, join)),
+                NextAction::HandOn => {
+                    changes.push(self.plan_hand_on(&mut run));
+                    saved_runs.push((run, false));
+                }
                 NextAction::Save | NextAction::Sleep { .. } | NextAction::AwaitBatch(_) | NextAction::End(_) => {
                     let mut change = Change::default();
                     self.put_run(&mut change, &mut run, now.plus(WORK_LEASE));

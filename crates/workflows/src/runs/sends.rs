@@ -107,6 +107,9 @@ impl StepRequest<'_> {
         if !channels.is_empty() {
             members.push(("channels", json!(channels).to_string()));
         }
+        members.extend(self.send.category.as_ref().map(|category| ("category", json!(category).to_string())));
+        let attachments = self.content.attachments.as_ref().and_then(|files| files.json_for(self.send, channels));
+        members.extend(attachments.map(|json| ("content", format!(r#"{{"attachments":{json}}}"#))));
         members.extend(self.content.brand_id().map(|brand| ("brand", json!(brand).to_string())));
         if !self.send.template.is_empty() {
             let data = match &self.items {
@@ -161,7 +164,7 @@ impl WorkflowService {
     async fn accept_batch(&self, mut sends: Vec<PendingSend>) -> Result<(Vec<ActiveRun>, Vec<Lane>)> {
         let Some(caller) = sends.first().map(|send| send.run.trigger.caller()) else { return Ok(Default::default()) };
         let (recipients, templates) = match self.load_send_inputs(&caller, &sends).await {
-            Err(StoreError::Newer(_)) => {
+            Err(StoreError::Newer(_) | StoreError::Corrupt(_)) => {
                 sends = self.retain_loadable_sends(&caller, sends).await;
                 self.load_send_inputs(&caller, &sends).await?
             }
@@ -210,6 +213,11 @@ impl WorkflowService {
         caller: &Caller,
         sends: &[PendingSend],
     ) -> Result<(StoredRecipients, LoadedTemplates)> {
+        for send in sends {
+            if let Some((_, step)) = send.send_step() {
+                self.load_attachments(&send.run.trigger, step).await?;
+            }
+        }
         let recipient_ids: BTreeSet<String> = sends.iter().map(|send| send.run.recipient().to_owned()).collect();
         let recipients = self.deps.intake.load_stored_recipients(caller, recipient_ids).await?;
         let template_names: BTreeSet<&str> =
@@ -219,7 +227,7 @@ impl WorkflowService {
         Ok((recipients, templates))
     }
 
-    /// Omits and reports the sends whose recipient or template cannot be loaded, so that they do not block the others.
+    /// Omits and reports the sends whose inputs cannot be loaded, so that they do not block the others.
     async fn retain_loadable_sends(&self, caller: &Caller, sends: Vec<PendingSend>) -> Vec<PendingSend> {
         let mut loadable_sends = Vec::new();
         for send in sends {

@@ -67,8 +67,9 @@ impl RunView {
     #[must_use]
     pub fn notifications(&self) -> Vec<(u8, NotificationId)> {
         let accepted = self.state.steps().filter(|(_, record)| matches!(record.outcome, StepOutcome::Accepted(_)));
+        let sender = |index| self.state.inherited_from(index).unwrap_or(self.id);
         accepted
-            .filter_map(|(index, _)| Some((index, self.id.notification_id(&self.workflow.step(index)?.name))))
+            .filter_map(|(index, _)| Some((index, sender(index).notification_id(&self.workflow.step(index)?.name))))
             .collect()
     }
 }

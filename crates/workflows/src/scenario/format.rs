@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::UnixMs;
+use belfry_domain::frequency::Frequency;
 use belfry_domain::workflow::SendFact;
 use belfry_domain::zone::Zone;
 use jiff::Timestamp;
@@ -44,6 +45,8 @@ struct ScenarioFile {
 pub(super) struct Recipient {
     pub locale: Option<String>,
     pub time_zone: Option<String>,
+    /// By category. A missing one is `instant`.
+    pub frequency: BTreeMap<String, Frequency>,
     pub attributes: BTreeMap<String, String>,
 }
 
@@ -57,6 +60,8 @@ struct EventFields {
     failed: Option<Receipt>,
     cancel: Option<Cancel>,
     update: Option<Update>,
+    mute: Option<Subscription>,
+    unmute: Option<Subscription>,
 }
 
 #[derive(Clone, Debug)]
@@ -65,6 +70,8 @@ pub(super) enum Event {
     Receipt(SendFact, Receipt),
     Cancel(Cancel),
     Update(Update),
+    Mute(Subscription),
+    Unmute(Subscription),
 }
 
 /// The body of a trigger request, and its idempotency key.
@@ -105,12 +112,22 @@ pub(super) struct Cancel {
     pub recipients: Option<Vec<String>>,
 }
 
-/// Sets some of a recipient's attributes.
+/// Sets some of a recipient's attributes and frequencies.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Update {
     pub recipient: String,
+    #[serde(default)]
     pub attributes: BTreeMap<String, String>,
+    #[serde(default)]
+    pub frequency: BTreeMap<String, Frequency>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Subscription {
+    pub recipient: String,
+    pub topic: String,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -161,12 +178,20 @@ impl EventFields {
         let receipts =
             [(SendFact::Seen, self.seen), (SendFact::Delivered, self.delivered), (SendFact::Failed, self.failed)];
         let receipts = receipts.into_iter().filter_map(|(fact, receipt)| Some(Event::Receipt(fact, receipt?)));
-        let other_events =
-            [self.trigger.map(Event::Trigger), self.cancel.map(Event::Cancel), self.update.map(Event::Update)];
+        let other_events = [
+            self.trigger.map(Event::Trigger),
+            self.cancel.map(Event::Cancel),
+            self.update.map(Event::Update),
+            self.mute.map(Event::Mute),
+            self.unmute.map(Event::Unmute),
+        ];
         let mut events = receipts.chain(other_events.into_iter().flatten());
         match (events.next(), events.next()) {
             (Some(event), None) => Ok(event),
-            _ => Err("must have exactly one of `trigger`, `seen`, `delivered`, `failed`, `cancel` and `update`"),
+            _ => Err(
+                "must have exactly one of `trigger`, `seen`, `delivered`, `failed`, `cancel`, `update`, `mute` and \
+                 `unmute`",
+            ),
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Plays a workflow in virtual time, without a store or a provider. It uses the same decisions as a server, but applies
-//! no preferences, suppressions, quiet hours or caps: every accepted message counts as sent at once.
+//! no opt-outs, suppressions, quiet hours or caps: every accepted message counts as sent at once.
 
 mod format;
 mod player;

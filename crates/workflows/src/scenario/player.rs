@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use belfry_domain::workflow::{
     ActionResult, BatchId, ItemDecision, JoinBatch, NextAction, ReserveThrottle, RunEnd, RunFacts, RunId, RunState,
-    SendFact, SendNotification, SendProgress, TriggerId, Workflow, check_trigger, decide_item, next_action,
+    SendFact, SendNotification, SendProgress, Step, TriggerId, Workflow, check_trigger, decide_item, next_action,
 };
 use belfry_domain::{Key, UnixMs};
 use belfry_service::request::instant::rfc3339;
 use belfry_templates::conditions::{RunEvaluator, RunVariables};
 use serde_json::{Value, json};
 
-use super::format::{Cancel, Event, Receipt, Recipient, Scenario, Trigger};
+use super::format::{Cancel, Event, Receipt, Recipient, Scenario, Subscription, Trigger};
 use super::report::{PlayedMessage, PlayedRun, Report};
 
 /// Maximum number of runs that a scenario's triggers start.
@@ -25,6 +25,7 @@ pub fn play(workflow: &Workflow, scenario: &Scenario) -> Result<Report, String> 
     let mut player = Player {
         workflow,
         topics: &scenario.topics,
+        mutes: BTreeSet::new(),
         now: scenario.start,
         recipients: scenario.recipients.clone(),
         triggers: BTreeMap::new(),
@@ -47,6 +48,7 @@ pub fn play(workflow: &Workflow, scenario: &Scenario) -> Result<Report, String> 
     Ok(report)
 }
 
+#[derive(Clone)]
 struct Run<'a> {
     id: RunId,
     recipient: String,
@@ -55,6 +57,8 @@ struct Run<'a> {
     trigger_key: Option<String>,
     /// The items of the batch that the run continues.
     items: Option<Vec<Value>>,
+    /// The runs that the triggers of its items started, as indexes into the player's `runs`.
+    origins: Vec<usize>,
     state: RunState,
 }
 
@@ -77,6 +81,8 @@ enum Timer {
 struct Player<'a> {
     workflow: &'a Workflow,
     topics: &'a BTreeMap<String, Vec<String>>,
+    /// Pairs of topic and recipient.
+    mutes: BTreeSet<(&'a String, &'a String)>,
     now: UnixMs,
     recipients: BTreeMap<String, Recipient>,
     triggers: BTreeMap<String, &'a Trigger>,
@@ -100,14 +106,27 @@ impl<'a> Player<'a> {
                 Ok(())
             }
             Event::Update(update) => {
-                self.recipients
-                    .entry(update.recipient.clone())
-                    .or_default()
-                    .attributes
-                    .extend(update.attributes.clone());
+                let recipient = self.recipients.entry(update.recipient.clone()).or_default();
+                recipient.attributes.extend(update.attributes.clone());
+                recipient.frequency.extend(update.frequency.clone());
                 Ok(())
             }
+            Event::Mute(Subscription { recipient, topic }) => {
+                self.mutes.insert((topic, recipient));
+                self.subscribes(topic, recipient)
+                    .then_some(())
+                    .ok_or_else(|| format!("{recipient} does not subscribe to {topic}"))
+            }
+            Event::Unmute(Subscription { recipient, topic }) => self
+                .mutes
+                .remove(&(topic, recipient))
+                .then_some(())
+                .ok_or_else(|| format!("{recipient} has not muted {topic}")),
         }
+    }
+
+    fn subscribes(&self, topic: &String, recipient: &String) -> bool {
+        self.topics.get(topic).is_some_and(|subscribers| subscribers.contains(recipient))
     }
 
     fn trigger(&mut self, trigger: &'a Trigger, key: String) -> Result<(), String> {
@@ -132,7 +151,9 @@ impl<'a> Player<'a> {
         let mut audience: BTreeSet<&String> = trigger.to.recipients.iter().collect();
         for topic in &trigger.to.topics {
             match topics.get(topic).filter(|subscribers| !subscribers.is_empty()) {
-                Some(subscribers) => audience.extend(subscribers),
+                Some(subscribers) => {
+                    audience.extend(subscribers.iter().filter(|id| !self.mutes.contains(&(topic, *id))))
+                }
                 None => self.report.notes.push(format!("trigger {key}: topic {topic} has no subscribers")),
             }
         }
@@ -148,6 +169,7 @@ impl<'a> Player<'a> {
                 recipient: recipient.clone(),
                 trigger,
                 trigger_key: Some(key.clone()),
+                origins: vec![self.runs.len()],
                 items: None,
                 state,
             });
@@ -161,12 +183,15 @@ impl<'a> Player<'a> {
         let step_index =
             (0_u8..).zip(&self.workflow.steps).find(|(_, other)| other.name == *step).map(|(step_index, _)| step_index);
         let step_index = step_index.ok_or_else(|| format!("the workflow has no step `{step}`"))?;
+        let is_selected = |origin: &usize| trigger.is_none() || self.runs[*origin].trigger_key == *trigger;
+        let sender_of = |run: &Run<'_>| run.state.inherited_from(step_index).unwrap_or(run.id);
+        let selected =
+            self.runs.iter().filter(|run| run.recipient == *recipient && run.origins.iter().any(is_selected));
+        let senders: BTreeSet<RunId> = selected.map(sender_of).collect();
         let mut was_sent = false;
-        for run in &mut self.runs {
-            if run.recipient == *recipient && (trigger.is_none() || run.trigger_key == *trigger) {
-                was_sent |= run.state.progress(step_index).is_some();
-                run.state.record_progress(step_index, SendProgress::from_fact(fact, self.now));
-            }
+        for run in self.runs.iter_mut().filter(|run| senders.contains(&sender_of(run))) {
+            was_sent |= run.state.progress(step_index).is_some();
+            run.state.record_progress(step_index, SendProgress::from_fact(fact, self.now));
         }
         if was_sent { Ok(()) } else { Err(format!("step `{step}` has sent no such message to {recipient} by then")) }
     }
@@ -174,7 +199,7 @@ impl<'a> Player<'a> {
     fn cancel(&mut self, Cancel { cancel_key, recipients }: &Cancel) {
         let mut cancelled_count = 0_usize;
         for run in &mut self.runs {
-            let is_covered = run.items.is_none()
+            let is_covered = run.origins.len() == 1
                 && run.trigger.cancel_key.as_ref() == Some(cancel_key)
                 && recipients.as_ref().is_none_or(|recipients| recipients.contains(&run.recipient));
             cancelled_count += usize::from(is_covered && run.state.cancel(self.now));
@@ -211,6 +236,7 @@ impl<'a> Player<'a> {
                 NextAction::Send(send) => self.send(run_index, send),
                 NextAction::Throttle(throttle) => self.throttle(run_index, throttle),
                 NextAction::JoinBatch(join) => self.join_batch(run_index, join),
+                NextAction::HandOn => self.hand_on(run_index),
                 NextAction::Sleep { until } => {
                     self.timers.insert((until, Timer::Advance(run_index)));
                     return;
@@ -222,7 +248,7 @@ impl<'a> Player<'a> {
 
     fn with_facts<T>(&self, run_index: usize, decide: impl FnOnce(&RunFacts<'_>) -> T) -> T {
         let run = &self.runs[run_index];
-        let Recipient { locale, time_zone, attributes } = self.recipient(&run.recipient);
+        let Recipient { locale, time_zone, attributes, .. } = self.recipient(&run.recipient);
         let recipient =
             json!({"id": run.recipient, "locale": locale, "time_zone": time_zone, "attributes": attributes});
         let (data, recipient) = (json!(run.trigger.data).to_string(), recipient.to_string());
@@ -239,6 +265,9 @@ impl<'a> Player<'a> {
             recipient: &run.recipient,
             brand: run.trigger.brand.as_deref(),
             zone: time_zone.as_deref(),
+            frequencies: &self.recipient(&run.recipient).frequency,
+            attachments: None,
+            has_several_items: run.origins.len() > 1,
             evaluator: &RunEvaluator::new(&variables),
         })
     }
@@ -291,16 +320,34 @@ impl<'a> Player<'a> {
         }
     }
 
+    fn hand_on(&mut self, run_index: usize) {
+        let id = self.runs[run_index].id;
+        let state = self.runs[run_index].state.hand_on(id, self.now);
+        for origin in self.runs[run_index].origins.clone() {
+            let first = &self.runs[origin];
+            let id = id.for_item(TriggerId(first.id.0));
+            self.start(Run { id, items: Some(vec![first.to_item()]), state: state.clone(), ..first.clone() });
+        }
+    }
+
+    fn decide(&self, step: u8, run_index: usize) -> ItemDecision {
+        let Run { recipient, trigger: Trigger { to, .. }, state, .. } = &self.runs[run_index];
+        let follows = |topic: &String| self.subscribes(topic, recipient) && !self.mutes.contains(&(topic, recipient));
+        let batch = self.workflow.step(step).and_then(Step::batch);
+        if batch.is_some_and(|batch| batch.drops_as_muted(&to.topics, to.recipients.contains(recipient), follows)) {
+            return ItemDecision::Muted;
+        }
+        self.with_facts(run_index, |facts| decide_item(self.workflow, step, state, facts.evaluator))
+    }
+
     fn close_batch(&mut self, group: Key) {
         let Some(OpenBatch { id, step, closes_at, members }) = self.open_batches.remove(&group) else { return };
         self.timers.remove(&(closes_at, Timer::CloseBatch(group)));
         let mut included_indexes: Vec<usize> = Vec::new();
         for run_index in members {
-            let decision = self.with_facts(run_index, |facts| {
-                decide_item(self.workflow, step, &self.runs[run_index].state, facts.evaluator)
-            });
+            let decision = self.decide(step, run_index);
             self.runs[run_index].state.leave_batch(decision, self.now);
-            included_indexes.extend((decision == ItemDecision::Keep).then_some(run_index));
+            included_indexes.extend((decision == ItemDecision::Keep).then_some(self.runs[run_index].origins[0]));
         }
         included_indexes.sort_by_key(|run_index| self.runs[*run_index].state.started_at);
         let Some(last_item) = included_indexes.last().map(|run_index| &self.runs[*run_index]) else { return };
@@ -311,6 +358,7 @@ impl<'a> Player<'a> {
             trigger_key: None,
             items: Some(included_indexes.iter().map(|run_index| self.runs[*run_index].to_item()).collect()),
             state: RunState::after_batch(step, self.now),
+            origins: included_indexes,
         };
         self.start(continuation);
     }

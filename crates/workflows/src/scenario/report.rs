@@ -60,6 +60,13 @@ impl Report {
             let step = &message.step;
             let send = &message.send;
             let channels = if send.channels.is_empty() { class_channels(&send.class) } else { send.channel_kinds() };
+            if channels.is_empty() && send.class.is_empty() {
+                push_unique(
+                    &mut self.notes,
+                    format!("step `{step}` was not rendered: it names neither `channels` nor a `class`"),
+                );
+                continue;
+            }
             match preview_on(catalog, &send.template, &channels, &options, None) {
                 Ok(preview) => {
                     for problem in &preview.problems {

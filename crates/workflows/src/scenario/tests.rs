@@ -159,3 +159,35 @@ fn each_of_two_conditional_batches_drops_what_was_seen() {
     report.messages.retain(|message| message.step == "mail");
     assert_eq!(item_ids(&report), ["b", "d"]);
 }
+
+#[test]
+fn two_batches_follow_receipts_mutes_and_a_change_of_frequency() {
+    let batch = json!({"windows": {"daily": "08:00"}, "drop_muted": true, "drop_if": "steps.in_app.seen"});
+    let steps = json!([
+        {"name": "minute", "batch": {"window": "1m"}},
+        {"name": "in_app", "send": {"template": "t"}},
+        {"name": "later", "batch": batch},
+        {"name": "mail", "send": {"template": "t", "category": "comments"}},
+    ]);
+    let mut events = [("0s", "a"), ("1s", "b"), ("5m", "c"), ("5m", "d"), ("9m", "e"), ("2h", "f")]
+        .map(|(at, key)| trigger(at, key))
+        .to_vec();
+    events[3]["trigger"]["to"] = json!({"topics": ["doc"]});
+    events.extend([
+        json!({"at": "1h", "seen": {"recipient": "ann", "step": "in_app", "trigger": "a"}}),
+        json!({"at": "1h", "mute": {"recipient": "ann", "topic": "doc"}}),
+        json!({"at": "1h", "update": {"recipient": "ann", "frequency": {"comments": "instant"}}}),
+    ]);
+    let recipients = json!({"ann": {"frequency": {"comments": "weekly"}}});
+    let (workflow, report) =
+        play_json(&steps, &json!({"recipients": recipients, "topics": {"doc": ["ann"]}, "events": events}));
+    assert_eq!(item_ids(&report), ["ab", "cd", "e", "f", "f", "ce"]);
+    let steps =
+        Vec::from_iter(report.runs.iter().flat_map(|run| explain_run(&workflow, &run.state, &|_| String::new())));
+    for sentence in [
+        "later passed: the recipient's frequency is instant",
+        "later dropped from the batch: the recipient has muted or left the topic",
+    ] {
+        assert_eq!(steps.iter().filter(|step| step.sentence == sentence).count(), 1, "{sentence}");
+    }
+}

@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use belfry_core::policy::regions::Regions;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::topics::{MAX_SUBSCRIBER_CHANGES, MAX_TOPIC_PAGE_SIZE, SubscriberChanges, TopicStore};
+use belfry_core::ports::topics::{
+    MAX_SUBSCRIBER_CHANGES, MAX_TOPIC_PAGE_SIZE, RecipientTopic, SubscriberChanges, TopicStore,
+};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::Node;
 use belfry_service::request::object::{Field, RequestObject as _, request};
@@ -33,18 +35,28 @@ pub async fn has_topic(
     recipient: &str,
     topic: &str,
 ) -> Result<bool, StoreError> {
-    // The list is in byte order, so the search can use the topic name minus its last character as the starting cursor.
-    let mut after = topic.get(..topic.len().saturating_sub(1)).filter(|prefix| !prefix.is_empty()).map(str::to_owned);
-    loop {
-        let page = store.list_recipient_topics(owner, recipient, after.as_deref(), MAX_TOPIC_PAGE_SIZE).await?;
-        if page.items.iter().any(|item| item.topic == topic) {
-            return Ok(true);
-        }
-        after = page.next_cursor.filter(|cursor| cursor.as_str() < topic);
-        if after.is_none() {
-            return Ok(false);
-        }
+    Ok(!find_topics(store, owner, recipient, [topic].into()).await?.is_empty())
+}
+
+/// Returns those of the recipient's topics that have one of these names.
+pub(crate) async fn find_topics(
+    store: &dyn TopicStore,
+    owner: &Owner,
+    recipient: &str,
+    mut names: BTreeSet<&str>,
+) -> Result<Vec<RecipientTopic>, StoreError> {
+    let mut found = Vec::new();
+    let mut cursor = None::<String>;
+    while let Some(name) = names.first() {
+        // The list is in byte order, so the search can skip to the next name minus its last character.
+        let prefix = name.get(..name.len().saturating_sub(1)).filter(|prefix| !prefix.is_empty());
+        let after = prefix.max(cursor.as_deref());
+        let page = store.list_recipient_topics(owner, recipient, after, MAX_TOPIC_PAGE_SIZE).await?;
+        found.extend(page.items.into_iter().filter(|item| names.contains(item.topic.as_str())));
+        cursor = page.next_cursor;
+        names.retain(|name| cursor.as_deref().is_some_and(|cursor| cursor < *name));
     }
+    Ok(found)
 }
 
 /// Parses a request that changes a topic's subscribers. An id that is repeated within a list counts once.

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use belfry_core::brand::Brand;
 use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::records::{Change, Index, Result, Tracked};
@@ -22,9 +23,10 @@ use belfry_service::workflows::TriggerTarget;
 use belfry_templates::conditions::RunVariables;
 
 use super::audience::SkippedRecipients;
-use super::record::{Phase, Program, TriggerContent, TriggerState, content_key};
+use super::record::{Phase, Program, TriggerContent, TriggerState, content_key, with_classes};
 use super::request::TriggerRequest;
 use crate::WorkflowService;
+use crate::definitions::resolve_categories;
 use crate::lists::List;
 
 /// The parts of a trigger request other than its body.
@@ -55,6 +57,8 @@ pub enum TriggerOutcome {
         pointers: Vec<String>,
     },
     UnknownWorkflow,
+    /// The trigger or its workflow uses this field, and version 0.2 may still need the store.
+    NeedsUpgrade(&'static str),
     /// If a problem has `timed_out`, the request is not invalid and may be retried.
     Refused(Vec<FieldProblem>),
 }
@@ -97,7 +101,13 @@ impl WorkflowService {
         let receipt = TriggerReceipt { id, workflow: state.workflow.clone(), version, created_at: state.created_at };
         let mut change = Change::default();
         self.put_trigger(&mut change, &mut Tracked::new(id.0, state));
+        let has_attachments = content.attachments.is_some();
+        self.put_attachments(&mut change, id, &content);
         self.records.put(&mut change, &mut Tracked::new(content_key(id), content), None, |_| Index::default());
+        if has_attachments {
+            // The time so far went into validating and encrypting them.
+            belfry_core::store_deadline::renew();
+        }
         change.events.push(WorkflowEvent::Triggered { trigger: id, result: "accepted" });
         Ok(self.records.commit_all(vec![change]).await?.then_some(receipt))
     }
@@ -135,8 +145,18 @@ impl WorkflowService {
             Ok(parsed) => parsed,
             Err(refusal) => return Ok(Err(refusal)),
         };
+        let categories = match resolve_categories(&self.deps.intake, &caller.owner(), &workflow).await? {
+            Ok(categories) => categories,
+            Err(problems) => return Ok(Err(category_refusal(problems, arrival.target))),
+        };
+        let workflow = with_classes(workflow, &categories);
+        let attachments = match request.attachments.take().map(|json| self.new_attachments(json, &workflow)).transpose()
+        {
+            Ok(attachments) => attachments,
+            Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
+        };
         let brands = self.deps.intake.load_brands(caller, request.brand.clone().into_iter().collect()).await?;
-        let brand = brands.get(request.brand.as_deref()).cloned();
+        let brand = brands.get(request.brand.as_deref()).map(Brand::frozen);
         if brand.is_none() && request.brand.is_some() {
             return Ok(Err(TriggerOutcome::Refused(vec![FieldProblem::new("/brand", "is not a stored brand")])));
         }
@@ -157,6 +177,9 @@ impl WorkflowService {
             actor: request.actor.take(),
             brand,
             data: std::mem::take(&mut request.data),
+            attachments,
+            categories,
+            named_runs: request.audience.named_runs(arrival.id, &workflow),
         };
         let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();
         let templates = self.load_templates(caller, template_names).await?;
@@ -164,11 +187,17 @@ impl WorkflowService {
         if !problems.is_empty() {
             return Ok(Err(TriggerOutcome::Refused(problems)));
         }
+        let newer_field = workflow.definition.newer_field().or(content.attachments.as_ref().and(Some("attachments")));
+        if let Some(field) = newer_field
+            && !self.deps.intake.people_format().try_switch().await?
+        {
+            return Ok(Err(TriggerOutcome::NeedsUpgrade(field)));
+        }
         if let Program::Workflow { .. } = content.program {
             self.copy_version(&caller.owner(), &workflow).await?;
         }
         let state = self.initial_state(caller, &workflow, request, &content);
-        Ok(Ok(NewTrigger { state, content, version: workflow.version, class: workflow.definition.class.clone() }))
+        Ok(Ok(NewTrigger { state, content, version: workflow.version, class: default_class(&workflow) }))
     }
 
     async fn parse_trigger(
@@ -251,7 +280,8 @@ impl WorkflowService {
         let people = content.actor.iter().chain(&content.only_recipient);
         let lists = (people.map(|person| List::triggers_of_person(&owner, person)))
             .chain(request.cancel_key.map(|key| List::triggers_with_cancel_key(&owner, &workflow.name, &key)))
-            .chain([List::triggers_of_workflow(&owner, &workflow.name)]);
+            .chain([List::triggers_of_workflow(&owner, &workflow.name)])
+            .chain(List::resettable_triggers(&owner));
         TriggerState {
             tenant: caller.tenant.clone(),
             environment: caller.environment.clone(),
@@ -260,15 +290,35 @@ impl WorkflowService {
             window: window.unwrap_or(policy.record_retention),
             shorter_windows: classes.iter().map(|class| (class.name.clone(), class.dedup_window.as_secs())).collect(),
             lists: lists.map(|list| list.key).collect(),
+            is_bulk: content.attachments.as_ref().is_some_and(|attachments| attachments.need_pacing(&request.audience)),
             phase: Phase::FanOut(request.audience),
             due_at: now,
-            is_bulk: false,
+
             was_restored: false,
             skipped: SkippedRecipients { invalid: request.invalid_recipients, ..SkippedRecipients::default() },
             cancelled_at: None,
             cancelled_runs: BTreeSet::new(),
         }
     }
+}
+
+/// Returns the workflow's own class, or else that of its first `send` step.
+fn default_class(workflow: &Workflow) -> String {
+    let mut classes = [&workflow.definition.class].into_iter().chain(workflow.sends().map(|(_, send)| &send.class));
+    classes.find(|class| !class.is_empty()).cloned().unwrap_or_default()
+}
+
+/// Rewrites problems that point into a workflow's definition, which is not part of the request.
+fn category_refusal(mut problems: Vec<FieldProblem>, target: TriggerTarget<'_>) -> TriggerOutcome {
+    for problem in &mut problems {
+        *problem = match target {
+            TriggerTarget::Workflow(_) => FieldProblem::new("", format!("the workflow's {}", problem.detail)),
+            TriggerTarget::Topic(_) => {
+                FieldProblem::new(&problem.pointer, problem.detail.split_once(": ").unwrap_or_default().1)
+            }
+        };
+    }
+    TriggerOutcome::Refused(problems)
 }
 
 /// Rewrites a problem with a step's notification so that it points into the trigger's request and names the step.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
+use belfry_domain::workflow::{RunId, Step, TriggerId, Workflow};
 use serde::{Deserialize, Serialize};
 
 use crate::WorkflowService;
@@ -21,6 +22,13 @@ pub(crate) struct Audience {
 }
 
 impl Audience {
+    /// Returns the runs that `drop_muted` must spare although the trigger has topics.
+    pub fn named_runs(&self, id: TriggerId, workflow: &Workflow) -> BTreeSet<RunId> {
+        let drops_muted = workflow.steps.iter().filter_map(Step::batch).any(|batch| batch.drop_muted);
+        let named = self.recipients.iter().filter(|_| drops_muted && !self.topics.is_empty());
+        named.map(|recipient| RunId::new(id, recipient)).collect()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.recipients.is_empty() && self.topics.is_empty()
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::CommitResult;
-use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
+use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
 use belfry_core::store_deadline;
 use belfry_domain::workflow::{RunEnd, RunId, RunStatus, TriggerId};
 use belfry_domain::{Key, UnixMs};
@@ -213,13 +213,23 @@ impl WorkflowService {
         })
     }
 
-    /// Ends the cancelled runs among `keys` and among the continuation runs of their batches. Runs that are due are
+    /// Ends the cancelled runs among `keys` and among the runs that continue their batches. Runs that are due are
     /// left to the worker, because they may have sent a notification that they have not recorded yet.
     async fn end_cancelled_runs(&self, keys: Vec<Key>, counts: &mut CancelCounts) -> Result<()> {
         let mut records = self.records.get_all::<Run>(keys.clone()).await?;
-        let continuations = records.iter().filter_map(|record| record.value.merged_into()).map(|run| run.0);
-        let continuations: BTreeSet<Key> = continuations.filter(|key| !keys.contains(key)).collect();
-        records.extend(self.records.get_all::<Run>(continuations.into_iter().collect()).await?);
+        let mut known_keys = BTreeSet::from_iter(keys);
+        let mut merged_runs = records.as_slice();
+        while !merged_runs.is_empty() {
+            let mut successors = Vec::new();
+            for Tracked { value: run, .. } in merged_runs {
+                successors
+                    .extend(run.merged_into().into_iter().flat_map(|next| [next.0, next.for_item(run.trigger).0]));
+            }
+            successors.retain(|key| known_keys.insert(*key));
+            let known_count = records.len();
+            records.extend(self.records.get_all::<Run>(successors).await?);
+            merged_runs = &records[known_count..];
+        }
         let runs = self.attach_triggers(records).await?;
         let (now, mut changes, mut batch_item_flags) = (self.now(), Vec::new(), Vec::new());
         for mut run in runs {

@@ -3,7 +3,7 @@
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::Key;
-use belfry_domain::workflow::{RunId, TriggerId};
+use belfry_domain::workflow::{MAX_STEPS, RunId, TriggerId};
 use belfry_service::workflows::ERASED_ACTOR;
 
 use super::record::{Phase, Program, TriggerContent, TriggerState, content_key};
@@ -11,8 +11,8 @@ use crate::WorkflowService;
 use crate::lists::{List, MAX_PAGE_SIZE};
 use crate::runs::record::Run;
 
-/// More runs than one person has for a trigger: their own, and the one that continues its batch.
-const SAMPLED_RUN_COUNT: u16 = 3;
+/// More runs than one person has for a trigger: their own, and two for each batch step.
+const SAMPLED_RUN_COUNT: u16 = 2 * MAX_STEPS as u16;
 
 /// Returns the entry of `cancelled_runs` that says that somebody was erased during the fan-out. It names no run. Unlike
 /// a new field, it is kept when an earlier release writes the trigger.
@@ -84,7 +84,9 @@ impl WorkflowService {
         let state = self.records.get::<TriggerState>(key).await?;
         let content = self.records.get::<TriggerContent>(content_key(TriggerId(key))).await?;
         let (Some(mut state), Some(mut content)) = (state, content) else { return Ok(None) };
+        let mut change = Change::default();
         if content.value.only_recipient.as_deref() == Some(person) {
+            self.delete_attachments(&mut change, TriggerId(key), &mut content.value).await?;
             content.value.erase_data();
             state.value.cancel(self.now());
         }
@@ -93,7 +95,6 @@ impl WorkflowService {
             state.value.lists.push(List::triggers_of_erased_actor(&state.value.owner(), person).key);
         }
         state.value.lists.retain(|list_key| *list_key != list.key);
-        let mut change = Change::default();
         self.put_trigger(&mut change, &mut state);
         self.records.put(&mut change, &mut content, None, |_| Index::default());
         Ok(Some(change))
@@ -140,6 +141,7 @@ impl WorkflowService {
         state.value.cancel(self.now());
         if let Some(mut content) = self.records.get::<TriggerContent>(content_key(TriggerId(state.key))).await? {
             content.value.erase_data();
+            self.delete_attachments(change, TriggerId(state.key), &mut content.value).await?;
             self.records.put(change, &mut content, None, |_| Index::default());
         }
         Ok(())

@@ -71,10 +71,11 @@ impl WorkflowService {
         Ok((!is_finished).then(|| self.now()))
     }
 
-    async fn delete_trigger(&self, record: &Tracked<TriggerState>) -> Result<()> {
+    pub(super) async fn delete_trigger(&self, record: &Tracked<TriggerState>) -> Result<()> {
         let mut change = Change::default();
         change.delete(record, TriggerState::index);
-        if let Some(content) = self.records.get::<TriggerContent>(content_key(TriggerId(record.key))).await? {
+        if let Some(mut content) = self.records.get::<TriggerContent>(content_key(TriggerId(record.key))).await? {
+            self.delete_attachments(&mut change, TriggerId(record.key), &mut content.value).await?;
             change.delete(&content, |_| Index::default());
         }
         self.records.commit_all(vec![change]).await.map(drop)

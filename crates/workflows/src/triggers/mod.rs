@@ -1,6 +1,7 @@
 //! Triggers: requests to run a workflow once for each person in an audience.
 
 mod accept;
+pub(crate) mod attachments;
 mod audience;
 mod cancellation;
 mod derived;
@@ -9,6 +10,7 @@ mod expiry;
 mod fan_out;
 pub(crate) mod record;
 mod request;
+mod reset;
 mod send_check;
 mod status;
 

@@ -17,6 +17,7 @@ use belfry_service::request::caller::Caller;
 pub use belfry_service::workflows::TOPIC_NOTIFICATION_WORKFLOW;
 use serde::{Deserialize, Serialize};
 
+use super::attachments::Attachments;
 use super::audience::{Audience, SkippedRecipients};
 use crate::lists::{Cursor, List, newest_first, step_counter_group};
 use crate::{WORK_LEASE, WorkflowService};
@@ -103,7 +104,10 @@ pub(crate) enum Program {
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct TopicNotification {
+    /// Empty if `category` implies it.
     pub class: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub category: Option<String>,
     pub template: Option<String>,
     pub channels: Vec<String>,
     /// The request's other JSON fields, as JSON text by name.
@@ -114,6 +118,7 @@ impl TopicNotification {
     pub fn workflow(&self) -> Arc<Workflow> {
         let send = SendStep {
             class: self.class.clone(),
+            category: self.category.clone(),
             template: self.template.clone().unwrap_or_default(),
             channels: self.channels.clone(),
             follows_batch: false,
@@ -141,6 +146,14 @@ pub(crate) struct TriggerContent {
     pub brand: Option<Brand>,
     /// The trigger's data, as the text of a JSON object.
     pub data: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attachments: Option<Attachments>,
+    /// The class of each of the workflow's categories, which may be deleted while runs wait.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub categories: BTreeMap<String, String>,
+    /// For `drop_muted`: the runs of the recipients who were named beside `topics`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub named_runs: BTreeSet<RunId>,
 }
 
 impl JsonRecord for TriggerContent {}
@@ -149,6 +162,11 @@ impl TriggerContent {
     pub fn brand_id(&self) -> Option<&str> {
         self.brand.as_ref().map(|brand| brand.id.as_str())
     }
+}
+
+/// Like [`Workflow::with_classes`], but copies nothing for a workflow without categories.
+pub(super) fn with_classes(workflow: Arc<Workflow>, categories: &BTreeMap<String, String>) -> Arc<Workflow> {
+    if categories.is_empty() { workflow } else { Arc::new(Arc::unwrap_or_clone(workflow).with_classes(categories)) }
 }
 
 pub(crate) fn content_key(id: TriggerId) -> Key {
@@ -255,6 +273,7 @@ impl WorkflowService {
                 workflow.ok_or_else(|| StoreError::Corrupt(format!("the workflow version of {id} is missing")))?
             }
         };
+        let workflow = with_classes(workflow, &content.categories);
         let step_counters = step_counter_group(&state.owner(), &state.workflow);
         Ok(Arc::new(Trigger { id, state, content, workflow, step_counters }))
     }

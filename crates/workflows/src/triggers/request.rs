@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_service::accept::channels::channel_list;
+use belfry_service::accept::inline::attachment_list;
 use belfry_service::accept::request::NewNotification;
 use belfry_service::accept::submission::MAX_NAME_CHARS;
 use belfry_service::request::fields::{FieldProblem, Problems};
@@ -11,6 +12,7 @@ use belfry_service::request::json::{MAX_DEPTH, Node};
 use belfry_service::request::object::{Field, RequestObject as _, members, request, require_object};
 use belfry_service::request::rules;
 use belfry_service::request::schema::{Components, Kind, Object, named_schema, without};
+use belfry_templates::stored_attachments::InputAttachment;
 
 use super::audience::Audience;
 use super::record::TopicNotification;
@@ -39,6 +41,9 @@ request! {
         pub exclude: Vec<String> = list(MAX_RECIPIENTS, identifier(parse_id)),
         /// The data for the workflow's templates, conditions and keys. At most 128 KiB.
         pub data: Option<String> = custom(Kind::Object, read_data),
+        /// Files for every email of the trigger, at most 10 MiB in total after decoding. A batch merges only triggers
+        /// with the same attachments.
+        pub attachments: Vec<InputAttachment> = attachment_list(),
         /// The id of a stored brand. Every message of the trigger uses the brand as it is now.
         pub brand: Option<String> = text(MAX_NAME_CHARS),
         /// Your name for cancelling the trigger's runs later. Several triggers can share one.
@@ -58,7 +63,8 @@ request! {
     struct TopicTrigger {
         #[flatten]
         trigger: NewTrigger,
-        class: Option<String> = text(64).required(),
+        class: Field<String> = text(64),
+        category: Option<String> = text(64),
         template: Field<String> = text(128),
         channels: Vec<Option<String>> = channel_list(text(64)),
     }
@@ -97,6 +103,8 @@ pub(super) struct TriggerRequest {
     pub invalid_recipients: Vec<u16>,
     pub actor: Option<String>,
     pub data: String,
+    /// JSON text.
+    pub attachments: Option<String>,
     pub brand: Option<String>,
     pub cancel_key: Option<String>,
     pub notification: Option<TopicNotification>,
@@ -117,10 +125,13 @@ impl TriggerRequest {
         let mut known_names = NewNotification::field_names_except(SINGLE_INTENT_MEMBERS);
         known_names.extend(EXCLUSION_MEMBERS);
         Problems::collect(|problems| {
-            let TopicTrigger { trigger, class, mut template, channels } =
+            let TopicTrigger { trigger, mut class, category, mut template, channels } =
                 TopicTrigger::read_known(node, &known_names, problems)?;
             if !is_valid_id(topic) {
                 problems.add("", format!("the topic's name {INVALID_ID_MESSAGE}"));
+            }
+            if !class.is_present() && category.is_none() {
+                problems.add("/class", "is required");
             }
             if trigger.data.is_some() && !template.is_present() {
                 problems.add("/data", "is allowed only with template, not with inline content");
@@ -133,7 +144,8 @@ impl TriggerRequest {
             request.audience.topics.push(topic.to_owned());
             request.notification = Some(TopicNotification {
                 template: template.take(problems),
-                class: class?,
+                class: class.take(problems).unwrap_or_default(),
+                category,
                 channels: channels.into_iter().flatten().collect(),
                 members: forwarded_members.map(|(name, node)| (name.to_owned(), node.raw.to_owned())).collect(),
             });
@@ -141,12 +153,13 @@ impl TriggerRequest {
         })
     }
 
-    fn without_audience(NewTrigger { actor, exclude, data, brand, .. }: NewTrigger) -> Self {
+    fn without_audience(NewTrigger { actor, exclude, data, attachments, brand, .. }: NewTrigger) -> Self {
         Self {
             audience: Audience { excluded: exclude.into_iter().chain(actor.clone()).collect(), ..Audience::default() },
             invalid_recipients: Vec::new(),
             actor,
             data: data.unwrap_or_else(|| "{}".into()),
+            attachments: (!attachments.is_empty()).then(|| serde_json::json!(attachments).to_string()),
             brand,
             cancel_key: None,
             notification: None,

@@ -114,3 +114,15 @@ async fn a_suppressed_email_does_not_hide_that_the_inbox_was_reached() {
         assert_eq!(record.state_despite_suppression(), expected);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn only_the_batch_whose_message_is_too_large_is_split() {
+    let again = json!({"name": "again", "batch": {"window": "1m"}});
+    let (harness, titles) =
+        open_batch(&[send("mail", "email", "list"), again, send("bell", "inbox", "list")], TITLES).await;
+    harness.advance_time(MINUTE).await;
+    harness.advance_time(MINUTE).await;
+    let mut messages = harness.batch_titles().await;
+    messages[1..].sort();
+    assert_eq!(messages, [&titles[..], &titles[..2], &titles[2..]]);
+}

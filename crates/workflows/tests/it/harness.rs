@@ -361,7 +361,11 @@ impl Harness {
 
     /// Ends a step's delivery as delivered and seen.
     pub async fn mark_seen(&self, trigger: TriggerId, recipient: &str, step: &str) {
-        let (id, now) = (RunId::new(trigger, recipient).notification_id(step), self.clock.now());
+        self.mark_notification_seen(RunId::new(trigger, recipient).notification_id(step)).await;
+    }
+
+    pub async fn mark_notification_seen(&self, id: NotificationId) {
+        let now = self.clock.now();
         let mut delivery = self.store.read(&owner(), id).await.unwrap().unwrap().deliveries.remove(0);
         delivery.timeline.push(now, TimelineEvent::Receipt { kind: ReceiptKind::Seen });
         (delivery.state, delivery.ended_at, delivery.rev) = (State::Delivered, Some(now), delivery.rev + 1);

@@ -2,15 +2,18 @@
 
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
+mod attachments;
 mod batches;
 mod cancellation;
 mod channels;
+mod choices;
 mod crashes;
 mod erasure;
 mod events;
 mod fan_out;
 mod harness;
 mod lifetimes;
+mod rebatching;
 mod recovery;
 mod reencryption;
 mod reported_failures;

@@ -10,7 +10,7 @@ use belfry_domain::Key;
 use crate::harness::{Harness, MINUTE, counts, delay, owner, send, to};
 
 /// Re-encrypts all records with the first of `keys`.
-async fn reencrypt(harness: &Harness, keys: &str) {
+pub async fn reencrypt(harness: &Harness, keys: &str) {
     let store = &harness.store;
     let vault = Vault::new(store.clone(), harness.clock.clone(), keys, &[7; 32]);
     let page = store.scan(Collection::Records, ScanCursor::default(), 100).await.unwrap();

@@ -222,7 +222,7 @@ impl WorkflowCluster {
     }
 
     /// Runs `caller` after `delay` or, without one, when the plan's interruption occurs.
-    fn start_caller(self: &Arc<Self>, delay: Option<Duration>, caller: impl Future<Output = ()> + Send + 'static) {
+    pub fn start_caller(self: &Arc<Self>, delay: Option<Duration>, caller: impl Future<Output = ()> + Send + 'static) {
         self.caller_log().active_caller_count += 1;
         let cluster = self.clone();
         let task = async move {

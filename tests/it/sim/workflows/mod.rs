@@ -10,6 +10,7 @@ pub mod faults;
 mod lost_writes;
 mod oracle;
 mod plan;
+mod rebatching;
 pub mod two_stores;
 
 use std::collections::BTreeSet;

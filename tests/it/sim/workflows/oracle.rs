@@ -260,7 +260,7 @@ impl<'a> Oracle<'a> {
             }
             // Whether the throttle was really full is checked together with the recipient's other runs.
             RunEnd::Throttled => trigger.kind == WorkflowKind::Reminder,
-            RunEnd::Completed | RunEnd::Merged | RunEnd::Failed(_) => false,
+            RunEnd::Completed | RunEnd::Merged | RunEnd::Muted | RunEnd::Failed(_) => false,
         }
     }
 

@@ -12,7 +12,6 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_service::integrations::mail;
 use belfry_service::request::address;
-use belfry_service::request::caller::Caller;
 use secrecy::{ExposeSecret as _, SecretString};
 use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, Request};
 use tokio::net::TcpStream;
@@ -311,7 +310,7 @@ impl Session {
         let parse_result =
             tokio::task::spawn_blocking(move || mail::parse_email(&raw_email, &recipients, &rules, fallback_key)).await;
         match parse_result.unwrap_or(Err("it cannot be parsed")) {
-            Ok(message) => Ok(reply::format_accepted(&relay(api, &Caller::from_api_key(&key), message).await?)),
+            Ok(message) => Ok(reply::format_accepted(&relay(api, &api.caller(&key).await?, message).await?)),
             Err(reason) => Ok(format!("554 5.6.0 The email was rejected: {reason}")),
         }
     }

@@ -2,7 +2,8 @@
 //! unsubscribe could unsubscribe someone who meant to resubscribe.
 
 use axum::http::{HeaderMap, header};
-use belfry_service::preferences::pages::ChannelGroup;
+use belfry_domain::quiet_hours::OwnQuietHours;
+use belfry_service::preferences::pages::{ChannelGroup, Extent, SubmittedChoices};
 use belfry_service::request::json::{JsonKind, parse};
 
 /// Form fields as name and value pairs, in order.
@@ -11,8 +12,8 @@ pub type FormFields = Vec<(String, String)>;
 /// The action that a recipient requests through a message's link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SubscriptionAction {
-    Unsubscribe,
-    Resubscribe,
+    Unsubscribe(Extent),
+    Resubscribe(Extent),
 }
 
 /// Parses a URL-encoded form, a multipart form or a JSON object. Returns `None` for any other body.
@@ -49,21 +50,25 @@ pub fn parse_action(fields: &FormFields) -> Option<SubscriptionAction> {
         name.eq_ignore_ascii_case("List-Unsubscribe") && value.trim().eq_ignore_ascii_case("One-Click")
     };
     if fields.is_empty() || fields.iter().any(is_one_click) {
-        return Some(SubscriptionAction::Unsubscribe);
+        return Some(SubscriptionAction::Unsubscribe(Extent::Category));
     }
     let mut actions = fields.iter().filter(|(name, _)| name == "action").map(|(_, value)| match value.as_str() {
-        "unsubscribe" => Some(SubscriptionAction::Unsubscribe),
-        "resubscribe" => Some(SubscriptionAction::Resubscribe),
+        "unsubscribe" => Some(SubscriptionAction::Unsubscribe(Extent::Category)),
+        "resubscribe" => Some(SubscriptionAction::Resubscribe(Extent::Category)),
+        "unsubscribe_workspace" => Some(SubscriptionAction::Unsubscribe(Extent::Workspace)),
+        "resubscribe_workspace" => Some(SubscriptionAction::Resubscribe(Extent::Workspace)),
+        "unsubscribe_all" => Some(SubscriptionAction::Unsubscribe(Extent::Everything)),
+        "resubscribe_all" => Some(SubscriptionAction::Resubscribe(Extent::Everything)),
         _ => None,
     });
     let first_action = actions.next()?;
     actions.all(|action| action == first_action).then_some(first_action)?
 }
 
-/// Returns the category, channel and on/off state of each option that the form showed. Returns `None` if the form
-/// showed nothing or could not have come from Belfry's page.
+/// Returns the value of each option that the form showed. Returns `None` if the form showed nothing or could not have
+/// come from Belfry's page.
 #[must_use]
-pub fn parse_choices(fields: &FormFields) -> Option<Vec<(String, ChannelGroup, bool)>> {
+pub fn parse_choices(fields: &FormFields) -> Option<SubmittedChoices> {
     let options_in_field = |field: &str| {
         fields
             .iter()
@@ -71,15 +76,21 @@ pub fn parse_choices(fields: &FormFields) -> Option<Vec<(String, ChannelGroup, b
             .map(|(_, value)| parse_option(value))
             .collect::<Option<Vec<_>>>()
     };
-    let (shown_options, enabled_options) = (options_in_field("shown")?, options_in_field("on")?);
-    if shown_options.is_empty() || enabled_options.iter().any(|option| !shown_options.contains(option)) {
-        return None;
+    let mut choices = SubmittedChoices::default();
+    choices.switches.extend(options_in_field("shown")?.into_iter().map(|option| (option, false)));
+    for option in options_in_field("on")? {
+        *choices.switches.get_mut(&option)? = true;
     }
-    let with_state = |(category, channel): (String, ChannelGroup)| {
-        let is_on = enabled_options.contains(&(category.clone(), channel));
-        (category, channel, is_on)
-    };
-    Some(shown_options.into_iter().map(with_state).collect())
+    for (_, value) in fields.iter().filter(|(name, _)| name == "frequency") {
+        let (category, frequency) = value.rsplit_once('/')?;
+        choices.frequencies.insert(category.to_owned(), frequency.parse().ok()?);
+    }
+    let value = |field: &str| fields.iter().find(|(name, _)| name == field).map(|(_, value)| value.clone());
+    if let Some((start, end)) = value("quiet_start").zip(value("quiet_end")) {
+        let hours = OwnQuietHours { start, end, time_zone: value("time_zone").filter(|zone| !zone.is_empty()) };
+        choices.quiet_hours = Some((!hours.start.is_empty() || !hours.end.is_empty()).then_some(hours));
+    }
+    (choices != SubmittedChoices::default()).then_some(choices)
 }
 
 /// Parses an option such as `marketing/email`.
@@ -146,30 +157,50 @@ mod tests {
         };
         let parts = format!("{}--a b--\r\n", multipart_part("List-Unsubscribe", "One-Click"));
         let multipart = "multipart/form-data; charset=utf-8; boundary=\"a b\"";
-        assert_eq!(parse_body_action(multipart, &parts), Some(SubscriptionAction::Unsubscribe));
-        assert_eq!(parse_body_action(multipart, &parts.replace("\r\n", "\n")), Some(SubscriptionAction::Unsubscribe));
+        assert_eq!(parse_body_action(multipart, &parts), Some(SubscriptionAction::Unsubscribe(Extent::Category)));
+        assert_eq!(
+            parse_body_action(multipart, &parts.replace("\r\n", "\n")),
+            Some(SubscriptionAction::Unsubscribe(Extent::Category))
+        );
         for text in
             ["List-Unsubscribe=One-Click", "list-unsubscribe=one-click\r\n", "utm=x&List-Unsubscribe=One-Click", ""]
         {
-            assert_eq!(parse_body_action(URL_ENCODED, text), Some(SubscriptionAction::Unsubscribe), "{text}");
-            assert_eq!(parse_action(&parse_body(None, text).unwrap()), Some(SubscriptionAction::Unsubscribe), "{text}");
+            assert_eq!(
+                parse_body_action(URL_ENCODED, text),
+                Some(SubscriptionAction::Unsubscribe(Extent::Category)),
+                "{text}"
+            );
+            assert_eq!(
+                parse_action(&parse_body(None, text).unwrap()),
+                Some(SubscriptionAction::Unsubscribe(Extent::Category)),
+                "{text}"
+            );
         }
-        assert_eq!(parse_body_action(multipart, ""), Some(SubscriptionAction::Unsubscribe));
+        assert_eq!(parse_body_action(multipart, ""), Some(SubscriptionAction::Unsubscribe(Extent::Category)));
         assert_eq!(
             parse_body_action(URL_ENCODED, "List-Unsubscribe=One-Click&action=resubscribe"),
-            Some(SubscriptionAction::Unsubscribe)
+            Some(SubscriptionAction::Unsubscribe(Extent::Category))
         );
         let resubscribe =
             format!("{}{}--a b--", multipart_part("x", "y\r\nz"), multipart_part("action", "resubscribe"));
         assert_eq!(parse_body(Some(multipart), &resubscribe).unwrap()[0], ("x".to_owned(), "y\nz".to_owned()));
-        assert_eq!(parse_body_action(multipart, &resubscribe), Some(SubscriptionAction::Resubscribe));
+        assert_eq!(parse_body_action(multipart, &resubscribe), Some(SubscriptionAction::Resubscribe(Extent::Category)));
     }
 
     #[test]
     fn an_unrecognized_form_requests_no_action() {
-        assert_eq!(parse_body_action(URL_ENCODED, "action=unsubscribe"), Some(SubscriptionAction::Unsubscribe));
-        assert_eq!(parse_body_action(URL_ENCODED, "action=resubscribe"), Some(SubscriptionAction::Resubscribe));
-        assert_eq!(parse_body_action(JSON, r#"{"action": "resubscribe"}"#), Some(SubscriptionAction::Resubscribe));
+        assert_eq!(
+            parse_body_action(URL_ENCODED, "action=unsubscribe"),
+            Some(SubscriptionAction::Unsubscribe(Extent::Category))
+        );
+        assert_eq!(
+            parse_body_action(URL_ENCODED, "action=resubscribe"),
+            Some(SubscriptionAction::Resubscribe(Extent::Category))
+        );
+        assert_eq!(
+            parse_body_action(JSON, r#"{"action": "resubscribe"}"#),
+            Some(SubscriptionAction::Resubscribe(Extent::Category))
+        );
         for text in [
             "action=resubscrib",
             "action=",
@@ -199,8 +230,9 @@ mod tests {
 
     #[test]
     fn parse_choices_accepts_only_options_that_the_form_showed() {
-        let parse_body_choices = |text: &str| parse_choices(&parse_body(Some(URL_ENCODED), text).unwrap());
-        let marketing_email = |on| ("marketing".to_owned(), ChannelGroup::Email, on);
+        let parse_body_choices =
+            |text: &str| Some(Vec::from_iter(parse_choices(&parse_body(Some(URL_ENCODED), text)?)?.switches));
+        let marketing_email = |on| (("marketing".to_owned(), ChannelGroup::Email), on);
         assert_eq!(parse_body_choices("shown=marketing/email&on=marketing/email"), Some(vec![marketing_email(true)]));
         assert_eq!(parse_body_choices("shown=marketing/email"), Some(vec![marketing_email(false)]));
         for text in

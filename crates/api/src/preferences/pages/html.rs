@@ -21,14 +21,17 @@ p{margin:0 0 1.25rem;overflow-wrap:anywhere}
 .note{border-left:4px solid var(--accent);padding:.25rem .9rem}
 button{font:inherit;font-weight:600;padding:.7rem 1.4rem;border:0;border-radius:8px;background:var(--accent);color:var(--paper);cursor:pointer}
 button.second{background:none;color:var(--accent);border:1px solid var(--line)}
-button:focus-visible,a:focus-visible,input:focus-visible{outline:3px solid var(--accent);outline-offset:2px}
+button:focus-visible,a:focus-visible,select:focus-visible,input:focus-visible{outline:3px solid var(--accent);outline-offset:2px}
 a{color:var(--accent)}
 .more{margin:1.75rem 0 0;padding-top:1.25rem;border-top:1px solid var(--line)}
 fieldset{border:0;border-top:1px solid var(--line);margin:0;padding:.9rem 0}
 legend{float:left;width:100%;font-weight:600;padding:0;margin-bottom:.3rem;overflow-wrap:anywhere}
 .switches{clear:both;display:flex;flex-wrap:wrap;gap:.4rem 1.5rem}
 label{display:inline-flex;align-items:center;gap:.5rem;min-height:2.75rem}
-input{width:1.25rem;height:1.25rem;accent-color:var(--accent)}
+select,input[type=time]{font:inherit;color:inherit;background:var(--paper);border:1px solid var(--quiet);border-radius:8px;padding:.35rem .5rem;min-width:0;max-width:13rem}
+legend+p{clear:both;margin-bottom:.4rem}
+.more button{margin:0 .5rem .75rem 0}
+input[type=checkbox]{width:1.25rem;height:1.25rem;accent-color:var(--accent)}
 .quiet{color:var(--quiet)}
 .logo{display:block;box-sizing:content-box;max-width:70%;max-height:3rem}
 @media(prefers-color-scheme:dark){.logo{padding:.4rem .6rem;border-radius:8px;background:#fff;color:#1a1a1a}}
@@ -101,6 +104,14 @@ pub fn escape_html(text: &str) -> String {
         }
     }
     escaped
+}
+
+pub fn paragraph(text: &str) -> String {
+    format!("<p>{}</p>", escape_html(text))
+}
+
+pub fn status_note(text: &str) -> String {
+    format!("<p class=\"note\" role=\"status\">{}</p>", escape_html(text))
 }
 
 /// Builds a page response. `body` is HTML; `title` and the branding are plain text and are escaped.

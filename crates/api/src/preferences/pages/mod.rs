@@ -1,6 +1,7 @@
 //! The pages that recipients open from links in their email: unsubscribe (RFC 8058) and preferences. The link is the
 //! only credential. GET and HEAD change nothing, because mail gateways prefetch links.
 
+mod controls;
 mod form;
 mod html;
 mod topics;
@@ -10,12 +11,10 @@ mod view;
 use axum::extract::{Path, Request, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use belfry_service::preferences::pages::SubscriptionStatus;
 use utoipa::ToSchema;
 
 use crate::openapi::PageProblems;
 use crate::state::SharedApi;
-use form::SubscriptionAction;
 use topics::TopicRequest;
 use view::{PageKind, RecipientPage};
 
@@ -25,7 +24,8 @@ pub type LinkToken = Path<String>;
 /// The form sent by the unsubscribe page or by a mail client's one-click unsubscribe.
 #[derive(ToSchema)]
 pub struct LinkForm {
-    /// `unsubscribe` or `resubscribe`, from the page's buttons.
+    /// `unsubscribe` or `resubscribe`, from the page's buttons. With the suffix `_workspace` or `_all`, it covers every
+    /// category in the link's workspace, or everywhere.
     #[schema(nullable = false, required = false)]
     pub action: Option<String>,
     /// `One-Click` (RFC 8058) unsubscribes, as does an empty body.
@@ -42,6 +42,16 @@ pub struct PreferencesForm {
     /// The shown options that are turned on.
     #[schema(nullable = false, required = false)]
     pub on: Option<Vec<String>>,
+    /// Choices such as `comments/daily`.
+    #[schema(nullable = false, required = false)]
+    pub frequency: Option<Vec<String>>,
+    /// A time such as `22:00`. With an empty start and end, the quiet hours are removed.
+    #[schema(nullable = false, required = false)]
+    pub quiet_start: Option<String>,
+    #[schema(nullable = false, required = false)]
+    pub quiet_end: Option<String>,
+    #[schema(nullable = false, required = false)]
+    pub time_zone: Option<String>,
     /// A topic to mute. The fields for topics are sent without `shown` and `on`.
     #[schema(nullable = false, required = false)]
     pub mute: Option<String>,
@@ -92,13 +102,7 @@ pub async fn open_link(State(api): State<SharedApi>, Path(token): LinkToken, hea
         Ok(page) => page,
         Err(response) => return *response,
     };
-    if page.link.category.is_none() {
-        return page.preferences_page(None).await;
-    }
-    match api.call_store_raw("suppressions", api.deps.preference_pages.link_status(&page.link)).await {
-        Ok(status) => page.status_page(status, status == SubscriptionStatus::On),
-        Err(_) => page.unavailable_page(),
-    }
+    page.link_page(true).await
 }
 
 /// Unsubscribe or resubscribe
@@ -159,22 +163,7 @@ pub async fn submit_link(
         Err(response) => return response,
     };
     let Some(action) = action else { return page.bad_request_page() };
-    if page.link.category.is_none() {
-        return page.preferences_page(None).await;
-    }
-    let service = &api.deps.preference_pages;
-    let update_result = match action {
-        SubscriptionAction::Unsubscribe => api.call_store_raw("suppress", service.unsubscribe(&page.link)).await,
-        SubscriptionAction::Resubscribe => api.call_store_raw("suppress", service.resubscribe(&page.link)).await,
-    };
-    let status_future = async {
-        update_result?;
-        api.call_store_raw("suppressions", service.link_status(&page.link)).await
-    };
-    match status_future.await {
-        Ok(status) => page.status_page(status, false),
-        Err(_) => page.unavailable_page(),
-    }
+    page.perform(action).await
 }
 
 /// Open a recipient's preferences page
@@ -202,7 +191,7 @@ pub async fn submit_link(
 )]
 pub async fn open_preferences(State(api): State<SharedApi>, Path(token): LinkToken, headers: HeaderMap) -> Response {
     match RecipientPage::open(&api, &token, &headers, PageKind::Preferences).await {
-        Ok(page) => page.preferences_page(None).await,
+        Ok(page) => page.preferences_page().await,
         Err(response) => *response,
     }
 }
@@ -263,8 +252,5 @@ pub async fn save_preferences(
         return page.topics_page(&topic_request).await;
     }
     let Some(choices) = form::parse_choices(&fields) else { return page.bad_request_page() };
-    match api.call_store_raw("preferences", api.deps.preference_pages.save_choices(&page.link, &choices)).await {
-        Ok(()) => page.preferences_page(Some(&choices)).await,
-        Err(_) => page.unavailable_page(),
-    }
+    page.save(choices).await
 }

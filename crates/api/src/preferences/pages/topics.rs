@@ -1,9 +1,10 @@
 //! The topics on the preferences page, each with a button that mutes or unmutes it.
 
-use belfry_core::crypto::links::LinkPayload;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::topics::{RecipientTopic, TopicPage};
 use belfry_core::text::recipient_id::is_valid_id;
+use belfry_service::preferences::PreferenceScope;
+use belfry_service::topic_details::TopicDetails;
 
 use super::form::FormFields;
 use super::html::escape_html;
@@ -38,30 +39,37 @@ impl TopicRequest {
 
     /// Stores the change, and returns whether it is in effect. Only a topic on the current page can be muted, so that
     /// the holder of a link cannot store an unlimited number of mutes.
-    pub async fn apply(&self, api: &Api, link: &LinkPayload) -> Result<bool, StoreError> {
+    pub async fn apply(&self, api: &Api, scope: &PreferenceScope) -> Result<bool, StoreError> {
         let Some((topic, is_muted)) = &self.change else { return Ok(true) };
-        let Some(recipient) = &link.recipient else { return Ok(false) };
+        let Some(recipient) = &scope.recipient else { return Ok(false) };
         if *is_muted
-            && !load_topics(api, link, self.after.as_deref()).await?.items.iter().any(|item| item.topic == *topic)
+            && !load_topics(api, scope, self.after.as_deref()).await?.items.iter().any(|(item, _)| item.topic == *topic)
         {
             return Ok(false);
         }
-        api.deps.topics.set_topic_muted(&link.owner(), recipient, topic, *is_muted).await.map(|()| true)
+        if !api.deps.intake.topic_details().get(&scope.owner, topic).await?.is_visible_to(scope.workspace.as_deref()) {
+            return Ok(false);
+        }
+        api.deps.topics.set_topic_muted(&scope.owner, recipient, topic, *is_muted).await.map(|()| true)
     }
 }
 
 pub async fn load_topics(
     api: &Api,
-    link: &LinkPayload,
+    scope: &PreferenceScope,
     after: Option<&str>,
-) -> Result<TopicPage<RecipientTopic>, StoreError> {
-    let Some(recipient) = &link.recipient else { return Ok(TopicPage::default()) };
-    api.deps.topics.list_recipient_topics(&link.owner(), recipient, after, TOPICS_PER_PAGE).await
+) -> Result<TopicPage<(RecipientTopic, TopicDetails)>, StoreError> {
+    let Some(recipient) = &scope.recipient_ref() else { return Ok(TopicPage::default()) };
+    api.deps
+        .intake
+        .topic_details()
+        .list_for_recipient(&*api.deps.topics, recipient, scope.workspace.as_deref(), after, TOPICS_PER_PAGE)
+        .await
 }
 
 /// Renders a page of topics that starts after `after`, with forms that post to `href`.
 pub fn render_topics(
-    page: &TopicPage<RecipientTopic>,
+    page: &TopicPage<(RecipientTopic, TopicDetails)>,
     after: Option<&str>,
     href: &str,
     translations: Translations,
@@ -81,10 +89,11 @@ pub fn render_topics(
     let mut rows = after
         .map(|topic| format!("<input type=\"hidden\" name=\"topics_after\" value=\"{}\">", escape_html(topic)))
         .unwrap_or_default();
-    for RecipientTopic { topic, is_muted, .. } in &page.items {
+    for (RecipientTopic { topic, is_muted, .. }, details) in &page.items {
         let (action, status) =
             if *is_muted { ("unmute", format!(" ({})", translated_html("muted"))) } else { ("mute", String::new()) };
-        let (name, button) = (escape_html(topic), button(action, topic, action));
+        let name = escape_html(details.title.as_ref().unwrap_or(topic));
+        let button = button(action, topic, action);
         rows += &format!("<fieldset><legend>{name}{status}</legend><div class=\"switches\">{button}</div></fieldset>");
     }
     let next_page_form = page.next_cursor.as_ref().map(|cursor| form(button("topics_after", cursor, "more_topics")));

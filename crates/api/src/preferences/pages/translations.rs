@@ -135,7 +135,8 @@ mod tests {
     #[test]
     fn every_language_has_every_text_and_the_same_placeholders() {
         let english = &TRANSLATIONS["en"];
-        let placeholders = |text: &str| ["{category}", "{address}"].map(|placeholder| text.contains(placeholder));
+        let placeholders =
+            |text: &str| ["{category}", "{address}", "{sender}"].map(|placeholder| text.contains(placeholder));
         for (language, texts) in TRANSLATIONS.iter() {
             assert_eq!(texts.keys().collect::<Vec<_>>(), english.keys().collect::<Vec<_>>(), "{language}");
             for (name, text) in texts {

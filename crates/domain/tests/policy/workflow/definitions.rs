@@ -40,7 +40,7 @@ fn invalid_combinations_of_steps_are_rejected() {
     let batch = |name: &str| json!({"name": name, "batch": {"window": "1m"}});
     assert!(try_workflow(&[send("a"), send("a")]).unwrap_err()[0].contains("the same name"));
     assert!(try_workflow(&[batch("a")]).unwrap_err()[0].contains("must have a `send` step"));
-    assert!(try_workflow(&[batch("a"), batch("b"), send("c")]).unwrap_err()[0].contains("batched at most once"));
+    assert!(workflow(&[batch("a"), batch("b"), send("c")]).definition.newer_field().is_some());
     let too_many_steps: Vec<Value> = (0..21).map(|number| send(&format!("s{number}"))).collect();
     assert!(try_workflow(&too_many_steps).unwrap_err()[0].contains("1 to 20 steps"));
 }

@@ -4,6 +4,8 @@ mod definitions;
 mod runs;
 mod timing;
 
+use std::collections::BTreeMap;
+
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{
     EvaluationError, Evaluator, NextAction, RunError, RunFacts, RunId, RunState, SendFact, StepFacts, TriggerId,
@@ -56,6 +58,9 @@ fn facts() -> RunFacts<'static> {
         recipient: "ann",
         brand: None,
         zone: None,
+        frequencies: const { &BTreeMap::new() },
+        attachments: None,
+        has_several_items: false,
         evaluator: &FakeEvaluator,
     }
 }

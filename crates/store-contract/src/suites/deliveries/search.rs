@@ -22,6 +22,7 @@ on_every_record_store!(
     a_rare_match_is_found_behind_many_non_matching_records,
     a_phone_number_finds_the_latest_sms_of_each_owner,
     search_filters_by_template_version_and_accept_time,
+    search_filters_by_brand_and_category,
     search_by_ids_returns_them_in_the_given_order;
     without history:
     // This test asserts where a live store's scan stops. Postgres has its own test for that.
@@ -340,4 +341,21 @@ async fn a_phone_number_finds_the_latest_sms_of_each_owner(h: Harness) {
     latest_sms.sort();
     assert_eq!(latest_sms, expected);
     assert!(h.records().latest_sms_to("nobody").await.unwrap().is_empty());
+}
+
+async fn search_filters_by_brand_and_category(h: Harness) {
+    for (key, brand, category) in
+        [("a", Some("north"), Some("mentions")), ("b", Some("north"), None), ("c", None, Some("mentions"))]
+    {
+        let mut intent = intent(&h, key);
+        intent.notification.brand = brand.map(Into::into);
+        intent.notification.category = category.map(Into::into);
+        h.create(intent).await;
+        h.clock.step(10);
+    }
+    let [a, b, c] = ["a", "b", "c"].map(notification_id);
+    let by_brand = |brand: &str| SearchQuery { brand: Some(brand.into()), limit: 1, ..query_all(acme()) };
+    assert_eq!(search_all(&h, by_brand("north")).await, [b, a]);
+    assert_eq!(search_all(&h, by_brand("default")).await, [c]);
+    assert_eq!(search_all(&h, SearchQuery { category: Some("mentions".into()), ..by_brand("north") }).await, [a]);
 }

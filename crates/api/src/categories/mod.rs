@@ -1,0 +1,183 @@
+//! Endpoints to store, read and delete categories.
+
+use std::collections::BTreeMap;
+
+use axum::Json;
+use axum::extract::{FromRequestParts, Path, Request, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
+use belfry_core::brand::parse_id;
+use belfry_core::category::{Category, MAX_CATEGORIES, MAX_NAMES, PutCategoryResult};
+use belfry_service::categories::NewCategory;
+use belfry_service::preferences::request::Switches;
+use belfry_service::request::fields::FieldProblem;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::brands::CanReadBrands;
+use crate::key_audit::KeyAudit;
+use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, closed_sets};
+use crate::paging::{Page, page};
+use crate::problem::Problem;
+use crate::request::auth::{Authorized, CanEditTemplates};
+use crate::routes::{Routes, routes};
+use crate::state::SharedApi;
+
+pub(super) fn routes() -> Routes {
+    routes![list, put, read, remove]
+}
+
+/// A stored category.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Category)]
+pub struct CategoryView {
+    pub name: String,
+    pub class: String,
+    /// By lowercase language tag.
+    pub titles: BTreeMap<String, String>,
+    pub defaults: Switches,
+    /// The first is the default.
+    #[schema(value_type = Vec<closed_sets::Frequency>)]
+    pub frequencies: Vec<String>,
+}
+
+page!(
+    /// All categories, by name.
+    CategoryPage = Page<CategoryView>
+);
+
+impl From<Category> for CategoryView {
+    fn from(Category { name, class, titles, defaults, frequencies }: Category) -> Self {
+        Self {
+            name,
+            class,
+            titles,
+            defaults: (&defaults).into(),
+            frequencies: frequencies.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+/// Extracts a category's name, which has the syntax of a brand's id, from the path.
+struct CategoryPath(String);
+
+impl FromRequestParts<SharedApi> for CategoryPath {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, api: &SharedApi) -> Result<Self, Problem> {
+        let name = Path::<String>::from_request_parts(parts, api).await.map(|Path(name)| name).unwrap_or_default();
+        parse_id(&name).map(Self).map_err(|detail| invalid("/path/name", detail))
+    }
+}
+
+fn invalid(pointer: &str, detail: impl Into<String>) -> Problem {
+    Problem::invalid(vec![FieldProblem::new(pointer, detail)])
+}
+
+/// Create or replace a category
+///
+/// Send with it by setting `"category": "<name>"`. A change takes effect on this node at once and on the others within
+/// two seconds, also for messages that are waiting. Safe to repeat.
+#[utoipa::path(
+    put,
+    path = "/v1/categories/{name}",
+    tag = "categories",
+    operation_id = "put_category",
+    params(("name" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
+    request_body = NewCategory,
+    responses(
+        (status = 200, description = "The category was replaced.", body = CategoryView),
+        (status = 201, description = "The category was created.", body = CategoryView),
+        ConflictProblems
+    ),
+    security(("key" = []))
+)]
+async fn put(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanEditTemplates>,
+    audit: KeyAudit,
+    CategoryPath(name): CategoryPath,
+    request: Request,
+) -> Result<(StatusCode, Json<CategoryView>), Problem> {
+    let owner = auth.caller.owner();
+    let catalog = api.call_store("category", api.deps.intake.catalog(&owner)).await?;
+    let category =
+        api.parse_fields(request, |new: NewCategory, problems| new.validate(&name, &catalog, problems)).await?;
+    api.require_people_format("category").await?;
+    let store = async {
+        match api.call_store("category", api.deps.intake.categories().put(&owner, &category)).await? {
+            PutCategoryResult::Created => Ok(StatusCode::CREATED),
+            PutCategoryResult::Replaced => Ok(StatusCode::OK),
+            PutCategoryResult::OtherClass(class) => Err(invalid(
+                "/class",
+                format!("must stay {class}, even after a deletion; use a new name for another class"),
+            )),
+            PutCategoryResult::TooMany => Err(invalid(
+                "/path/name",
+                format!("exceeds the limit of {MAX_CATEGORIES} categories, or of {MAX_NAMES} with deleted ones"),
+            )),
+        }
+    };
+    let status = audit.run(&api, &auth.key, "", store, |status| *status).await?;
+    Ok((status, Json(category.into())))
+}
+
+/// Get a category
+#[utoipa::path(
+    get,
+    path = "/v1/categories/{name}",
+    tag = "categories",
+    operation_id = "category",
+    params(("name" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
+    responses((status = 200, description = "The category.", body = CategoryView), PathIdLookupProblems),
+    security(("key" = []))
+)]
+async fn read(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanReadBrands>,
+    CategoryPath(name): CategoryPath,
+) -> Result<Json<CategoryView>, Problem> {
+    let mut categories = api.call_store("category", api.deps.intake.categories().read(&auth.caller.owner())).await?;
+    Ok(Json(categories.live.remove(&name).ok_or_else(Problem::not_found)?.into()))
+}
+
+/// List categories
+///
+/// Returns all of them in one page. Classes are not listed.
+#[utoipa::path(
+    get,
+    path = "/v1/categories",
+    tag = "categories",
+    operation_id = "categories",
+    responses((status = 200, description = "The categories.", body = CategoryPage), ListProblems),
+    security(("key" = []))
+)]
+async fn list(State(api): State<SharedApi>, auth: Authorized<CanReadBrands>) -> Result<Json<CategoryPage>, Problem> {
+    let categories = api.call_store("category", api.deps.intake.categories().read(&auth.caller.owner())).await?;
+    Ok(Json(Page::new(categories.live.into_values().map(CategoryView::from), None)))
+}
+
+/// Delete a category
+///
+/// New requests that name it are rejected, including those of schedules. Accepted notifications, triggers and
+/// broadcasts are still sent. Opt-outs are kept, and apply if the category is created again. Safe to repeat.
+#[utoipa::path(
+    delete,
+    path = "/v1/categories/{name}",
+    tag = "categories",
+    operation_id = "remove_category",
+    params(("name" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
+    responses((status = 204, description = "The category was deleted or did not exist."), PathIdProblems),
+    security(("key" = []))
+)]
+async fn remove(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanEditTemplates>,
+    audit: KeyAudit,
+    CategoryPath(name): CategoryPath,
+) -> Result<StatusCode, Problem> {
+    let owner = auth.caller.owner();
+    let removal = api.call_store("category", api.deps.intake.categories().remove(&owner, &name));
+    audit.run(&api, &auth.key, "", removal, |()| StatusCode::NO_CONTENT).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

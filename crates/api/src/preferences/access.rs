@@ -1,0 +1,155 @@
+//! Reads and changes one level of a recipient's preferences for an API key, a token or a dashboard user.
+
+use axum::http::{HeaderMap, Uri, header};
+use belfry_core::brand::{self, DEFAULT_BRAND};
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::preferences::SET_WITH_RECIPIENT_TOKEN;
+use belfry_core::ports::suppressions::SuppressionEntry;
+use belfry_domain::preferences::{Preferences, Settings};
+use belfry_domain::suppression::SuppressionKind;
+use belfry_service::preferences::request::{NewConsent, PreferencesRequest};
+use belfry_service::preferences::{ChangeOutcome, MAX_WORKSPACE_BYTES, PreferenceScope};
+use belfry_service::request::fields::{FieldProblem, Problems};
+use belfry_service::request::json::Node;
+use belfry_service::request::object::RequestObject as _;
+
+use super::view::PreferencesView;
+use crate::problem::{Code, Problem};
+use crate::request::auth::Permission;
+use crate::request::query::QueryParams;
+use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
+use crate::state::Api;
+
+pub struct PreferenceAccess {
+    pub(super) scope: PreferenceScope,
+    /// `None` for a recipient's token.
+    pub(super) key_id: Option<String>,
+    /// Whether the caller is a token for one workspace.
+    pub(super) is_confined: bool,
+    pub(super) accept_language: String,
+}
+
+#[derive(Clone, Copy)]
+pub enum SaveMode {
+    Merge,
+    Replace,
+}
+
+pub(super) fn brand_parameter(uri: &Uri) -> Result<Option<String>, Problem> {
+    let mut params = QueryParams::from_uri(uri, super::PARAMETERS);
+    let brand = params.parsed("brand", "must be the id of a brand", |text| brand::parse_id(text).ok());
+    params.finish().map(|()| brand)
+}
+
+fn invalid(pointer: &str, detail: impl Into<String>) -> Problem {
+    Problem::invalid(vec![FieldProblem::new(pointer, detail)])
+}
+
+fn require_stored(outcome: ChangeOutcome) -> Result<ChangeOutcome, Problem> {
+    if outcome == ChangeOutcome::NotStored {
+        let detail = format!("would take the recipient's workspace settings past {MAX_WORKSPACE_BYTES} bytes");
+        return Err(invalid("/query/brand", detail));
+    }
+    Ok(outcome)
+}
+
+impl PreferenceAccess {
+    #[must_use]
+    pub fn new(owner: Owner, key_id: Option<String>, recipient: String, brand: Option<String>) -> Self {
+        let workspace = brand.filter(|id| id != DEFAULT_BRAND);
+        let scope = PreferenceScope { owner, recipient: Some(recipient), workspace, address: None };
+        Self { scope, key_id, is_confined: false, accept_language: String::new() }
+    }
+
+    pub(super) fn from_request<P: Permission>(
+        auth: KeyOrToken<P, OwnPreferences>,
+        recipient: String,
+        uri: &Uri,
+        headers: &HeaderMap,
+    ) -> Result<Self, Problem> {
+        let brand = auth.resolve_brand(brand_parameter(uri)?)?;
+        let language = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
+        Ok(Self {
+            is_confined: auth.brand.is_some(),
+            accept_language: language.unwrap_or_default().to_owned(),
+            ..Self::new(auth.owner, auth.key_id, recipient, brand)
+        })
+    }
+
+    fn actor(&self) -> &str {
+        self.key_id.as_deref().unwrap_or(SET_WITH_RECIPIENT_TOKEN)
+    }
+
+    pub(super) fn can_lift(&self, entry: &SuppressionEntry) -> bool {
+        entry.kind == SuppressionKind::Unsubscribe && (!self.is_confined || entry.brand.is_some())
+    }
+
+    async fn check_workspace(&self, api: &Api) -> Result<(), Problem> {
+        let Some(id) = &self.scope.workspace else { return Ok(()) };
+        let workspace =
+            api.call_store("brand", api.deps.intake.brands().workspace(&self.scope.owner, Some(id))).await?;
+        workspace.map(drop).ok_or_else(|| invalid("/query/brand", "is not a brand with `workspace: true`"))
+    }
+
+    pub async fn view(&self, api: &Api) -> Result<PreferencesView, Problem> {
+        self.check_workspace(api).await?;
+        let snapshot = api.call_store("preferences", api.deps.preferences.snapshot(&self.scope)).await?;
+        let effective = api.call_store("preferences", api.deps.preferences.effective(&snapshot)).await?;
+        Ok(PreferencesView::new(effective, &snapshot, self))
+    }
+
+    /// Stores a request's settings. `extra_fields` are allowed in the body, and ignored.
+    pub async fn save(
+        &self,
+        api: &Api,
+        body: &Node<'_>,
+        extra_fields: &[&str],
+        mode: SaveMode,
+    ) -> Result<ChangeOutcome, Problem> {
+        self.check_workspace(api).await?;
+        let catalog = api.call_store("category", api.deps.intake.catalog(&self.scope.owner)).await?;
+        let fields = [PreferencesRequest::field_names(), extra_fields].concat();
+        let change = Problems::collect(|problems| {
+            Some(PreferencesRequest::read_known(body, &fields, problems)?.validate(&catalog, problems))
+        })
+        .map_err(Problem::invalid)?;
+        if let Some(field) = change.new_field() {
+            api.require_people_format(field).await?;
+        }
+        let workspace = self.scope.workspace.as_deref();
+        let apply = |settings: &mut Settings| match mode {
+            SaveMode::Merge => change.merge_into(settings),
+            SaveMode::Replace => {
+                change.replace(settings, |name| workspace.is_none() && catalog.categories.find(name).is_some())
+            }
+        };
+        let edit = |preferences: &mut Preferences| preferences.edit(workspace, apply);
+        require_stored(
+            api.call_store("preferences", api.deps.preferences.change(&self.scope, self.actor(), edit)).await?,
+        )
+    }
+
+    /// Undoes an unsubscribe. `extra_fields` are as in [`Self::save`].
+    pub async fn resubscribe(&self, api: &Api, body: &Node<'_>, extra_fields: &[&str]) -> Result<(), Problem> {
+        self.check_workspace(api).await?;
+        let service = &api.deps.preferences;
+        let snapshot = api.call_store("preferences", service.snapshot(&self.scope)).await?;
+        let (category, channel) = Problems::collect(|problems| {
+            let request = NewConsent::read_known(body, &[NewConsent::field_names(), extra_fields].concat(), problems)?;
+            problems.check("/category", snapshot.catalog.class_of(request.category.as_deref()?))?;
+            request.category.zip(request.channel)
+        })
+        .map_err(Problem::invalid)?;
+        let kind = snapshot.kind(&category);
+        if snapshot.unsubscribes(kind, channel).any(|entry| !self.can_lift(entry)) {
+            return Err(Problem::new(
+                Code::Forbidden,
+                "A token with a brand cannot lift an unsubscribe from all workspaces.",
+            ));
+        }
+        api.require_people_format("resubscribe").await?;
+        let outcome =
+            api.call_store("preferences", service.resubscribe(&snapshot, kind, channel, self.actor())).await?;
+        require_stored(outcome).map(drop)
+    }
+}

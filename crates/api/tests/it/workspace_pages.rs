@@ -1,0 +1,87 @@
+//! The hosted pages of a message with a workspace and a category.
+
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use crate::recipient_pages::{ONE_CLICK, visit};
+use crate::test_app::DAY;
+use crate::test_tracker::Tracker;
+
+async fn submit(tracker: &Tracker, path: &str, form: &str) -> String {
+    let page = visit(&tracker.app, Method::POST, path, Some(form)).await;
+    assert_eq!(page.status, 200, "{form}");
+    page.text
+}
+
+#[tokio::test]
+async fn a_link_unsubscribes_from_its_category_its_workspace_or_everything() {
+    let tracker = Tracker::new().await;
+    let link = tracker.link("north", "mentions").await;
+    let page = visit(&tracker.app, Method::GET, &link, None).await.text;
+    for text in ["Stop sending “Mentions”", "only to North.", "everything in North<", "Unsubscribe from everything<"]
+    {
+        assert!(page.contains(text), "{text}: {page}");
+    }
+    let all = tracker.received().await;
+    for (form, received) in [
+        (ONE_CLICK, &all[1..]),
+        ("action=unsubscribe_workspace", &all[2..]),
+        ("action=resubscribe_workspace", &all[1..]),
+        ("action=unsubscribe_all", &[]),
+        ("action=resubscribe", &all[..1]),
+        ("action=unsubscribe_all", &[]),
+        ("action=resubscribe_all", &all[..]),
+    ] {
+        submit(&tracker, &link, form).await;
+        assert_eq!(tracker.received().await, received, "{form}");
+    }
+    let consents = &tracker.app.get("/v1/preferences/ann").await.json()["consents"];
+    assert_eq!([&consents[1]["by"], &consents[1]["category"], &consents[1]["brand"]], ["page", "mentions", "north"]);
+    assert_eq!(consents.as_array().unwrap().len(), 3);
+    tracker.app.clock.advance(181 * DAY);
+    submit(&tracker, &link, "action=unsubscribe_all").await;
+    assert_eq!(visit(&tracker.app, Method::POST, &link, Some("action=resubscribe_all")).await.status, 410);
+    assert_eq!(tracker.received().await, [""; 0]);
+}
+
+#[tokio::test]
+async fn an_unsubscribe_from_before_the_workspace_holds_everywhere() {
+    let tracker = Tracker::new().await;
+    tracker.ok("PUT /v1/brands/north", json!({"name": "North", "workspace": false})).await;
+    submit(&tracker, &tracker.link("north", "mentions").await, ONE_CLICK).await;
+    tracker.ok("PUT /v1/brands/north", json!({"name": "North", "workspace": true})).await;
+    assert_eq!(tracker.received().await, ["north/comments", "south/comments"]);
+}
+
+#[tokio::test]
+async fn the_page_saves_switches_frequency_and_quiet_hours_in_its_workspace() {
+    let tracker = Tracker::new().await;
+    let path = tracker.link("north", "mentions").await + "/preferences";
+    let form = "shown=mentions/email&frequency=comments/daily&quiet_start=22:00&quiet_end=07:00&time_zone=Asia/Tokyo";
+    let page = submit(&tracker, &path, form).await;
+    for text in ["Saved.", "\"comments/daily\" selected", "\"Asia/Tokyo\" selected", "value=\"22:00\""] {
+        assert!(page.contains(text), "{text}");
+    }
+    assert_eq!(tracker.app.get("/v1/preferences/ann").await.json()["frequency"], json!({}));
+    let page = submit(&tracker, &path, "shown=comments/email&quiet_start=23:00&quiet_end=").await;
+    assert!(page.contains("except for the quiet hours") && page.contains("value=\"22:00\""));
+    assert_eq!(tracker.received().await, ["south/mentions", "south/comments"]);
+    submit(&tracker, &path, "quiet_start=&quiet_end=").await;
+    assert_eq!(tracker.app.get("/v1/preferences/ann?brand=north").await.json()["quiet_hours"], Value::Null);
+}
+
+#[tokio::test]
+async fn the_page_reaches_only_the_topics_of_its_workspace() {
+    let tracker = Tracker::new().await;
+    for brand in ["north", "south"] {
+        tracker.ok(&format!("PUT /v1/topics/{brand}-1"), json!({"title": format!("<{brand}>"), "brand": brand})).await;
+        tracker.ok(&format!("POST /v1/topics/{brand}-1/subscribers"), json!({"add": ["ann"]})).await;
+    }
+    let link = tracker.ok("POST /v1/preferences/ann/link", json!({"brand": "north", "locale": "en"})).await.json();
+    let path = link["url"].as_str().unwrap().replace("https://notify.example.com", "") + "/preferences";
+    let page = submit(&tracker, &path, "mute=north-1").await;
+    assert!(page.contains("&lt;north&gt; (muted)") && !page.contains("south"), "{page}");
+    for form in ["mute=south-1", "unmute=south-1"] {
+        assert_eq!(visit(&tracker.app, Method::POST, &path, Some(form)).await.status, 400);
+    }
+}

@@ -1,0 +1,55 @@
+//! Lets support staff change a recipient's preferences. The recipient's id is in the body, because it may be an address.
+
+use axum::extract::{Request, State};
+use axum::{Json, Router};
+use belfry_api::handler::RouterExt as _;
+use belfry_api::preferences::access::{PreferenceAccess, SaveMode};
+use belfry_api::preferences::view::PreferencesView;
+use belfry_api::problem::Problem;
+use belfry_api::request::auth::{Authorized, CanSend};
+use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
+use belfry_api::state::SharedApi;
+use belfry_service::request::fields::Problems;
+use belfry_service::request::json::Node;
+use belfry_service::request::object::{RequestObject as _, request};
+
+request! {
+    struct Target {
+        recipient: Option<String> = identifier(parse_id).required(),
+        brand: Option<String> = brand_id(),
+    }
+}
+
+pub(crate) fn routes() -> Router<SharedApi> {
+    Router::new().post("/admin/api/recipient/preferences", update).post("/admin/api/recipient/resubscribe", resubscribe)
+}
+
+fn parse_access(auth: Authorized<CanSend>, body: &Node<'_>) -> Result<PreferenceAccess, Problem> {
+    Problems::collect(|problems| {
+        let Target { recipient, brand } = Target::read_fields(body, problems);
+        Some(PreferenceAccess::new(auth.caller.owner(), Some(auth.key.id), recipient?, brand))
+    })
+    .map_err(Problem::invalid)
+}
+
+async fn update(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanSend>,
+    request: Request,
+) -> Result<Json<PreferencesView>, Problem> {
+    let body = api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
+    let access = parse_access(auth, &body.json()?)?;
+    access.save(&api, &body.json()?, Target::field_names(), SaveMode::Merge).await?;
+    access.view(&api).await.map(Json)
+}
+
+async fn resubscribe(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanSend>,
+    request: Request,
+) -> Result<Json<PreferencesView>, Problem> {
+    let body = api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
+    let access = parse_access(auth, &body.json()?)?;
+    access.resubscribe(&api, &body.json()?, Target::field_names()).await?;
+    access.view(&api).await.map(Json)
+}

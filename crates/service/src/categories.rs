@@ -1,0 +1,128 @@
+//! Parses a category from a request, and looks up the names that settings and suppressions refer to.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use belfry_core::category::{Categories, Category};
+use belfry_core::message::locale::{INVALID_TAG_MESSAGE, is_language_tag};
+use belfry_core::policy::Policy;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
+use belfry_domain::frequency::Frequency;
+
+use crate::accept::Intake;
+use crate::preferences::request::{Switches, frequency_name};
+use crate::request::fields::Problems;
+use crate::request::json::Node;
+use crate::request::object::{members, request, require_object};
+use crate::request::rules;
+use crate::request::schema::Kind;
+
+const MAX_TITLE_CHARS: usize = 100;
+const MAX_TITLES_BYTES: usize = 4_096;
+
+request! {
+    /// Something that recipients can opt out of, such as "Mentions".
+    pub struct NewCategory {
+        /// The class that decides guarantee, priority and caps. It cannot change, even after the category is deleted.
+        pub class: Option<String> = text(64).required().example("transactional"),
+        /// What recipients see, by language tag. At most 100 characters each, and 4 KiB in all.
+        pub titles: Option<BTreeMap<String, String>> = custom(Kind::StringMap, read_titles),
+        /// Applies unless the recipient or their workspace has a setting.
+        pub defaults: Option<Switches> = nested::<Switches>(),
+        /// What recipients can choose from. The first is the default.
+        pub frequencies: Vec<Frequency> = list(Frequency::ALL.len(), frequency_name()),
+    }
+}
+
+fn read_titles(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, String>> {
+    require_object(node, problems)?;
+    rules::check_size(node.raw, MAX_TITLES_BYTES, problems).then_some(())?;
+    let titles = members(node).filter_map(|(tag, title)| {
+        problems.within(tag, |problems| {
+            problems.check("", is_language_tag(tag).then_some(()).ok_or(INVALID_TAG_MESSAGE))?;
+            Some((tag.replace('_', "-").to_ascii_lowercase(), rules::text(MAX_TITLE_CHARS).read(title, problems)?))
+        })
+    });
+    Some(titles.collect())
+}
+
+impl NewCategory {
+    pub fn validate(self, name: &str, catalog: &Catalog, problems: &mut Problems) -> Option<Category> {
+        if catalog.policy.classes.contains_key(name) && !catalog.categories.live.contains_key(name) {
+            problems.add("/path/name", "is the name of a class, which is a category already");
+        }
+        if BTreeSet::from_iter(&self.frequencies).len() < self.frequencies.len() {
+            problems.add("/frequencies", "must not repeat a value");
+        }
+        let class = self.class?;
+        if !catalog.policy.classes.contains_key(&class) {
+            problems.add("/class", catalog.unknown_class_message());
+        }
+        let defaults = self.defaults.unwrap_or_default().into_toggles();
+        if catalog.is_required(&class) && defaults.disables_any() {
+            problems.add("/defaults", "cannot turn off a category of a required class");
+        }
+        Some(Category {
+            name: name.to_owned(),
+            class,
+            titles: self.titles.unwrap_or_default(),
+            defaults,
+            frequencies: self.frequencies,
+        })
+    }
+}
+
+/// The configured classes and one owner's categories.
+pub struct Catalog {
+    pub policy: Arc<Policy>,
+    pub categories: Arc<Categories>,
+}
+
+impl Catalog {
+    /// Returns the class of a category or class. Deleted categories count, because their opt-outs remain.
+    ///
+    /// # Errors
+    /// A description of the problem.
+    pub fn class_of<'a>(&'a self, name: &'a str) -> Result<&'a str, String> {
+        if self.policy.classes.contains_key(name) && !self.categories.live.contains_key(name) {
+            return Ok(name);
+        }
+        let class = self.categories.find(name).map(|category| category.class.as_str());
+        class.ok_or_else(|| format!("{}, or a stored category", self.unknown_class_message()))
+    }
+
+    #[must_use]
+    pub fn is_required(&self, class: &str) -> bool {
+        self.policy.classes.get(class).is_some_and(|class| class.required)
+    }
+
+    /// Returns the titles of a category or class, by language.
+    #[must_use]
+    pub fn titles(&self, name: &str) -> &BTreeMap<String, String> {
+        static NONE: BTreeMap<String, String> = BTreeMap::new();
+        let class_titles = self.policy.links.pages.get(name).map_or(&NONE, |page| &page.titles);
+        self.categories.live.get(name).map_or(class_titles, |category| &category.titles)
+    }
+
+    pub(crate) fn categories_in<'a>(&'a self, class: &'a str) -> impl Iterator<Item = &'a str> {
+        let categories = self.categories.live.values().filter(move |category| category.class == class);
+        categories.map(|category| category.name.as_str())
+    }
+
+    fn unknown_class_message(&self) -> String {
+        let names: Vec<_> = self.policy.classes.keys().map(String::as_str).collect();
+        format!("is not a configured class; must be one of {}", names.join(", "))
+    }
+}
+
+impl Intake {
+    /// Without their encryption key the categories are left out, so that opting out of a class still works.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn catalog(&self, owner: &Owner) -> Result<Catalog, StoreError> {
+        let categories = self.defaults().load(owner, None, true).await?.categories.unwrap_or_default();
+        Ok(Catalog { policy: (self.deps.policy)(), categories })
+    }
+}

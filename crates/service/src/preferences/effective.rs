@@ -1,0 +1,78 @@
+//! The effective preferences of every class and category.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use belfry_core::policy::Policy;
+use belfry_domain::frequency::Frequency;
+use belfry_domain::{ChannelKind, Class};
+
+use super::snapshot::Snapshot;
+use super::{PreferenceService, Result};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EffectivePreference {
+    pub category: String,
+    /// Whether the category cannot be turned off.
+    pub required: bool,
+    /// Whether each channel is enabled. Covers the class's own channels and `channels_in_use`.
+    pub channels: BTreeMap<ChannelKind, bool>,
+    /// The channels that the category's requests, escalation and workflows use by default, and that can deliver.
+    pub channels_in_use: BTreeSet<ChannelKind>,
+    pub frequency: Frequency,
+    /// What the recipient can choose from.
+    pub frequencies: Vec<Frequency>,
+}
+
+impl PreferenceService {
+    /// Returns each class, followed by its categories. A class that was added under a category's name is left out.
+    pub async fn effective(&self, snapshot: &Snapshot<'_>) -> Result<Vec<EffectivePreference>> {
+        let Snapshot { scope, catalog, .. } = snapshot;
+        // The recipient has received a message on this channel, so it is listed even if it has no provider.
+        let known_channel = scope.address.as_ref().map(|address| address.channel);
+        let mut effective = Vec::new();
+        for class in catalog.policy.classes.values() {
+            let own_name = (!catalog.categories.live.contains_key(&class.name)).then_some(class.name.as_str());
+            let names: Vec<&str> = own_name.into_iter().chain(catalog.categories_in(&class.name)).collect();
+            for name in names {
+                let workflow_channels = match &self.workflows {
+                    Some(workflows) => workflows.category_channels(&scope.owner, class, name).await?,
+                    None => BTreeSet::new(),
+                };
+                let channels_in_use = channels_in_use(&catalog.policy, class, workflow_channels, known_channel);
+                let rules = snapshot.precedence(snapshot.kind(name));
+                let channels = class.channels.iter().chain(&channels_in_use);
+                effective.push(EffectivePreference {
+                    category: name.to_owned(),
+                    required: class.required,
+                    channels: channels.map(|channel| (*channel, rules.decide(*channel).is_on)).collect(),
+                    channels_in_use,
+                    frequency: rules.frequency(),
+                    frequencies: if class.required { Vec::new() } else { rules.tenant_defaults.frequencies.to_vec() },
+                });
+            }
+        }
+        Ok(effective)
+    }
+}
+
+/// Returns `workflow_channels` plus the class's channels (its escalation's, if it has one), without those that cannot
+/// deliver.
+fn channels_in_use(
+    policy: &Policy,
+    class: &Class,
+    workflow_channels: BTreeSet<ChannelKind>,
+    known_channel: Option<ChannelKind>,
+) -> BTreeSet<ChannelKind> {
+    let mut channels = workflow_channels;
+    match &policy.admission_rules(&class.name).escalation {
+        Some(escalation) => channels.extend(escalation.channels()),
+        None => channels.extend(class.channels.iter().copied()),
+    }
+    let known_channel = known_channel.filter(|channel| channels.contains(channel) || class.channels.contains(channel));
+    // Until an external provider is configured, every channel delivers to the outbox.
+    if policy.routes.keys().any(|channel| *channel != ChannelKind::Inbox) {
+        channels.retain(|channel| policy.routes.contains_key(channel));
+    }
+    channels.extend(known_channel);
+    channels
+}

@@ -1,0 +1,174 @@
+//! Stores and undoes unsubscribes. The consent is written before an unsubscribe is lifted, so a crash in between leaves
+//! the person unsubscribed.
+
+use std::time::Duration;
+
+use belfry_core::crypto::links::LinkedAddress;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
+use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
+use belfry_domain::ChannelKind;
+use belfry_domain::precedence::{MessageKind, Precedence};
+use belfry_domain::preferences::{ConsentRecord, Preferences};
+use belfry_domain::suppression::{Resubscription, SuppressionKind};
+
+use super::snapshot::Snapshot;
+use super::{ChangeOutcome, PreferenceScope, PreferenceService, Result};
+use crate::suppressions::write_or_widen;
+
+/// Maximum number of exceptions to one unsubscribe. Beyond it, the oldest is unsubscribed again.
+const MAX_EXCEPTIONS: usize = 256;
+/// A consent that is repeated within this time, as when one click lifts two unsubscribes, is recorded once.
+const REPEAT_WINDOW: Duration = Duration::from_secs(60);
+/// The category of a consent to everything.
+const ALL_CATEGORIES: &str = "*";
+
+impl Snapshot<'_> {
+    pub fn unsubscribes<'a>(
+        &'a self,
+        kind: MessageKind<'a>,
+        channel: ChannelKind,
+    ) -> impl Iterator<Item = &'a SuppressionEntry> {
+        self.blocking(kind, channel).filter(|entry| entry.kind == SuppressionKind::Unsubscribe)
+    }
+
+    /// Sets a switch for one category alone: the categories of a class keep the result that they had.
+    pub(super) fn set_switch(&self, preferences: &mut Preferences, name: &str, channels: &[ChannelKind], is_on: bool) {
+        let set = |preferences: &mut Preferences, name: &str, channels: &[ChannelKind], is_on| {
+            preferences.edit(self.scope.workspace.as_deref(), |settings| {
+                settings.categories.entry(name.to_owned()).or_default().set(channels.iter().copied(), is_on);
+            });
+        };
+        let before = preferences.clone();
+        set(preferences, name, channels, is_on);
+        for category in self.catalog.categories_in(name) {
+            let rules = self.precedence(self.kind(category));
+            for &channel in channels {
+                let wants = |preferences: &Preferences| Precedence { preferences, ..rules }.decide(channel).is_on;
+                if wants(preferences) != wants(&before) {
+                    set(preferences, category, &[channel], wants(&before));
+                }
+            }
+        }
+    }
+}
+
+impl PreferenceService {
+    /// Turns one category on, and takes it out of the person's unsubscribes. Everything else stays as it is.
+    pub async fn resubscribe(
+        &self,
+        snapshot: &Snapshot<'_>,
+        kind: MessageKind<'_>,
+        channel: ChannelKind,
+        actor: &str,
+    ) -> Result<ChangeOutcome> {
+        let scope = snapshot.scope;
+        if scope.recipient.is_some() && !snapshot.precedence(kind).decide(channel).is_on {
+            let turn_on = |stored: &mut Preferences| snapshot.set_switch(stored, kind.category, &[channel], true);
+            if self.change(scope, actor, turn_on).await? == ChangeOutcome::NotStored {
+                return Ok(ChangeOutcome::NotStored);
+            }
+        }
+        let entries: Vec<SuppressionEntry> = snapshot.unsubscribes(kind, channel).cloned().collect();
+        if !entries.is_empty() {
+            self.record_consent(scope, actor, channel, kind.brand, kind.category).await?;
+        }
+        let store = &self.intake.deps.suppressions;
+        let covers_others = snapshot.catalog.categories_in(kind.category).next().is_some();
+        for mut entry in entries {
+            if entry.category.as_deref() == Some(kind.category) && entry.brand == scope.workspace && !covers_others {
+                store.remove_suppression(&scope.owner, entry.id(&scope.owner)).await?;
+            } else if self.intake.people_format().has_switched().await? {
+                entry
+                    .except
+                    .push(Resubscription { category: kind.category.to_owned(), brand: scope.workspace.clone() });
+                entry.except.drain(..entry.except.len().saturating_sub(MAX_EXCEPTIONS));
+                store.put_suppression(&scope.owner, &entry).await?;
+            } else {
+                self.split_by_class(snapshot, &entry, kind.class).await?;
+            }
+        }
+        Ok(ChangeOutcome::Updated)
+    }
+
+    /// Replaces an unsubscribe from everything with one for each other class, for a store that version 0.2 may read.
+    async fn split_by_class(&self, snapshot: &Snapshot<'_>, entry: &SuppressionEntry, wanted: &str) -> Result<()> {
+        let store = &self.intake.deps.suppressions;
+        let owner = &snapshot.scope.owner;
+        for class in snapshot.catalog.policy.classes.values() {
+            let part = SuppressionEntry { category: Some(class.name.clone()), ..entry.clone() };
+            if !class.required
+                && class.name != wanted
+                && store.write_suppression(owner, &part, OnConflict::KeepLonger).await? == PutSuppressionResult::TooMany
+            {
+                return Ok(());
+            }
+        }
+        store.remove_suppression(owner, entry.id(owner)).await
+    }
+
+    /// Removes one unsubscribe as a whole, at the request of the person on their page.
+    pub(super) async fn lift(&self, scope: &PreferenceScope, entry: &SuppressionEntry) -> Result<()> {
+        let category = entry.category.as_deref().unwrap_or(ALL_CATEGORIES);
+        self.record_consent(scope, SET_ON_PREFERENCES_PAGE, entry.channel, entry.brand.as_deref(), category).await?;
+        self.intake.deps.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
+    }
+
+    /// Records nothing in a store that version 0.2 may read: a recipient's click must not end rollback.
+    async fn record_consent(
+        &self,
+        scope: &PreferenceScope,
+        actor: &str,
+        channel: ChannelKind,
+        brand: Option<&str>,
+        category: &str,
+    ) -> Result<()> {
+        if self.intake.people_format().has_switched().await? {
+            let consent = ConsentRecord {
+                at: self.intake.deps.clock.now(),
+                by: actor.to_owned(),
+                category: category.to_owned(),
+                channel,
+                brand: brand.map(str::to_owned),
+            };
+            let is_repeat = |last: &ConsentRecord| {
+                consent.at.since(last.at) < REPEAT_WINDOW && consent == ConsentRecord { at: consent.at, ..last.clone() }
+            };
+            let record = |preferences: &mut Preferences| {
+                preferences.consents.pop_if(|last| is_repeat(last));
+                preferences.record_consent(consent.clone());
+            };
+            self.change(scope, actor, record).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn suppress(
+        &self,
+        scope: &PreferenceScope,
+        address: &LinkedAddress,
+        brand: Option<&str>,
+        category: Option<&str>,
+    ) -> Result<()> {
+        let entry = SuppressionEntry {
+            channel: address.channel,
+            address_hash: address.hash.clone(),
+            address_mask: address.mask.clone(),
+            kind: SuppressionKind::Unsubscribe,
+            category: category.map(str::to_owned),
+            brand: brand.map(str::to_owned),
+            except: Vec::new(),
+            sender: None,
+            since: self.intake.deps.clock.now(),
+            until: None,
+            origin: SET_ON_PREFERENCES_PAGE.to_owned(),
+            note: None,
+        };
+        match write_or_widen(&*self.intake.deps.suppressions, &scope.owner, entry, OnConflict::Replace).await? {
+            PutSuppressionResult::Stored(_) => Ok(()),
+            PutSuppressionResult::TooMany => {
+                Err(StoreError::Unavailable("the address has reached its limit of suppressions".into()))
+            }
+        }
+    }
+}

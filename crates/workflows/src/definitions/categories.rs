@@ -1,0 +1,46 @@
+//! Finds the classes of a workflow's categories. They differ by tenant, even for a workflow from the folder.
+
+use std::collections::BTreeMap;
+
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
+use belfry_domain::workflow::{DefinitionError, Workflow};
+use belfry_service::accept::Intake;
+use belfry_service::request::fields::FieldProblem;
+
+use super::parse::to_problems;
+
+/// Returns the class of each category that the workflow sends, or the first category that is unknown or that a
+/// `class` contradicts.
+///
+/// # Errors
+/// [`StoreError`].
+pub async fn resolve_categories(
+    intake: &Intake,
+    owner: &Owner,
+    workflow: &Workflow,
+) -> Result<Result<BTreeMap<String, String>, Vec<FieldProblem>>, StoreError> {
+    let mut classes = BTreeMap::new();
+    for (index, send) in workflow.sends() {
+        let Some(category) = &send.category else { continue };
+        let class = Some(send.class.as_str()).filter(|class| !class.is_empty());
+        match intake.resolve_category(owner, class, category).await? {
+            Ok(class) => classes.insert(category.clone(), class),
+            Err(problem) => return Ok(Err(to_problems(&[locate(problem, workflow, index.into())]))),
+        };
+    }
+    Ok(Ok(classes))
+}
+
+/// Attributes a step's problem to its own field, or to the workflow's if the step inherits that.
+fn locate(problem: FieldProblem, workflow: &Workflow, index: usize) -> DefinitionError {
+    let step = &workflow.definition.steps[index];
+    let send = step.send.clone().unwrap_or_default();
+    let in_step = |field| DefinitionError::in_step(index, &step.name, field, &problem.detail);
+    match problem.pointer.as_str() {
+        "/class" if send.class.is_some() => in_step("send/class"),
+        "/class" => DefinitionError::outside_steps("class", problem.detail),
+        _ if send.category.is_some() => in_step("send/category"),
+        _ => DefinitionError::outside_steps("category", problem.detail),
+    }
+}
