@@ -1,8 +1,15 @@
 "use client";
 
-import { useCallback, useEffect, useSyncExternalStore } from "react";
+import { useCallback, useEffect, useInsertionEffect, useRef, useSyncExternalStore } from "react";
 
-import type { InboxFilter, Message } from "./core/inbox.js";
+import {
+  type Categories,
+  countUnread,
+  type ListFilter,
+  listKey,
+  type Message,
+  parseListKey,
+} from "./core/inbox-data.js";
 import type { LoadState, Snapshot, Store } from "./core/store.js";
 import { useBelfry } from "./provider.js";
 
@@ -13,24 +20,39 @@ function useSnapshot<Data extends object>(store: Store<Data>): Snapshot<Data> {
 }
 
 /** The recipient's messages, kept up to date. Actions show at once, and resolve to whether they were saved. */
-export function useInbox({ filter = "all" }: { filter?: InboxFilter } = {}) {
+export function useInbox({ filter = "all", categories }: { filter?: ListFilter; categories?: Categories } = {}) {
   const { inbox } = useBelfry().client;
   const { lists, ...state } = useSnapshot(inbox);
-  useEffect(() => inbox.watch(filter), [inbox, filter]);
-  const loadMore = useCallback(() => inbox.loadMore(filter), [inbox, filter]);
-  const { markRead, markUnread, archive, markAllRead, refresh } = inbox;
-  const list = lists[filter];
+  const key = listKey(filter, categories);
+  useEffect(() => inbox.watch(key), [inbox, key]);
+  const loadMore = useCallback(() => inbox.loadMore(key), [inbox, key]);
+  const scope = listKey("all", categories);
+  const markAllRead = useCallback(() => inbox.markCategoriesRead(parseListKey(scope).categories), [inbox, scope]);
+  const { markRead, markUnread, archive, snooze, unsnooze, completeAction, refresh } = inbox;
+  const actions = { loadMore, markRead, markUnread, archive, markAllRead, snooze, unsnooze, completeAction, refresh };
+  const list = lists[key];
   const status: LoadState["status"] = list ? "ready" : state.error ? "error" : "loading";
-  const [messages, hasMore] = [list?.messages ?? NO_MESSAGES, list?.hasMore ?? false];
-  return { ...state, status, messages, hasMore, loadMore, markRead, markUnread, archive, markAllRead, refresh };
+  const messages = list?.messages ?? NO_MESSAGES;
+  const unreadCount = countUnread(state, categories);
+  return { ...state, ...actions, status, messages, hasMore: list?.hasMore ?? false, unreadCount };
+}
+
+/** Calls `listener` once for each message that arrives while the inbox is connected. */
+export function useOnMessage(listener: (message: Message) => void): void {
+  const { inbox } = useBelfry().client;
+  const latest = useRef(listener);
+  useInsertionEffect(() => {
+    latest.current = listener;
+  });
+  useEffect(() => inbox.onMessage((message) => latest.current(message)), [inbox]);
 }
 
 /** The number of unread messages, which is 0 until the inbox has loaded. Renders again only when it changes. */
-export function useUnreadCount(): number {
+export function useUnreadCount({ categories }: { categories?: Categories } = {}): number {
   const { inbox } = useBelfry().client;
   return useSyncExternalStore(
     inbox.subscribe,
-    () => inbox.getSnapshot().unreadCount,
+    () => countUnread(inbox.getSnapshot(), categories),
     () => 0,
   );
 }
@@ -38,7 +60,8 @@ export function useUnreadCount(): number {
 /** The recipient's preferences, by class and channel. */
 export function usePreferences() {
   const { preferences } = useBelfry().client;
-  return { ...useSnapshot(preferences), setChannel: preferences.setChannel, refresh: preferences.refresh };
+  const { setChannel, setFrequency, setQuietHours, refresh } = preferences;
+  return { ...useSnapshot(preferences), setChannel, setFrequency, setQuietHours, refresh };
 }
 
 /** The topics that the recipient subscribes to or has muted. */

@@ -17,7 +17,7 @@ export type BelfryProviderProps = ClientOptions & {
 interface BelfryContext {
   client: BelfryClient;
   theme: Theme;
-  texts: Texts;
+  texts: Required<Texts>;
   locale: string | undefined;
 }
 
@@ -25,7 +25,7 @@ const Context = createContext<BelfryContext | undefined>(undefined);
 
 /** Connects the hooks and components below it to one recipient. Give it a `key` that changes with the user. */
 export function BelfryProvider(props: BelfryProviderProps) {
-  const { url, tokenUrl, pageSize, backoff: { baseMs, maxMs } = {}, theme = "light", texts } = props;
+  const { url, tokenUrl, workspace, pageSize, backoff: { baseMs, maxMs } = {}, theme = "light", texts } = props;
   const locale = props.locale?.replaceAll("_", "-") || undefined;
   const hasGetToken = props.getToken !== undefined;
   // Callbacks are usually written inline, so a new one must not create a new client.
@@ -36,11 +36,11 @@ export function BelfryProvider(props: BelfryProviderProps) {
   const client = useMemo(
     () =>
       createClient({
-        ...{ url, tokenUrl, locale, pageSize, backoff: { baseMs, maxMs } },
-        getToken: hasGetToken ? () => latest.current.getToken?.() : undefined,
+        ...{ url, tokenUrl, workspace, locale, pageSize, backoff: { baseMs, maxMs } },
+        getToken: hasGetToken ? () => latest.current.getToken?.(workspace) : undefined,
         onError: (error) => (latest.current.onError ?? logError)(error),
       } as ClientOptions),
-    [url, tokenUrl, hasGetToken, locale, pageSize, baseMs, maxMs],
+    [url, tokenUrl, workspace, hasGetToken, locale, pageSize, baseMs, maxMs],
   );
   const value = useMemo(() => {
     const replacements = Object.entries(texts ?? {}).filter(([, text]) => text !== undefined);

@@ -1,5 +1,4 @@
-/** Every text that the components show or announce. Replace any of them through the provider's `texts`. */
-export const defaultTexts = {
+const baseTexts = {
   inboxTitle: "Notifications",
   bellLabel: (unreadCount: number) => (unreadCount > 0 ? `Notifications, ${unreadCount} unread` : "Notifications"),
   unreadAnnouncement: (unreadCount: number) => `${unreadCount} unread`,
@@ -45,4 +44,44 @@ export const defaultTexts = {
   retry: "Try again",
 };
 
-export type Texts = typeof defaultTexts;
+/** Optional in `Texts`, so that a complete translation for version 0.2 still compiles. */
+const optionalTexts = {
+  tabsLabel: "Categories",
+  completed: "Done",
+  snooze: "Snooze",
+  snoozeHour: "For an hour",
+  snoozeTomorrow: "Until tomorrow",
+  snoozeNextWeek: "Until next week",
+  snoozed: "Snoozed",
+  snoozedUntil: (time: string) => `Snoozed until ${time}`,
+  unsnooze: "End snooze",
+  emptySnoozed: "Nothing snoozed",
+  toastsLabel: "New notifications",
+  dismiss: "Dismiss",
+
+  frequency: "Frequency",
+  instant: "Instantly",
+  daily: "Daily",
+  weekly: "Weekly",
+  unsubscribed: (date: string) => `You unsubscribed on ${date}. Turn it on to subscribe again.`,
+  unsubscribedElsewhere: "You unsubscribed, and that can't be undone here. Use the link in an earlier email.",
+  bounced: "Messages to your address could not be delivered. Change it, or contact support.",
+  complained: "A message was reported as spam. Contact support to receive these again.",
+  stopped: "You replied STOP. Reply START to receive these again.",
+  blocked: "Your address is blocked. Contact support to receive these again.",
+
+  quietHoursTitle: "Quiet hours",
+  quietHoursDescription: "Notifications that can wait are sent when your quiet hours end.",
+  quietHoursInherited: "These come from your general settings. You can set other times for this workspace.",
+  quietHoursStart: "From",
+  quietHoursEnd: "Until",
+  quietHoursInvalid: "Choose two different times.",
+  timeZone: "Time zone",
+  profileTimeZone: "As in your profile",
+  save: "Save",
+};
+
+/** Every text that the components show or announce. Replace any of them through the provider's `texts`. */
+export const defaultTexts = { ...baseTexts, ...optionalTexts };
+
+export type Texts = typeof baseTexts & Partial<typeof optionalTexts>;

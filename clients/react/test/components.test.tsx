@@ -3,8 +3,8 @@ import "./dom.js";
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
-import { cleanup, configure, fireEvent, render, screen, waitFor } from "@testing-library/react";
-import { BelfryProvider, Inbox, Preferences, useUnreadCount } from "belfry-react";
+import { act, cleanup, configure, fireEvent, render, screen, waitFor } from "@testing-library/react";
+import { BelfryProvider, Inbox, Preferences, Toasts, useInbox, useUnreadCount } from "belfry-react";
 import { type ReactNode, StrictMode } from "react";
 import { renderToString } from "react-dom/server";
 
@@ -12,10 +12,10 @@ import { MockBelfry } from "./mock-belfry.js";
 
 configure({ asyncUtilTimeout: 120_000 });
 
-function app(mock: MockBelfry, children: ReactNode) {
+function app(mock: MockBelfry, children: ReactNode, workspace?: string) {
   return (
     <StrictMode>
-      <BelfryProvider {...mock.options} onError={() => {}} texts={{ archive: "Put away" }}>
+      <BelfryProvider {...mock.options} workspace={workspace} onError={() => {}} texts={{ archive: "Put away" }}>
         {children}
       </BelfryProvider>
     </StrictMode>
@@ -126,6 +126,147 @@ test("preferences can be loaded again after a failure, and omit topics that the 
   fireEvent.click(retry);
   await screen.findByText("Comments");
   assert.ok(!screen.queryByText("Topics"));
+});
+
+test("a snoozed message has a filter of its own until its snooze is ended", async (t) => {
+  const mock = await start(t);
+  mock.deliver("Hello");
+  render(app(mock, <Inbox variant="inline" />));
+  await press("Snooze: Hello");
+  assert.ok(!screen.queryByText("Snoozed"));
+  fireEvent.click(screen.getByText("Until next week"));
+  screen.getByText("No notifications yet");
+  fireEvent.click(screen.getByText("Snoozed"));
+  await screen.findByText(/^Snoozed until/);
+  const until = new Date(mock.messages[0]?.snoozed_until ?? "");
+  assert.deepEqual([until.getDay(), until.getHours()], [1, 9]);
+  await press("End snooze: Hello");
+  screen.getByText("1 unread");
+  await waitFor(() => assert.equal(mock.messages[0]?.snoozed_until, undefined));
+});
+
+test("a 0.2 server gets no controls that it cannot save", async (t) => {
+  const mock = await start(t);
+  mock.release = "0.2";
+  mock.deliver("Hello");
+  render(app(mock, [<Inbox key="list" variant="inline" />, <Preferences key="settings" />]));
+  await screen.findByLabelText("Put away: Hello");
+  assert.equal((await screen.findByLabelText<HTMLInputElement>("Comments: Email")).checked, true);
+  assert.equal(screen.queryAllByLabelText(/Snooze|Quiet hours|Frequency/).length, 0);
+});
+
+test("an avatar falls back to initials, and a completed action cannot be repeated", async (t) => {
+  const mock = await start(t);
+  const actor = { id: "bob", name: "émile de (Groot)", avatar_url: "/bob.png" };
+  mock.deliver("Review", { actions: [{ id: "approve", title: "Approve" }] }, { actor });
+  const completions: Promise<boolean>[] = [];
+  function Reviews() {
+    const { completeAction } = useInbox();
+    return (
+      <Inbox variant="inline" onActionClick={(action, { id }) => completions.push(completeAction(id, action.id))} />
+    );
+  }
+  render(app(mock, <Reviews />));
+  fireEvent.error(await screen.findByAltText(""));
+  screen.getByText("ÉG");
+  fireEvent.click(screen.getByText("Approve"));
+  await press("Approve: Done");
+  await waitFor(() => assert.deepEqual(mock.messages[0]?.completed_actions, ["approve"]));
+  assert.equal(completions.length, 1);
+});
+
+test("a toast waits while it has the pointer or the focus", async (t) => {
+  const mock = await start(t);
+  mock.deliver("Old");
+  const view = render(app(mock, <Toasts categories={["comments"]} durationMs={Infinity} />));
+  await waitFor(() => assert.equal(mock.streams.size, 1));
+  mock.deliver("Other", {}, { class: "news" });
+  for (const title of ["Hovered", "Focused", "Ignored", "Queued"]) mock.deliver(title);
+  await screen.findByText("Ignored");
+  const titles = () => [...document.querySelectorAll(".belfry-message-title")].map((title) => title.textContent);
+  const titlesAfter = (ms: number) => (act(() => t.mock.timers.tick(ms)), titles());
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  view.rerender(app(mock, <Toasts />));
+  fireEvent.pointerEnter(screen.getByText("Hovered"));
+  fireEvent.focus(screen.getByLabelText("Dismiss: Focused"));
+  assert.deepEqual(titlesAfter(5_999), ["Hovered", "Focused", "Ignored"]);
+  assert.deepEqual(titlesAfter(1), ["Hovered", "Focused", "Queued"]);
+  fireEvent.pointerLeave(screen.getByText("Hovered"));
+  assert.deepEqual(titlesAfter(6_000), ["Focused"]);
+  fireEvent.blur(screen.getByLabelText("Dismiss: Focused"));
+  assert.deepEqual(titlesAfter(6_000), []);
+  t.mock.timers.reset();
+});
+
+test("switching the workspace removes the previous one's data in the same render", async (t) => {
+  const mock = await start(t);
+  mock.topics = [{ topic: "doc-7", title: "Budget", subscribed: true, muted: false }];
+  mock.deliver("At Globex", {}, { brand: "globex" });
+  const children = (
+    <>
+      <Inbox variant="inline" />
+      <Toasts durationMs={Infinity} />
+      <Preferences />
+    </>
+  );
+  const view = render(app(mock, children, "acme"));
+  await waitFor(() => assert.equal(mock.streams.size, 1));
+  mock.deliver("At Acme", {}, { brand: "acme" });
+  await screen.findByLabelText("Dismiss: At Acme");
+  for (const text of ["Budget", "Comments"]) await screen.findByText(text);
+  view.rerender(app(mock, children, "globex"));
+  assert.doesNotMatch(view.container.textContent, /At Acme|Budget|Comments|1 unread/);
+  await screen.findByText("At Globex");
+  await waitFor(() => assert.deepEqual([...mock.streams.values()], [{ recipient: "ann", brand: "globex" }]));
+  assert.ok(!screen.queryByLabelText(/Dismiss|At Acme/));
+});
+
+test("a suppressed switch is off and says why, and undoes only an unsubscribe that can be lifted", async (t) => {
+  const mock = await start(t);
+  render(app(mock, <Preferences />));
+  const email = await screen.findByLabelText<HTMLInputElement>("Comments: Email");
+  const reason = () => document.getElementById(email.getAttribute("aria-describedby") ?? "")?.textContent ?? "";
+  const unsubscribe = { channel: "email", kind: "unsubscribe", since: "2026-03-04T12:00:00Z", can_lift: true } as const;
+  for (const [kind, can_lift, text] of [
+    ["hard_bounce", false, /could not be delivered/],
+    ["complaint", false, /spam/],
+    ["stop", false, /Reply START/],
+    ["manual", false, /blocked/],
+    ["unsubscribe", false, /can't be undone here/],
+    ["unsubscribe", true, /You unsubscribed on .*2026/],
+  ] as const) {
+    mock.suppressions = [unsubscribe, { ...unsubscribe, kind, can_lift }];
+    fireEvent.focus(window);
+    await waitFor(() => assert.match(reason(), text));
+    assert.equal(email.checked, false);
+    fireEvent.click(email);
+    assert.equal(email.checked, can_lift, kind);
+  }
+  await waitFor(() => assert.deepEqual(mock.suppressions, []));
+  assert.deepEqual(
+    mock.requests.filter((request) => !request.startsWith("GET")),
+    ["POST /v1/preferences/ann/resubscribe"],
+  );
+});
+
+test("a frequency is saved, and a workspace replaces the general quiet hours", async (t) => {
+  const mock = await start(t);
+  mock.frequencies = ["instant", "weekly"];
+  mock.generalQuietHours = { start: "22:00", end: "07:00" };
+  render(app(mock, <Preferences />, "acme"));
+  await screen.findByText(/from your general settings/);
+  const enter = (label: string, value: string) => fireEvent.change(screen.getByLabelText(label), { target: { value } });
+  enter("Comments: Frequency", "weekly");
+  enter("From", "07:00");
+  screen.getByText("Choose two different times.");
+  fireEvent.click(screen.getByText("Save"));
+  enter("From", "20:30");
+  enter("Time zone", "Asia/Tokyo");
+  fireEvent.click(screen.getByText("Save"));
+  await waitFor(() => assert.deepEqual(mock.quietHours, { start: "20:30", end: "07:00", time_zone: "Asia/Tokyo" }));
+  assert.deepEqual([mock.frequency, mock.count("PATCH /v1/preferences/ann")], ["weekly", 2]);
+  fireEvent.click(screen.getByLabelText("Quiet hours", { selector: "input" }));
+  await screen.findByDisplayValue("22:00");
 });
 
 test("server-rendered markup hydrates without a mismatch, and then loads", async (t) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
-import { type ClientOptions, createClient, type InboxStore, safeLink } from "belfry-react/core";
+import { type ClientOptions, countUnread, createClient, type InboxStore, listKey, safeLink } from "belfry-react/core";
 
 import { MockBelfry } from "./mock-belfry.js";
 
@@ -76,6 +76,77 @@ test("an inbox of more than 200 messages is listed and marked to its end", async
   assert.equal(new Set(shown(inbox)).size, 203);
   assert.equal(await inbox.markAllRead(), true);
   assert(mock.messages.every(({ state }) => state === "read"));
+});
+
+for (const release of ["current", "rollback", "0.2"] as const) {
+  test(`categories are listed, counted and marked beyond the loaded page (${release})`, async (t) => {
+    const mock = await MockBelfry.start(t);
+    mock.release = release;
+    for (const id of ["a", "b", "c"]) mock.deliver(id, {}, { class: id === "c" ? "comments" : "mentions" });
+    const onError = t.mock.fn();
+    const { inbox } = createClient({ ...mock.options, pageSize: 1, onError });
+    const categories = ["mentions", "reviews"];
+    const key = listKey("all", categories);
+    const counts = () => [countUnread(inbox.getSnapshot(), categories), countUnread(inbox.getSnapshot())];
+    inbox.watch(key);
+    t.after(inbox.onMessage(() => {}));
+    const { lists, isLegacy } = await until(t, inbox, ({ connection }) => connection === "live");
+    assert.deepEqual([lists[key]?.messages.map(({ id }) => id), lists[key]?.hasMore, counts()], [["b"], true, [2, 3]]);
+    const marked = inbox.markCategoriesRead(categories);
+    assert.deepEqual([counts(), await marked, counts()], [[0, 1], true, [0, 1]]);
+    assert.deepEqual(
+      mock.messages.map(({ state }) => state),
+      ["unread", "read", "read"],
+    );
+    mock.deliver("d", {}, { class: "reviews" });
+    await until(t, inbox, ({ unreadCount }) => unreadCount === 2);
+    assert.deepEqual([counts(), isLegacy, onError.mock.callCount()], [[1, 2], release !== "current", 0]);
+  });
+}
+
+test("marking all as read spares a message that arrives after the click", async (t) => {
+  const { mock, inbox } = await connect(t, ["a"]);
+  const marked = inbox.markAllRead();
+  mock.deliver("b");
+  await marked;
+  await inbox.refresh();
+  assert.deepEqual(shown(inbox), ["b unread", "a read"]);
+});
+
+test("only new messages are announced, once, and not those found on reconnecting", async (t) => {
+  const { mock, inbox } = await connect(t, ["a", "b", "c"], 2);
+  mock.deliver("archived", {}, { state: "archived" });
+  mock.deliver("snoozed", {}, { snoozed_until: "2100-01-01T00:00:00Z" });
+  const announced: string[] = [];
+  t.after(inbox.onMessage(({ id }) => announced.push(id)));
+  await inbox.refresh();
+  await Promise.all([inbox.loadMore(), inbox.markUnread("archived"), inbox.unsnooze("snoozed")]);
+  await inbox.loadMore();
+  for (const id of ["d", "e"]) mock.deliver(id);
+  await until(t, inbox, ({ unreadCount }) => unreadCount === 7);
+  mock.endStreams();
+  mock.deliver("missed");
+  await mock.until(() => mock.count("GET /v1/inbox/ann/stream") === 2);
+  mock.deliver("f");
+  await until(t, inbox, ({ unreadCount }) => unreadCount === 9);
+  assert.deepEqual(announced, ["d", "e", "f"]);
+});
+
+test("an id with reserved characters is one path segment", async (t) => {
+  const mock = await MockBelfry.start(t);
+  mock.recipient = "auth0|64f/x+y=";
+  const { inbox, preferences, topics } = createClient(mock.options);
+  for (const store of [inbox, preferences, topics]) assert.equal(await store.refresh(), true);
+  assert.equal(mock.count("GET /v1/inbox/auth0%7C64f%2Fx%2By%3D"), 1);
+});
+
+test("a token that is not for the workspace is refused", async () => {
+  for (const brand of [undefined, "globex"]) {
+    const getToken = async () => ({ recipient: "ann", token: "rcp_1", brand });
+    const { inbox } = createClient({ url: "", getToken, workspace: "acme", onError: () => {} });
+    await inbox.refresh();
+    assert.match(inbox.getSnapshot().error?.message ?? "", /`brand` is the workspace "acme"/);
+  }
 });
 
 test("a failed change is rolled back without undoing a later one", async (t) => {

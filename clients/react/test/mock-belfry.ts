@@ -6,7 +6,14 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 
-import type { Message, MessageState, Topic } from "belfry-react/core";
+import type { Message, QuietHours, Suppression, Topic } from "belfry-react/core";
+
+import * as inbox from "./mock-inbox.js";
+
+interface Scope {
+  recipient: string;
+  brand?: string;
+}
 
 function effective(category: string, title: string, required: boolean, channels: Record<string, boolean>) {
   return { category, title, required, channels, channels_in_use: Object.keys(channels) };
@@ -23,12 +30,20 @@ export class MockBelfry {
     effective("comments", "Comments", false, { email: true, apns: false, fcm: true, inbox: true }),
     effective("unused", "Unused", false, {}),
   ];
+  /** `rollback` is a current server whose inboxes are still in the format of 0.2. */
+  release: "current" | "rollback" | "0.2" = "current";
+  /** These three belong to `comments`. */
+  suppressions: Suppression[] = [];
+  frequencies: string[] = [];
+  frequency = "instant";
+  quietHours?: QuietHours | null;
+  generalQuietHours?: QuietHours;
   /** Each request's method and path. */
   readonly requests: string[] = [];
   /** Runs before a response is sent. It can delay the response, or return a status to fail with instead. */
   intercept: (request: string) => number | undefined | Promise<number | undefined> = () => undefined;
-  readonly streams = new Set<ServerResponse>();
-  readonly #tokens = new Map<string, string>();
+  readonly streams = new Map<ServerResponse, Scope>();
+  readonly #tokens = new Map<string, Scope>();
   readonly #events = new EventEmitter();
   #version = 1;
 
@@ -58,16 +73,17 @@ export class MockBelfry {
     while (!condition()) await once(this.#events, "activity");
   }
 
-  deliver(title: string, content: Message["content"] = {}): void {
-    const created_at = new Date().toISOString();
+  deliver(title: string, content: Message["content"] = {}, fields: Partial<Message> = {}): void {
+    const created_at = new Date(Date.UTC(2026, 0, 1) + this.#version).toISOString();
+    const category = this.release === "0.2" ? undefined : (fields.class ?? "comments");
     const message = { id: title, notification: "ntf_1", class: "comments", created_at, content: { title, ...content } };
-    this.messages.unshift({ ...message, state: "unread" });
+    this.messages.unshift({ ...message, category, state: "unread", ...fields });
     this.notify();
   }
 
   notify(): void {
     this.#version += 1;
-    this.streams.forEach((stream) => this.#sendVersion(stream));
+    this.streams.forEach((scope, stream) => this.#sendVersion(stream, scope));
   }
 
   expireTokens(): void {
@@ -75,76 +91,88 @@ export class MockBelfry {
   }
 
   endStreams(): void {
-    this.streams.forEach((stream) => stream.end());
+    for (const stream of this.streams.keys()) stream.end();
     this.streams.clear();
   }
 
-  #unread(recipient = this.recipient): number {
-    return recipient === "ann" ? this.messages.filter(({ state }) => state === "unread").length : 0;
+  #messagesOf({ recipient, brand }: Scope): Message[] {
+    return this.messages.filter((message) => recipient === "ann" && (!brand || message.brand === brand));
   }
 
-  #sendVersion(stream: ServerResponse): void {
+  /** The status with which an older server refuses a request that it does not support. */
+  #refusal(url: string): number | undefined {
+    if (!/counts|mark-all|snooze|complete|category=/.test(url)) return undefined;
+    return { current: undefined, rollback: 409, "0.2": 404 }[this.release];
+  }
+
+  #preferences() {
+    if (this.release === "0.2") return { effective: this.classes };
+    const { suppressions, frequency, frequencies, quietHours } = this;
+    const blocked = Object.fromEntries(suppressions.map(({ channel }) => [channel, false]));
+    const effective = this.classes.map((item) =>
+      item.category === "comments"
+        ? { ...item, receives: { ...item.channels, ...blocked }, suppressions, frequency, frequencies }
+        : { ...item, receives: item.channels },
+    );
+    return { effective, quiet_hours: quietHours, effective_quiet_hours: quietHours ?? this.generalQuietHours };
+  }
+
+  #sendVersion(stream: ServerResponse, scope: Scope): void {
     stream.write(`:\n\nevent: unread\nid: ${this.#version}\nda`);
-    stream.write(`ta: {"unread":${this.#unread()}}\n\n`);
+    stream.write(`ta: {"unread":${inbox.countIn(this.#messagesOf(scope), "unread")}}\n\n`);
   }
 
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { pathname, searchParams } = new URL(request.url ?? "", this.url);
     const name = `${request.method} ${pathname}`;
     const body = await text(request);
-    const recipient = pathname.split("/")[3];
-    const isAuthorized = name === "GET /token" || this.#tokens.get(request.headers.authorization ?? "") === recipient;
+    const scope = this.#tokens.get(request.headers.authorization ?? "") ?? { recipient: "" };
+    const isAuthorized = name === "GET /token" || encodeURIComponent(scope.recipient) === pathname.split("/")[3];
     // A read is answered from the state before any delay, as if the response were slow to arrive.
-    const respond = () => JSON.stringify(this.#route(name, recipient ?? "", searchParams, body));
+    const respond = () => JSON.stringify(this.#route(name, scope, searchParams, body));
     const early = isAuthorized && request.method === "GET" ? respond() : undefined;
-    const interception = isAuthorized ? this.intercept(name) : 401;
+    const interception = isAuthorized ? (this.#refusal(request.url ?? "") ?? this.intercept(name)) : 401;
     this.requests.push(name);
     this.#events.emit("activity");
     const failure = await interception;
     if (failure) return void response.writeHead(failure).end(JSON.stringify({ code: "refused", detail: "Refused." }));
     if (!pathname.endsWith("/stream")) return void response.end(early ?? respond());
-    this.streams.add(response.writeHead(200, { "content-type": "text/event-stream" }));
+    this.streams.set(response.writeHead(200, { "content-type": "text/event-stream" }), scope);
     response.on("close", () => this.streams.delete(response) && this.#events.emit("activity"));
-    this.#sendVersion(response);
+    this.#sendVersion(response, scope);
   }
 
-  #route(name: string, recipient: string, query: URLSearchParams, body: string): unknown {
-    const route = name.replace(`/${recipient || "{id}"}`, "");
+  #route(name: string, scope: Scope, query: URLSearchParams, body: string): unknown {
+    const route = name.replace(`/${encodeURIComponent(scope.recipient || "{id}")}`, "");
+    const messages = this.#messagesOf(scope);
     const topic = this.topics.find((item) => route.split("/")[4] === item.topic);
     if (route === "GET /token") {
       const token = `rcp_${this.requests.length}`;
-      this.#tokens.set(`Bearer ${token}`, this.recipient);
-      return { recipient: this.recipient, token };
+      const issued = { recipient: this.recipient, brand: query.get("workspace") ?? undefined };
+      this.#tokens.set(`Bearer ${token}`, issued);
+      return { ...issued, token };
     }
-    if (route === "GET /v1/inbox") {
-      const [filter, limit] = [query.get("state"), Number(query.get("limit"))];
-      const own = recipient === "ann" ? this.messages : [];
-      const matching = own.filter(({ state }) => (filter ? state === filter : state !== "archived"));
-      const start = Number(query.get("cursor"));
-      const end = start + Math.min(200, limit);
-      const next_cursor = end < matching.length ? String(end) : undefined;
-      const page = { data: matching.slice(start, end), has_more: end < matching.length, next_cursor };
-      return { ...page, unread: this.#unread(recipient), last_event_id: String(this.#version) };
-    }
-    if (route === "PUT /v1/inbox/state") {
-      const { ids, state } = JSON.parse(body) as { ids: string[]; state: MessageState };
-      for (const message of this.messages) if (ids.includes(message.id)) message.state = state;
+    if (route === "GET /v1/inbox") return { ...inbox.list(messages, query), last_event_id: String(this.#version) };
+    if (route === "GET /v1/inbox/counts") return inbox.counts(messages);
+    if (body && route.includes("/v1/inbox/")) {
+      inbox.change(messages, route, JSON.parse(body));
       this.notify();
-      return { unread: this.#unread(recipient) };
+      return { unread: inbox.countIn(messages, "unread") };
     }
-    if (route === "POST /v1/inbox/mark-all") {
-      for (const message of this.messages) message.state = "read";
-      this.notify();
-      return { unread: 0 };
+    if (route === "POST /v1/preferences/resubscribe") {
+      const { category, channel } = JSON.parse(body);
+      if (category === "comments") this.suppressions = this.suppressions.filter((item) => item.channel !== channel);
     }
     if (route === "PATCH /v1/preferences") {
-      const { categories } = JSON.parse(body) as { categories: Record<string, Record<string, boolean>> };
+      const { categories = {}, frequency, quiet_hours = this.quietHours } = JSON.parse(body);
+      this.frequency = frequency?.comments ?? this.frequency;
+      this.quietHours = quiet_hours;
       for (const { category, channels } of this.classes) {
         const { push, ...others } = categories[category] ?? {};
         Object.assign(channels, others, push === undefined ? {} : { apns: push, fcm: push });
       }
     }
-    if (route.endsWith("/v1/preferences")) return { effective: this.classes };
+    if (route.includes("/v1/preferences")) return this.#preferences();
     if (route === "GET /v1/recipients/topics") {
       const start = Number(query.get("cursor"));
       // Pages are short, as they can be on Redis.

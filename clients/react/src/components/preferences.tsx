@@ -2,29 +2,33 @@
 
 import type { CSSProperties } from "react";
 
-import { type Channel, CHANNELS, type ClassPreference } from "../core/preferences.js";
+import { CHANNELS } from "../core/preferences.js";
 import { usePreferences } from "../hooks.js";
 import { useBelfry } from "../provider.js";
-import { Icon } from "./icon.js";
+import { ClassRow } from "./class-row.js";
+import { QuietHoursSetting } from "./quiet-hours.js";
 import { Placeholder, SaveError } from "./states.js";
 import { TopicList } from "./topic-list.js";
 
 export interface PreferencesProps {
-  /** The names of the classes to show, in this order. Defaults to all. */
+  /** The names of the classes and categories to show, in this order. Defaults to all. */
   classes?: readonly string[];
   /** Whether to list the recipient's topics. Defaults to true; they are left out if the token lacks `topics`. */
   showTopics?: boolean;
-  /** Returns the text to show for a topic's name. */
+  /** Returns the text to show for a topic's name. Defaults to the topic's title, or else its name. */
   topicTitle?: (topic: string) => string;
+  /** Whether the recipient can set their own quiet hours. Defaults to true. */
+  showQuietHours?: boolean;
   className?: string;
   style?: CSSProperties;
 }
 
-/** A switch for each class and channel, and the recipient's topics. Each change is saved at once. */
+/** A switch for each category and channel, and the recipient's frequencies, quiet hours and topics. */
 export function Preferences({
   classes: names,
   showTopics = true,
   topicTitle,
+  showQuietHours = true,
   className = "",
   style,
 }: PreferencesProps) {
@@ -44,6 +48,9 @@ export function Preferences({
         {status === "ready" && classes.length === 0 && <p className="belfry-empty">{texts.emptyPreferences}</p>}
         {classes.length > 0 && (
           <div className="belfry-columns" aria-hidden="true">
+            {classes.some(({ frequencies }) => frequencies) && (
+              <span className="belfry-frequency">{texts.frequency}</span>
+            )}
             {columns.map((channel) => (
               <span key={channel}>{texts[channel]}</span>
             ))}
@@ -52,43 +59,9 @@ export function Preferences({
         {classes.map((item) => (
           <ClassRow key={item.name} item={item} columns={columns} />
         ))}
+        {showQuietHours && <QuietHoursSetting />}
       </section>
       {showTopics && <TopicList topicTitle={topicTitle} />}
-    </div>
-  );
-}
-
-function ClassRow({ item, columns }: { item: ClassPreference; columns: Channel[] }) {
-  const { client, texts } = useBelfry();
-  return (
-    <div className="belfry-row belfry-class" role="group" aria-label={item.title}>
-      <div className="belfry-row-title">
-        <span dir="auto">{item.title}</span>
-        {item.required && (
-          <span className="belfry-tag">
-            <Icon name="lock" />
-            {texts.required}
-          </span>
-        )}
-      </div>
-      {columns.map((channel) =>
-        channel in item.channels ? (
-          <label key={channel} className="belfry-cell">
-            <span>{texts[channel]}</span>
-            <input
-              className="belfry-switch"
-              type="checkbox"
-              role="switch"
-              aria-label={`${item.title}: ${texts[channel]}`}
-              checked={item.channels[channel]}
-              disabled={item.required}
-              onChange={(event) => void client.preferences.setChannel(item.name, channel, event.target.checked)}
-            />
-          </label>
-        ) : (
-          <span key={channel} className="belfry-cell belfry-unused" />
-        ),
-      )}
     </div>
   );
 }

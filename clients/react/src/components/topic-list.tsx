@@ -23,7 +23,7 @@ export function TopicList({ topicTitle }: { topicTitle?: (topic: string) => stri
           <Placeholder status={status} refresh={refresh} />
           <ul className="belfry-list">
             {topics.map((item) => (
-              <TopicRow key={item.topic} item={item} title={topicTitle?.(item.topic) ?? item.topic} />
+              <TopicRow key={item.topic} item={item} title={topicTitle?.(item.topic) ?? item.title ?? item.topic} />
             ))}
           </ul>
           {hasMore && <LoadMore loadMore={loadMore} />}

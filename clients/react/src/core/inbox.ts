@@ -1,57 +1,21 @@
+import { Arrivals } from "./arrivals.js";
+import { fetchCounts, fetchLegacyList, fetchList, type ListQuery, MAX_PAGE_SIZE } from "./inbox-api.js";
+import {
+  type Categories,
+  type InboxData,
+  type ListKey,
+  type Message,
+  type MessageEdit,
+  type MessageState,
+  parseListKey,
+  withAllRead,
+  withEdit,
+} from "./inbox-data.js";
 import type { Session } from "./session.js";
 import { type ErrorListener, Store } from "./store.js";
 import { type Backoff, inboxVersions, reconnectDelay, waitToReconnect } from "./stream.js";
 
-/** The number of messages that one request can list or mark. */
-const MAX_PAGE_SIZE = 200;
-
-export type MessageState = "unread" | "read" | "archived";
-/** `all` is every message that is not archived. */
-export type InboxFilter = "all" | "unread" | "archived";
-
-export interface MessageAction {
-  id: string;
-  title: string;
-  link?: string;
-}
-
-export interface Message {
-  id: string;
-  notification: string;
-  class: string;
-  state: MessageState;
-  created_at: string;
-  /** The push payload. All of it is plain text; pass links through `safeLink`. */
-  content: {
-    title?: string;
-    body?: string;
-    link?: string;
-    image?: string;
-    actions?: MessageAction[];
-    data?: Record<string, unknown>;
-  };
-}
-
-export interface MessageList {
-  /** Newest first. */
-  messages: readonly Message[];
-  hasMore: boolean;
-}
-
-export interface InboxData {
-  /** The lists that have been loaded: `all`, and those that are being watched. */
-  lists: Partial<Record<InboxFilter, MessageList>>;
-  unreadCount: number;
-  connection: "connecting" | "live" | "reconnecting";
-}
-
-interface InboxPage {
-  data: Message[];
-  has_more: boolean;
-  next_cursor?: string;
-  unread: number;
-  last_event_id: string;
-}
+type View = ListQuery & { watchers: number };
 
 /**
  * A recipient's messages. Each change, including a removal, reloads the visible lists instead of patching them, which
@@ -61,33 +25,54 @@ export class InboxStore extends Store<InboxData> {
   readonly #pageSize: number;
   readonly #backoff: Backoff;
   /** The lists to load, with how many messages each shows and how many watchers it has. */
-  readonly #views = new Map<InboxFilter, { limit: number; watchers: number }>();
+  readonly #views = new Map<ListKey, View>();
+  readonly #mainView: View;
+  readonly #arrivals = new Arrivals();
+  readonly #messageListeners = new Set<(message: Message) => void>();
+  /** Whether a load has succeeded since connecting, so that the next one finds only what has just arrived. */
+  #isCaughtUp = false;
   #loadedEventId?: string;
 
   constructor(session: Session, onError: ErrorListener, pageSize: number, backoff: Backoff) {
-    super(session, onError, { lists: {}, unreadCount: 0, connection: "connecting" });
+    super(session, onError, { lists: {}, unreadCount: 0, counts: [], isLegacy: false, connection: "connecting" });
     if (!Number.isInteger(pageSize) || pageSize < 1 || pageSize > MAX_PAGE_SIZE) {
       throw new RangeError(`Belfry: \`pageSize\` must be an integer from 1 to ${MAX_PAGE_SIZE}.`);
     }
     this.#pageSize = pageSize;
     this.#backoff = backoff;
-    this.#views.set("all", { limit: pageSize, watchers: 1 });
+    this.#mainView = { filter: "all", limit: pageSize, watchers: 1 };
+    this.#views.set("all", this.#mainView);
   }
 
-  /** Keeps a filtered list loaded, until the returned function is called. */
-  readonly watch = (filter: InboxFilter): (() => void) => {
-    const view = this.#views.get(filter) ?? { limit: this.#pageSize, watchers: 0 };
-    this.#views.set(filter, view);
+  /** Keeps a list loaded, until the returned function is called. `key` is a filter, or comes from `listKey`. */
+  readonly watch = (key: ListKey): (() => void) => {
+    const view = this.#views.get(key) ?? { ...parseListKey(key), limit: this.#pageSize, watchers: 0 };
+    this.#views.set(key, view);
     if (view.watchers++ === 0) void this.refresh();
     return () => {
-      if (--view.watchers === 0) this.#views.delete(filter);
+      if (--view.watchers === 0) this.#views.delete(key);
+    };
+  };
+
+  /** Calls `listener` once for each message that arrives while connected, until the returned function is called. */
+  readonly onMessage = (listener: (message: Message) => void): (() => void) => {
+    if (this.#messageListeners.size === 0) {
+      this.#isCaughtUp = false;
+      void this.refresh();
+    }
+    const subscription = (message: Message) => queueMicrotask(() => listener(message));
+    this.#messageListeners.add(subscription);
+    const disconnect = this.subscribe(() => {});
+    return () => {
+      this.#messageListeners.delete(subscription);
+      disconnect();
     };
   };
 
   /** Extends a list by one page. */
-  readonly loadMore = (filter: InboxFilter = "all"): Promise<boolean> => {
-    const view = this.#views.get(filter);
-    const shown = this.getSnapshot().lists[filter]?.messages.length ?? 0;
+  readonly loadMore = (key: ListKey = "all"): Promise<boolean> => {
+    const view = this.#views.get(key);
+    const shown = this.getSnapshot().lists[key]?.messages.length ?? 0;
     if (view) view.limit = shown + this.#pageSize;
     return this.refresh();
   };
@@ -96,61 +81,96 @@ export class InboxStore extends Store<InboxData> {
   readonly markUnread = (...ids: string[]): Promise<boolean> => this.#mark(ids, "unread");
   readonly archive = (...ids: string[]): Promise<boolean> => this.#mark(ids, "archived");
 
-  /** Marks every unread message as read, including those that are not loaded. */
-  readonly markAllRead = (): Promise<boolean> =>
-    this.write(
-      (inbox) => ({ ...withState(inbox, ({ state }) => state === "unread", "read"), unreadCount: 0 }),
+  /** Marks every unread message as read, including older ones that are not loaded. */
+  readonly markAllRead = (): Promise<boolean> => this.markCategoriesRead([]);
+
+  /** Like `markAllRead`, for some categories. */
+  readonly markCategoriesRead = async (categories: Categories): Promise<boolean> => {
+    if (this.getSnapshot().status !== "ready" && !(await this.refresh())) return false;
+    const { lists, isLegacy } = this.getSnapshot();
+    const body = { state: "read", up_to: lists.all?.messages[0]?.id, category: categories.join(",") || undefined };
+    return this.write(
+      (inbox) => withAllRead(inbox, categories),
       async () => {
-        const unread = await this.#fetchList("unread", MAX_PAGE_SIZE);
-        const ids = unread.data.map(({ id }) => id);
-        // Only an inbox that is larger than a page needs `mark-all`, which version 0.2 lacks.
-        if (!unread.has_more) return this.#sendState(ids, "read");
-        return this.#send("POST", "mark-all", { state: "read", up_to: ids[0] });
+        if (!isLegacy) return this.#send("mark-all", body);
+        const { data } = await fetchLegacyList(this.session, { filter: "unread", categories, limit: MAX_PAGE_SIZE });
+        return this.#send("state", { ids: data.map(({ id }) => id), state: "read" });
       },
     );
+  };
+
+  /** Hides a message until a time, when it returns at the top, unread. */
+  readonly snooze = (id: string, until: Date): Promise<boolean> =>
+    this.#edit([id], () => ({ snoozed_until: until.toJSON() }), "snooze", { ids: [id], until });
+
+  readonly unsnooze = (id: string): Promise<boolean> => {
+    const edit: MessageEdit = ({ snoozed_until }) =>
+      snoozed_until ? { snoozed_until: undefined, state: "unread" } : {};
+    return this.#edit([id], edit, "snooze", { ids: [id], until: new Date(0) });
+  };
+
+  /** Records that one of a message's actions is done, and marks the message as read. */
+  readonly completeAction = (id: string, action: string): Promise<boolean> => {
+    const edit: MessageEdit = ({ state, completed_actions = [] }) => ({
+      state: state === "unread" ? "read" : state,
+      completed_actions: [...new Set([...completed_actions, action])],
+    });
+    return this.#edit([id], edit, "complete", { id, action });
+  };
 
   #mark(ids: string[], state: MessageState): Promise<boolean> {
+    const fields = state === "archived" ? { state, snoozed_until: undefined } : { state };
+    return this.#edit(ids, () => fields, "state", { ids, state });
+  }
+
+  #edit(ids: string[], edit: MessageEdit, route: string, body: object): Promise<boolean> {
     return this.write(
-      (inbox) => withState(inbox, ({ id }) => ids.includes(id), state),
-      () => this.#sendState(ids, state),
+      (inbox) => withEdit(inbox, ({ id }) => ids.includes(id), edit),
+      () => this.#send(route, body),
     );
   }
 
-  #sendState(ids: string[], state: MessageState) {
-    return this.#send("PUT", "state", { ids, state });
-  }
-
-  async #send(method: string, action: string, body: object) {
-    const { unread } = await this.session.json<{ unread: number }>(`inbox/{id}/${action}`, { method, body });
+  async #send(route: string, body: object) {
+    const method = route === "state" ? "PUT" : "POST";
+    const { unread } = await this.session.json<{ unread: number }>(`inbox/{id}/${route}`, { method, body });
     return (inbox: InboxData) => ({ ...inbox, unreadCount: unread });
   }
 
-  async #fetchList(filter: InboxFilter, limit: number, cursor?: string): Promise<InboxPage> {
-    const query = `${filter === "all" ? "" : `&state=${filter}`}${cursor ? `&cursor=${cursor}` : ""}`;
-    const page = await this.session.json<InboxPage>(`inbox/{id}?limit=${Math.min(limit, MAX_PAGE_SIZE)}${query}`);
-    if (limit <= MAX_PAGE_SIZE || !page.next_cursor) return page;
-    const rest = await this.#fetchList(filter, limit - MAX_PAGE_SIZE, page.next_cursor);
-    return { ...page, data: [...page.data, ...rest.data], has_more: rest.has_more };
-  }
-
   protected async load() {
+    const previous = this.getSnapshot();
+    // This list comes first, so that nothing is older than its event id.
+    const newest = await fetchList(this.session, this.#mainView);
+    const { counts, isLegacy } = await fetchCounts(this.session, newest, previous.isLegacy || !previous.lists.all);
+    const fetchPage = (query: ListQuery) => (isLegacy ? fetchLegacyList : fetchList)(this.session, query);
     const lists: InboxData["lists"] = {};
-    let oldest: InboxPage | undefined;
-    // One after the other, so that no list is older than the first one's event id.
-    for (const [filter, { limit }] of [...this.#views]) {
-      const page = await this.#fetchList(filter, limit);
-      lists[filter] = { messages: page.data, hasMore: page.has_more };
-      oldest ??= page;
+    for (const [key, view] of [...this.#views]) {
+      const page = view === this.#mainView ? newest : await fetchPage(view);
+      lists[key] = { messages: page.data, hasMore: page.has_more };
+    }
+    if (this.#messageListeners.size > 0 && !this.#isCaughtUp) {
+      // These can return to the list, and may be newer than all that it has now.
+      const hidden = (["archived", "snoozed"] as const).map((filter) => fetchPage({ filter, limit: this.#pageSize }));
+      for (const { data } of await Promise.all(hidden)) this.#arrivals.skip(data);
     }
     return (inbox: InboxData) => {
-      this.#loadedEventId = oldest?.last_event_id;
-      return { ...inbox, lists, unreadCount: oldest?.unread ?? 0 };
+      this.#loadedEventId = newest.last_event_id;
+      this.#announce(newest.data);
+      return { ...inbox, lists, counts, isLegacy, unreadCount: newest.unread };
     };
+  }
+
+  #announce(messages: readonly Message[]): void {
+    if (this.#messageListeners.size === 0) return;
+    if (!this.#isCaughtUp) this.#arrivals.skip(messages);
+    this.#isCaughtUp = true;
+    for (const message of this.#arrivals.take(messages))
+      this.#messageListeners.forEach((listener) => listener(message));
   }
 
   protected override async run(signal: AbortSignal): Promise<void> {
     for (let failures = 0; !signal.aborted;) {
       let error;
+      this.#isCaughtUp = false;
       try {
         // Loading first keeps the inbox current even if no stream can be opened.
         if (await this.refresh()) await this.#follow(signal, () => (failures = 0));
@@ -159,6 +179,7 @@ export class InboxStore extends Store<InboxData> {
         if (!signal.aborted) error = this.report(cause);
       }
       if (signal.aborted) return;
+      this.#isCaughtUp = false;
       // A stream also ends without an error, whenever its token expires.
       if (error) this.update({ connection: "reconnecting" });
       await waitToReconnect(reconnectDelay(this.#backoff, failures++, error?.retryAfterMs), signal);
@@ -175,21 +196,4 @@ export class InboxStore extends Store<InboxData> {
       if (this.getSnapshot().connection !== "live") this.update({ connection: "live" });
     }
   }
-}
-
-/** Returns the inbox after the selected messages have been set to `state`. */
-function withState(inbox: InboxData, isSelected: (message: Message) => boolean, state: MessageState): InboxData {
-  const lists: InboxData["lists"] = {};
-  const unreadChanges = new Map<string, number>();
-  const apply = (message: Message) => {
-    if (!isSelected(message)) return message;
-    unreadChanges.set(message.id, Number(state === "unread") - Number(message.state === "unread"));
-    return { ...message, state };
-  };
-  for (const [filter, list] of Object.entries(inbox.lists) as [InboxFilter, MessageList][]) {
-    const belongs = (message: Message) => (filter === "all" ? message.state !== "archived" : message.state === filter);
-    lists[filter] = { ...list, messages: list.messages.map(apply).filter(belongs) };
-  }
-  const unreadCount = [...unreadChanges.values()].reduce((sum, change) => sum + change, inbox.unreadCount);
-  return { ...inbox, lists, unreadCount: Math.max(0, unreadCount) };
 }

@@ -6,20 +6,47 @@ export const CHANNELS = ["inbox", "email", "push", "sms", "chat", "webhook"] as 
 const PUSH_SERVICES = ["apns", "fcm", "web_push", "expo"];
 
 export type Channel = (typeof CHANNELS)[number];
+export type Frequency = "instant" | "daily" | "weekly";
 
-/** A class of notifications, and whether the recipient receives it. */
+/** A daily period during which notifications wait. The times are `HH:MM`. */
+export interface QuietHours {
+  start: string;
+  end: string;
+  /** Defaults to the stored recipient's. */
+  time_zone?: string;
+}
+
+/** Why nothing is sent to the recipient's address on a channel. */
+export interface Suppression {
+  channel: string;
+  kind: "unsubscribe" | "hard_bounce" | "complaint" | "stop" | "manual";
+  since: string;
+  /** Whether turning the channel on removes it. */
+  can_lift: boolean;
+}
+
+/** A class or category of notifications, and whether the recipient receives it. */
 export interface ClassPreference {
   name: string;
   title: string;
   /** Whether the class cannot be turned off. */
   required: boolean;
-  /** Has an entry for each channel on which the class is sent. */
+  /** Has an entry for each channel on which the class is sent. A suppressed channel is off. */
   channels: Partial<Record<Channel, boolean>>;
+  /** Absent if there are none. */
+  suppressions?: readonly Suppression[];
+  /** The current frequency and those on offer. Both are absent if there is no choice. */
+  frequency?: Frequency;
+  frequencies?: readonly Frequency[];
 }
 
 export interface PreferencesData {
   /** Sorted by name, with the required classes last. */
   classes: readonly ClassPreference[];
+  /** The quiet hours that apply: `null` for none, and absent if the server is version 0.2. */
+  quietHours?: QuietHours | null;
+  /** Whether they are the recipient's general ones, which a workspace can replace but not turn off. */
+  inheritsQuietHours?: boolean;
 }
 
 interface PreferencesResponse {
@@ -29,7 +56,13 @@ interface PreferencesResponse {
     required: boolean;
     channels: Record<string, boolean>;
     channels_in_use: string[];
+    receives?: Record<string, boolean>;
+    suppressions?: Suppression[];
+    frequency?: Frequency;
+    frequencies?: Frequency[];
   }[];
+  quiet_hours?: QuietHours | null;
+  effective_quiet_hours?: QuietHours | null;
 }
 
 /** A recipient's preferences, by class and channel. */
@@ -38,33 +71,84 @@ export class PreferencesStore extends Store<PreferencesData> {
     super(session, onError, { classes: [] });
   }
 
-  /** Turns one class on or off on one channel, and leaves all other settings as they are on the server. */
-  readonly setChannel = (className: string, channel: Channel, enabled: boolean): Promise<boolean> => {
-    const apply = (item: ClassPreference) =>
-      item.name === className && !item.required
-        ? { ...item, channels: { ...item.channels, [channel]: enabled } }
-        : item;
-    const body = { categories: { [className]: { [channel]: enabled } } };
-    return this.write(
-      ({ classes }) => ({ classes: classes.map(apply) }),
-      () => this.load({ method: "PATCH", body }),
+  /** Turns one class or category on or off on one channel. Turning it on also undoes the recipient's unsubscribe. */
+  readonly setChannel = (name: string, channel: Channel, enabled: boolean): Promise<boolean> => {
+    const current = this.getSnapshot().classes.find((item) => item.name === name);
+    const suppression = current && suppressionOf(current, channel);
+    if (enabled && suppression?.can_lift) {
+      const lift = withClass(name, ({ channels, suppressions }) => ({
+        channels: { ...channels, [channel]: true },
+        suppressions: suppressions?.filter((other) => other.channel !== channel),
+      }));
+      return this.write(lift, () => this.load({ method: "POST", body: { category: name, channel } }, "/resubscribe"));
+    }
+    const change = withClass(name, ({ channels, required }) =>
+      required || suppression ? {} : { channels: { ...channels, [channel]: enabled } },
     );
+    return this.#patch(change, { categories: { [name]: { [channel]: enabled } } });
   };
 
-  protected async load(request?: { method: string; body: unknown }) {
-    const { effective } = await this.session.json<PreferencesResponse>("preferences/{id}", request);
+  readonly setFrequency = (name: string, frequency: Frequency): Promise<boolean> =>
+    this.#patch(
+      withClass(name, () => ({ frequency })),
+      { frequency: { [name]: frequency } },
+    );
+
+  /** Sets the recipient's own quiet hours, or removes them. */
+  readonly setQuietHours = (quietHours: QuietHours | null): Promise<boolean> =>
+    this.#patch((data) => ({ ...data, quietHours, inheritsQuietHours: false }), { quiet_hours: quietHours });
+
+  #patch(change: (data: PreferencesData) => PreferencesData, body: object): Promise<boolean> {
+    return this.write(change, () => this.load({ method: "PATCH", body }));
+  }
+
+  protected async load(request?: { method: string; body: unknown }, suffix = "") {
+    const response = await this.session.json<PreferencesResponse>(`preferences/{id}${suffix}`, request);
+    const { effective, effective_quiet_hours: quietHours = null } = response;
     const classes = effective.map(toClassPreference).filter(({ channels }) => Object.keys(channels).length > 0);
     classes.sort((left, right) => Number(left.required) - Number(right.required));
-    return () => ({ classes });
+    const isLegacy = !effective.some(({ receives }) => receives);
+    const inheritsQuietHours = quietHours !== null && !response.quiet_hours;
+    return (): PreferencesData => (isLegacy ? { classes } : { classes, quietHours, inheritsQuietHours });
+  }
+
+  protected override async run(signal: AbortSignal): Promise<void> {
+    // The recipient may have unsubscribed in their email program meanwhile.
+    const reload = () => void this.refresh();
+    globalThis.window?.addEventListener?.("focus", reload);
+    signal.addEventListener("abort", () => globalThis.window?.removeEventListener?.("focus", reload));
+    await super.run(signal);
   }
 }
 
+/** Returns what blocks a channel. A suppression that the recipient cannot lift comes first. */
+export function suppressionOf(item: ClassPreference, channel: Channel): Suppression | undefined {
+  if (item.channels[channel] !== false) return undefined;
+  const matching = item.suppressions?.filter((suppression) => suppression.channel === channel);
+  return matching?.find(({ can_lift }) => !can_lift) ?? matching?.[0];
+}
+
+function withClass(name: string, edit: (item: ClassPreference) => Partial<ClassPreference>) {
+  return (data: PreferencesData): PreferencesData => ({
+    ...data,
+    classes: data.classes.map((item) => (item.name === name ? { ...item, ...edit(item) } : item)),
+  });
+}
+
 function toClassPreference(effective: PreferencesResponse["effective"][number]): ClassPreference {
+  const { category, title, required, receives = effective.channels, suppressions, frequency, frequencies } = effective;
   const channels: ClassPreference["channels"] = {};
   for (const name of effective.channels_in_use) {
     const channel = PUSH_SERVICES.includes(name) ? "push" : CHANNELS.find((known) => known === name);
     // Push is on if any of its services is.
-    if (channel) channels[channel] ||= effective.channels[name] === true;
+    if (channel) channels[channel] ||= receives[name] === true;
   }
-  return { name: effective.category, title: effective.title, required: effective.required, channels };
+  return {
+    name: category,
+    title,
+    required,
+    channels,
+    ...(suppressions?.length ? { suppressions } : {}),
+    ...(frequencies && frequencies.length > 1 ? { frequency, frequencies } : {}),
+  };
 }

@@ -9,17 +9,18 @@ export interface RecipientToken {
   recipient: string;
   token: string;
   expires_at?: string;
+  brand?: string;
 }
 
 export type TokenSource =
   | {
-      /** A route of your backend that answers `GET` with a token for the signed-in user. */
+      /** A route of your backend that answers `GET` with a token for the signed-in user and `?workspace=`. */
       tokenUrl: string;
       getToken?: undefined;
     }
   | {
       /** Returns a new token for the signed-in user. */
-      getToken: () => Promise<RecipientToken>;
+      getToken: (workspace?: string) => Promise<RecipientToken>;
       tokenUrl?: undefined;
     };
 
@@ -28,6 +29,8 @@ export type SessionOptions = TokenSource & {
   url: string;
   /** A language tag for class titles and times. Defaults to the browser's language. */
   locale?: string;
+  /** The id of a workspace. Your backend must issue the token with this `brand`. */
+  workspace?: string;
 };
 
 interface RequestOptions {
@@ -36,6 +39,15 @@ interface RequestOptions {
   headers?: Record<string, string>;
   /** Replaces the default timeout. */
   signal?: AbortSignal;
+}
+
+function hasSameScope(left: RecipientToken, right: RecipientToken): boolean {
+  return left.recipient === right.recipient && left.brand === right.brand;
+}
+
+function withWorkspace(tokenUrl: string, workspace: string | undefined): string {
+  if (!workspace) return tokenUrl;
+  return `${tokenUrl}${tokenUrl.includes("?") ? "&" : "?"}${new URLSearchParams({ workspace })}`;
 }
 
 /** Makes requests as one recipient, and keeps their token current. */
@@ -52,7 +64,7 @@ export class Session {
     this.#options = options;
   }
 
-  /** Calls `listener` when a new token belongs to somebody else, as after a sign-in in another tab. */
+  /** Calls `listener` when a new token is for another recipient or workspace, as after a sign-in in another tab. */
   onRecipientChange(listener: () => void): void {
     this.#recipientListeners.push(listener);
   }
@@ -91,8 +103,8 @@ export class Session {
       this.#current && Date.now() < this.#refreshAt
         ? this.#current
         : await (this.#refreshing ??= this.#refresh().finally(() => (this.#refreshing = undefined)));
-    if (previous && previous.recipient !== token.recipient) {
-      throw new BelfryError("recipient_changed", "The new token belongs to another recipient.");
+    if (previous && !hasSameScope(previous, token)) {
+      throw new BelfryError("recipient_changed", "The new token belongs to another recipient or workspace.");
     }
     return token;
   }
@@ -102,12 +114,16 @@ export class Session {
     if (typeof token.token !== "string" || typeof token.recipient !== "string") {
       throw new BelfryError("token", "Expected `{ recipient, token }`, as POST /v1/recipients/{id}/token returns.");
     }
+    const { workspace } = this.#options;
+    if (workspace && token.brand !== workspace) {
+      throw new BelfryError("token", `Expected a token whose \`brand\` is the workspace "${workspace}".`);
+    }
     const previous = this.#current;
     const refreshAt = Date.parse(token.expires_at ?? "") - REFRESH_MARGIN_MS;
     // A token that already looks expired means that this device's clock is wrong; a 401 then triggers the refresh.
     this.#refreshAt = refreshAt > Date.now() ? refreshAt : Infinity;
     this.#current = token;
-    if (previous && previous.recipient !== token.recipient) this.#recipientListeners.forEach((listener) => listener());
+    if (previous && !hasSameScope(previous, token)) this.#recipientListeners.forEach((listener) => listener());
     return token;
   }
 
@@ -117,9 +133,9 @@ export class Session {
     try {
       if (options.getToken) {
         const timeout = new Promise<never>((_, reject) => (signal.onabort = () => reject(signal.reason)));
-        return await Promise.race([options.getToken(), timeout]);
+        return await Promise.race([options.getToken(options.workspace), timeout]);
       }
-      const response = await fetch(options.tokenUrl, { cache: "no-store", signal });
+      const response = await fetch(withWorkspace(options.tokenUrl, options.workspace), { cache: "no-store", signal });
       if (!response.ok) throw new Error(`\`tokenUrl\` responded with status ${response.status}.`);
       return (await response.json()) as RecipientToken;
     } catch (cause) {

@@ -8,6 +8,8 @@ const MAX_REQUEST_SIZE = 1000;
 /** A topic that the recipient subscribes to, has muted, or both. */
 export interface Topic {
   topic: string;
+  title?: string;
+  brand?: string;
   subscribed: boolean;
   muted: boolean;
 }

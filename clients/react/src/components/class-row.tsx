@@ -1,0 +1,98 @@
+import { useId } from "react";
+
+import {
+  type Channel,
+  type ClassPreference,
+  type Frequency,
+  type Suppression,
+  suppressionOf,
+} from "../core/preferences.js";
+import { useBelfry } from "../provider.js";
+import { Icon } from "./icon.js";
+
+const SUPPRESSION_TEXTS = {
+  unsubscribe: "unsubscribedElsewhere",
+  hard_bounce: "bounced",
+  complaint: "complained",
+  stop: "stopped",
+  manual: "blocked",
+} as const;
+
+/** The frequency and switches of a class or category, and why any of its channels is suppressed. */
+export function ClassRow({ item, columns }: { item: ClassPreference; columns: Channel[] }) {
+  const { client, texts, locale } = useBelfry();
+  const id = useId();
+
+  function explain({ kind, since, can_lift }: Suppression): string {
+    if (can_lift) return texts.unsubscribed(new Date(since).toLocaleDateString(locale, { dateStyle: "medium" }));
+    return texts[SUPPRESSION_TEXTS[kind]] ?? texts.blocked;
+  }
+
+  function renderSwitch(channel: Channel) {
+    if (!(channel in item.channels)) return <span key={channel} className="belfry-cell belfry-unused" />;
+    const suppression = suppressionOf(item, channel);
+    // A blocked switch stays focusable, so that a screen reader reaches its explanation.
+    const isBlocked = suppression && !suppression.can_lift;
+    return (
+      <label key={channel} className="belfry-cell">
+        <span>{texts[channel]}</span>
+        <input
+          className="belfry-switch"
+          type="checkbox"
+          role="switch"
+          aria-label={`${item.title}: ${texts[channel]}`}
+          aria-describedby={suppression && `${id}-${channel}`}
+          aria-disabled={isBlocked}
+          checked={item.channels[channel]}
+          disabled={item.required}
+          onChange={({ target }) =>
+            !isBlocked && void client.preferences.setChannel(item.name, channel, target.checked)
+          }
+        />
+      </label>
+    );
+  }
+
+  function renderNote(channel: Channel) {
+    const suppression = suppressionOf(item, channel);
+    if (!suppression) return null;
+    return (
+      <p key={channel} id={`${id}-${channel}`} className="belfry-note">
+        {texts[channel]}: {explain(suppression)}
+      </p>
+    );
+  }
+
+  return (
+    <div className="belfry-row belfry-class" role="group" aria-label={item.title}>
+      <div className="belfry-row-title">
+        <span dir="auto">{item.title}</span>
+        {item.required && (
+          <span className="belfry-tag">
+            <Icon name="lock" />
+            {texts.required}
+          </span>
+        )}
+      </div>
+      {item.frequencies && (
+        <label className="belfry-cell belfry-frequency">
+          <span>{texts.frequency}</span>
+          <select
+            className="belfry-input"
+            aria-label={`${item.title}: ${texts.frequency}`}
+            value={item.frequency}
+            onChange={({ target }) => void client.preferences.setFrequency(item.name, target.value as Frequency)}
+          >
+            {item.frequencies.map((frequency) => (
+              <option key={frequency} value={frequency}>
+                {texts[frequency]}
+              </option>
+            ))}
+          </select>
+        </label>
+      )}
+      {columns.map(renderSwitch)}
+      {columns.map(renderNote)}
+    </div>
+  );
+}
