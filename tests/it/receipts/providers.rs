@@ -158,10 +158,15 @@ fn belfrys_own_format_uses_standard_webhooks_signatures_and_rejects_invalid_requ
 }
 
 #[test]
-fn an_unsubscribe_at_postmark_suppresses_the_class_of_the_email() {
+fn an_unsubscribe_at_postmark_suppresses_the_category_and_workspace_of_the_email() {
     let login = "postmark:a-password-of-some-length";
     let fixture = ReceiptFixture::new("kind = 'postmark'\nsecret_file = '{dir}/secret'", login);
-    let (id, email) = fixture.submit_until_accepted(&email_request("receipt", "ann@example.com"));
+    fixture.server.put("/v1/brands/north", &json!({"name": "North", "workspace": true}));
+    fixture.server.put("/v1/categories/orders", &json!({"class": "receipt"}));
+    let mut request = email_request("receipt", "ann@example.com");
+    request["brand"] = json!("north");
+    request["category"] = json!("orders");
+    let (id, email) = fixture.submit_until_accepted(&request);
     let change = |reason: Option<&str>| {
         json!({"RecordType": "SubscriptionChange", "Recipient": "ann@example.com", "Origin": "Recipient",
             "SuppressSending": reason.is_some(), "SuppressionReason": reason, "ChangedAt": "2026-01-01T00:00:00Z",
@@ -173,6 +178,7 @@ fn an_unsubscribe_at_postmark_suppresses_the_class_of_the_email() {
         fixture.post_ok(request);
         assert_eq!(super::list_suppressions(&fixture.server).concat(), expected);
     }
-    assert_eq!(fixture.server.get("/v1/suppressions")["data"][0]["category"], "receipt");
+    let entry = &fixture.server.get("/v1/suppressions")["data"][0];
+    assert_eq!([&entry["category"], &entry["brand"]], ["orders", "north"]);
     fixture.expect_final_state(&id, "accepted");
 }
