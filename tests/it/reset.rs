@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use belfry::config::{Config, ConfigSources};
 use belfry_client::{Client, TokenScope, Trigger};
+use belfry_test_support::redis::{shared, unique_prefix};
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
@@ -14,9 +16,9 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const RESET: &str = "/v1/test/reset";
 const CONFIG: &str = "[channels.inbox]\nproviders = ['p']\n[providers.p]\nkind = 'inbox'\n\
     [environments.test]\ninbox = true\n[environments.staging]\noutbox = true\n\
-    [caps.one]\nper = 'address'\nlimit = 1\nwindow = '1d'\nclasses = ['marketing']\n";
+    [caps.one]\nper = 'address'\nlimit = 1\nwindow = '1d'\non_limit = 'suppress'\n[classes.marketing]\ncaps = ['one']\n";
 
-struct App<'a> {
+pub struct App<'a> {
     server: &'a LiveServer,
     key: String,
 }
@@ -26,7 +28,7 @@ fn email(address: &str) -> Value {
 }
 
 impl<'a> App<'a> {
-    fn new(server: &'a LiveServer, tenant: &str, environment: &str) -> Self {
+    pub fn new(server: &'a LiveServer, tenant: &str, environment: &str) -> Self {
         let request =
             json!({"tenant": tenant, "environment": environment, "can": ["send", "read", "admin", "templates"]});
         Self { server, key: server.post("/v1/keys", "-", &request)["key"].as_str().unwrap().to_owned() }
@@ -36,7 +38,7 @@ impl<'a> App<'a> {
         self.server.call_with_api_key(&self.key, method, path, (Some("key"), body)).0
     }
 
-    fn call(&self, method: &str, path: &str, key: &str, body: Option<&Value>) -> Value {
+    pub fn call(&self, method: &str, path: &str, key: &str, body: Option<&Value>) -> Value {
         let (status, response) = wait_until("the store answers", TIMEOUT, || {
             Some(self.server.call_with_api_key(&self.key, method, path, (Some(key), body)))
                 .filter(|reply| reply.0 != 503)
@@ -57,7 +59,7 @@ impl<'a> App<'a> {
         self.call("GET", path, "-", None)[field].as_array().unwrap().len()
     }
 
-    fn wait_for(&self, path: &str, field: &str, count: usize) {
+    pub fn wait_for(&self, path: &str, field: &str, count: usize) {
         wait_until(&format!("{path} has {count}"), TIMEOUT, || (self.count(path, field) == count).then_some(()));
     }
 
@@ -78,13 +80,17 @@ impl<'a> App<'a> {
         self.put("/v1/workflows/note", &json!({"category": "notes", "steps": steps}));
     }
 
-    /// Sends four emails and an inbox message, then leaves behind much that would stop them in a second run.
-    fn run_suite(&self, collapse_version: u8) {
+    fn trigger(&self) {
         self.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
         self.post("/v1/topics/doc/subscribers", "-", &json!({"add": ["ann"]}));
         let file = json!({"filename": "a.pdf", "content_type": "application/pdf", "base64": "Q".repeat(300_000)});
         let trigger = json!({"to": {"topics": ["doc"]}, "brand": "acme", "attachments": [file]});
         self.post("/v1/workflows/note/trigger", "trigger", &trigger);
+    }
+
+    /// Sends four emails and an inbox message, then leaves behind much that would stop them in a second run.
+    fn run_suite(&self, collapse_version: u8) {
+        self.trigger();
         self.post("/v1/notifications", "plain", &email("bob@example.com"));
         let mut unique = email("cat@example.com");
         unique["unique"] = json!("order-1");
@@ -180,4 +186,38 @@ fn the_rust_client_repeats_a_trigger_after_a_reset_and_its_token_stays_valid() {
         browser.wait_for("/v1/inbox/ann", "data", 1);
         server.runtime.block_on(client.reset_test_environment()).unwrap();
     }
+}
+
+#[test]
+fn a_store_copy_keeps_the_generation_its_topics_and_a_waiting_triggers_attachments() {
+    let stores = [1, 2].map(|shards| {
+        format!(
+            "store.kind = 'redis'\nstore.redis = {{ url = '{}', prefix = '{}', shards = {shards} }}\n",
+            shared(),
+            unique_prefix()
+        )
+    });
+    let mut source = LiveServer::start_with_store(Runtime::new().unwrap(), &stores[0], CONFIG);
+    source.restart_with_roles(CONFIG, "api");
+    let app = App::new(&source, "default", "test");
+    app.define();
+    app.call("POST", RESET, "-", None);
+    app.put("/v1/topics/doc", &json!({"title": "Plan"}));
+    app.trigger();
+    let key = app.key;
+    source.stop();
+    let [from, to] = stores.each_ref().map(|store| {
+        let file = source.dir.path().join("copy.toml");
+        std::fs::write(&file, store).unwrap();
+        Config::load(&ConfigSources { file: Some(file), env: [].into() }).unwrap()
+    });
+    source.runtime.block_on(belfry::app::copy::copy(&from, &to, &|_| Ok(()))).unwrap();
+
+    let app = App { server: &LiveServer::start_with_store(Runtime::new().unwrap(), &stores[1], CONFIG), key };
+    assert_eq!(app.call("GET", "/v1/topics/doc", "-", None)["title"], "Plan");
+    app.wait_for("/v1/outbox", "messages", 1);
+    assert_eq!(
+        app.call("GET", "/v1/outbox", "-", None)["messages"][0]["message"]["attachments"][0]["filename"],
+        "a.pdf"
+    );
 }

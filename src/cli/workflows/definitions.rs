@@ -67,7 +67,7 @@ pub async fn list(context: &CommandContext, client: &Client) -> anyhow::Result<E
         Format::Table if workflows.is_empty() => print("no workflows; add one with `belfry workflows push FILE`\n")?,
         Format::Table => {
             let rows: Vec<Vec<String>> = workflows.into_iter().map(to_row).collect();
-            print(&format_table(&context.output, &["NAME", "ORIGIN", "VERSION", "CLASS", "STEPS"], &rows))?;
+            print(&format_table(&context.output, &["NAME", "ORIGIN", "VERSION", "CATEGORY", "STEPS"], &rows))?;
         }
     }
     Ok(Exit::Ok)

@@ -59,6 +59,14 @@ pub async fn explain_trigger(
     Ok(Exit::Ok)
 }
 
+/// Returns the ids of the runs that continue `run`: only that of `item`, if it is one of its items.
+fn successors(run: &Value, item: &Value) -> Vec<String> {
+    let list = |name: &str| run[name].as_array().into_iter().flatten();
+    let position = list("items").position(|id| id == item);
+    let handed_on = list("continued_in").skip(position.unwrap_or(0)).take(position.map_or(usize::MAX, |_| 1));
+    handed_on.chain([&run["merged_into"]]).filter_map(|id| Some(id.as_str()?.to_owned())).collect()
+}
+
 /// Explains runs, each at most once.
 struct Explainer<'a> {
     output: &'a OutputStyle,
@@ -72,14 +80,16 @@ impl<'a> Explainer<'a> {
         Self { output, client, time_zone, fetched_run_ids: BTreeSet::new() }
     }
 
-    /// Explains a run. If a batch step merged it into a batch run, also explains the batch run, which may belong to
-    /// another trigger.
+    /// Explains a run. If a batch step merged it into a batch run, also explains the runs that continue it, which may
+    /// belong to other triggers.
     async fn explain_with_batch(&mut self, run: &Value) -> anyhow::Result<String> {
         let mut text = self.explain(run).await?;
-        if let Some(id) = run["merged_into"].as_str()
-            && let Some(batch_run) = self.fetch_unexplained_run(id).await?
-        {
-            text.push_str(&format!("\n{}", self.explain(&batch_run).await?));
+        let mut pending = successors(run, &run["id"]);
+        while let Some(id) = pending.pop() {
+            if let Some(later_run) = self.fetch_unexplained_run(&id).await? {
+                text.push_str(&format!("\n{}", self.explain(&later_run).await?));
+                pending.extend(successors(&later_run, &run["id"]));
+            }
         }
         Ok(text)
     }

@@ -119,3 +119,18 @@ fn an_event_of_another_region_is_a_dead_letter_or_skipped_and_never_accepted() {
         );
     }
 }
+
+#[test]
+fn a_source_and_a_sink_of_the_test_environment_follow_its_resets() {
+    let broker = RedisServer::start_default();
+    let sink = "[sinks.o]\ntransport = 't'\nto = 'o'\nenvironment = 'test'\nstates = ['accepted']\n";
+    let server = super::start_node(&(source_config(&broker.url(), "environment = 'test'") + ROUTE + sink));
+    let app = crate::reset::App::new(&server, "default", "test");
+    for count in 1..=2 {
+        publish(&broker.url(), [login_event(0)]);
+        app.wait_for("/v1/outbox", "messages", 1);
+        wait_for("the sink has the event", || broker.query::<usize>(&["XLEN", "o"]) >= count);
+        app.call("POST", "/v1/test/reset", "-", None);
+    }
+    assert!(!format!("{:?}", broker.query::<redis::Value>(&["XRANGE", "o", "-", "+"])).contains("test#"));
+}

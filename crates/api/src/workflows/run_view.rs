@@ -52,6 +52,10 @@ pub struct WorkflowRun {
     pub merged_into: Option<String>,
     /// For a run that continues a batch, the runs that were merged into it, oldest first.
     pub items: Vec<String>,
+    /// If it has reached another batch step, the run in which each of its `items` continues.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub continued_in: Vec<String>,
     pub steps: Vec<RunStep>,
 }
 
@@ -181,6 +185,7 @@ impl WorkflowRun {
             error,
             redrives: run.state.redrives,
             merged_into: run.merged_into.map(|id| id.to_string()),
+            continued_in: run.continued_in.iter().map(ToString::to_string).collect(),
             items: run.items.iter().map(ToString::to_string).collect(),
             steps,
         }

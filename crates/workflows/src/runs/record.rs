@@ -139,7 +139,9 @@ impl Run {
             }
             _ => failed_at.map(|_| (self.state.next_step(), "failed")),
         };
-        let outcomes = self.state.own_steps().map(|(step, record)| (step, record.outcome.name()));
+        // Items that are handed on are counted by their own runs.
+        let counted_steps = self.state.own_steps().filter(|(_, record)| record.outcome != StepOutcome::HandedOn);
+        let outcomes = counted_steps.map(|(step, record)| (step, record.outcome.name()));
         for (step, outcome) in outcomes.chain(current_step) {
             index
                 .counters

@@ -30,6 +30,8 @@ pub struct RunView {
     pub merged_into: Option<RunId>,
     /// For a run that continues a batch, the runs that were merged into it, oldest first.
     pub items: Vec<RunId>,
+    /// If it has reached another batch, the run in which each of its `items` continues.
+    pub continued_in: Vec<RunId>,
     /// By step. Only [`WorkflowService::get_run`] loads them, from the notifications that are still on record.
     pub skipped_channels: BTreeMap<u8, SkippedChannels>,
 }
@@ -37,6 +39,7 @@ pub struct RunView {
 impl RunView {
     pub(crate) fn new(active: &ActiveRun) -> Self {
         let run = &active.record.value;
+        let was_handed_on = run.state.steps().any(|(_, record)| record.outcome == StepOutcome::HandedOn);
         Self {
             id: active.id(),
             trigger: run.trigger,
@@ -47,6 +50,7 @@ impl RunView {
             ended_at: run.ended_at(),
             merged_into: run.merged_into(),
             items: run.items.iter().map(|trigger| RunId::new(*trigger, &run.recipient)).collect(),
+            continued_in: run.items.iter().filter(|_| was_handed_on).map(|item| active.id().for_item(*item)).collect(),
             skipped_channels: BTreeMap::new(),
         }
     }

@@ -53,6 +53,7 @@ async fn the_second_batch_applies_its_own_rules_to_each_original_item() {
         assert_eq!(harness.status(ids[0]).await.state_name, "done");
         let counts = harness.service.step_counts(&owner(), "comment").await.unwrap();
         assert_eq!(counts["in_app"].outcomes["accepted"], 2);
+        assert_eq!(counts["hour"].outcomes, [("batched".to_owned(), 4)].into());
     }
 }
 
@@ -62,7 +63,8 @@ async fn items_that_were_seen_or_cancelled_in_between_are_left_out() {
     harness.mark_notification_seen(harness.accepted_ids()[0]).await;
     assert_eq!(harness.cancel(&json!({"cancel_key": "d", "recipients": ["ann"]})).await.batch_items_removed, 1);
     assert_eq!(all_messages(&harness).await, ["ab", "c", "cd"]);
-    let item = harness.run(ids[0], "ann").await.merged_into.unwrap().for_item(ids[0]);
+    let merged = harness.run(ids[0], "ann").await.merged_into.unwrap();
+    let item = harness.service.get_run(&owner(), merged).await.unwrap().unwrap().continued_in[0];
     let item = harness.service.get_run(&owner(), item).await.unwrap().unwrap();
     assert_eq!(item.notifications(), [(1, harness.accepted_ids()[0])]);
     assert_eq!(item.explain(&|_| "9:00".into())[1].sentence, "hour dropped from the batch: seen in the app at 9:00");
