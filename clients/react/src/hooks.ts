@@ -27,7 +27,10 @@ export function useInbox({ filter = "all", categories }: { filter?: ListFilter; 
   useEffect(() => inbox.watch(key), [inbox, key]);
   const loadMore = useCallback(() => inbox.loadMore(key), [inbox, key]);
   const scope = listKey("all", categories);
-  const markAllRead = useCallback(() => inbox.markCategoriesRead(parseListKey(scope).categories), [inbox, scope]);
+  const markAllRead: () => Promise<boolean> = useCallback(
+    () => inbox.markCategoriesRead(parseListKey(scope).categories),
+    [inbox, scope],
+  );
   const { markRead, markUnread, archive, snooze, unsnooze, completeAction, refresh } = inbox;
   const actions = { loadMore, markRead, markUnread, archive, markAllRead, snooze, unsnooze, completeAction, refresh };
   const list = lists[key];
