@@ -4,6 +4,7 @@ const { once } = require("node:events");
 const { createServer } = require("node:http");
 const { chromium } = require("playwright-core");
 const [belfry, key] = process.argv.slice(1);
+const recipient = "auth0|64f/x+y=";
 
 async function post(path, body) {
   const headers = { authorization: `Bearer ${key}`, "content-type": "application/json", "idempotency-key": crypto.randomUUID() };
@@ -11,12 +12,12 @@ async function post(path, body) {
   assert(answer.ok, `${path}: ${answer.status}`);
   return answer.text();
 }
-const tell = (push) => post("/v1/notifications", { class: "receipt", to: { recipient: "ann" }, channels: ["inbox"], content: { push } });
+const tell = (push) => post("/v1/notifications", { class: "receipt", to: { recipient }, channels: ["inbox"], content: { push } });
 const bell = (page, unread) => page.getByRole("button", { name: `Notifications, ${unread} unread` });
 
 let lasts = "3s";
 const shop = createServer(async (request, answer) => {
-  if (request.url === "/token") return answer.end(await post("/v1/inbox/ann/token", { lasts }));
+  if (request.url === "/token") return answer.end(await post(`/v1/inbox/${encodeURIComponent(recipient)}/token`, { lasts }));
   answer.writeHead(200, { "content-type": "text/html", "content-security-policy": `default-src 'self' ${belfry}` });
   answer.end(`<!doctype html><html lang="en"><title>Shop</title><meta name="color-scheme" content="light dark">
     <main><h1>Shop</h1><font face="sans-serif"><belfry-inbox token-url="/token"></belfry-inbox></font></main>

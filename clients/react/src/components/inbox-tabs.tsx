@@ -53,8 +53,7 @@ function Tab({ tab, ...props }: ComponentProps<"button"> & { tab: InboxTab }) {
   const name = count > 0 ? `${tab.label}, ${texts.unreadAnnouncement(count)}` : undefined;
   return (
     <button type="button" role="tab" aria-label={name} {...props}>
-      {tab.label}
-      {count > 0 && <span className="belfry-pill">{count}</span>}
+      {tab.label} {count > 0 && <span className="belfry-pill">{count}</span>}
     </button>
   );
 }
