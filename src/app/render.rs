@@ -15,10 +15,11 @@ use belfry_domain::{ChannelKind, Delivery, NotificationId, Priority};
 use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
 use belfry_sandbox::{Purpose, Requester};
 use belfry_service::accept::canonical::Secret;
-use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage};
+use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage, person_pointer};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::phone;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, DeviceSummary, RenderInputs};
+use belfry_templates::people::PeopleUsed;
 use belfry_templates::stored::StoredTemplates;
 use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog, TemplateImportError, hash, plain};
 use tokio::sync::watch;
@@ -30,7 +31,7 @@ pub struct Templates {
     installation: Arc<dyn InstallationStore>,
     /// Used to load attachments.
     deliveries: Arc<dyn DeliveryStore>,
-    /// Used to decrypt login codes.
+    /// Used to decrypt login codes and actors.
     vault: Option<Arc<Vault>>,
     /// The installation secret, used to hash phone numbers.
     secret: Option<Secret>,
@@ -101,7 +102,15 @@ impl MessageRenderer for Templates {
         if channel == ChannelKind::Email {
             self.load_attachments(notification, &mut inputs).await?;
         }
+        let has_erased_actor = match (&mut inputs.people, &self.vault) {
+            (Some(people), Some(vault)) => {
+                Box::pin(vault.open_actors(&mut people.actors)).await.map_err(MessageRenderError::Store)?
+            }
+            _ => false,
+        };
         let (hash, message) = match &inputs.code {
+            // The one case in which a copy may differ from an earlier one, so it must not be parked as changed.
+            None if has_erased_actor => (delivery.content_hash.clone(), self.render_message(&inputs, delivery).await?),
             None => self.render_message(&inputs, delivery).await.map(|message| (hash(&message), message))?,
             Some(sealed_code) => {
                 let code_digits: Option<String> =
@@ -266,6 +275,10 @@ impl ContentCheck for Templates {
         self.catalog().uses_recipient_links(&template.version)
     }
 
+    fn people_used(&self, template: &TemplateRef) -> PeopleUsed {
+        self.catalog().people_used(&template.version)
+    }
+
     fn template_reads_column(&self, template: &str, column: &str) -> bool {
         self.catalog().reads_column(template, column)
     }
@@ -310,7 +323,9 @@ impl ContentCheck for Templates {
 fn to_field_problem(inputs: &RenderInputs, render_error: RenderError) -> FieldProblem {
     let inner_pointer = render_error.pointer.clone().unwrap_or_default();
     let pointer = match &inputs.source {
-        ContentSource::Template { .. } if render_error.pointer.is_some() => format!("/data{inner_pointer}"),
+        ContentSource::Template { .. } if render_error.pointer.is_some() => {
+            person_pointer(format!("/data{inner_pointer}"))
+        }
         ContentSource::Template { .. } => "/template".into(),
         ContentSource::Inline(_) => format!("/content{inner_pointer}"),
     };

@@ -26,6 +26,7 @@ mod export;
 mod filters;
 mod find;
 mod health;
+mod import;
 mod init;
 mod keys;
 mod local;
@@ -34,6 +35,7 @@ mod pauses;
 mod preferences;
 mod privacy;
 mod progress;
+mod recipients;
 mod reconcile;
 mod redrives;
 mod restored;
@@ -135,6 +137,9 @@ enum Command {
     /// Manage recurring notifications, scheduled in a time zone, and show their next runs
     #[command(subcommand)]
     Schedules(schedules::SchedulesCommand),
+    /// List, show and import stored recipients
+    #[command(subcommand)]
+    Recipients(recipients::RecipientsCommand),
     /// Manage topics and their subscribers, and notify them
     #[command(subcommand)]
     Topics(topics::TopicsCommand),
@@ -279,6 +284,7 @@ fn run(context: &CommandContext, command: Command) -> anyhow::Result<Exit> {
         Command::Erase(args) => build_runtime()?.block_on(privacy::erase(context, &args)),
         Command::Export(args) => build_runtime()?.block_on(privacy::export(context, &args)),
         Command::Schedules(command) => build_runtime()?.block_on(schedules::run(context, &command)),
+        Command::Recipients(command) => build_runtime()?.block_on(recipients::run(context, &command)),
         Command::Topics(command) => build_runtime()?.block_on(topics::run(context, &command)),
         Command::Workflows(command) => build_runtime()?.block_on(workflows::run(context, &command)),
         Command::Categories(command) => build_runtime()?.block_on(categories::run(context, &command)),

@@ -22,6 +22,7 @@ mod maintenance;
 mod nodes;
 mod operating;
 mod otp;
+mod people;
 mod push;
 mod receipts;
 mod reference;

@@ -20,6 +20,7 @@ mod files;
 mod intent;
 mod outbox;
 mod pages;
+mod recipients;
 mod regions;
 mod request;
 mod responses;

@@ -16,7 +16,7 @@ use crate::{Client, Error, Items, Request};
 #[must_use]
 pub struct Trigger {
     topics: Vec<String>,
-    recipients: Vec<String>,
+    recipients: Vec<Value>,
     excluded: Vec<String>,
     fields: Map<String, Value>,
 }
@@ -34,8 +34,19 @@ impl Trigger {
 
     /// Adds a recipient to the audience.
     pub fn recipient(mut self, id: &str) -> Self {
-        self.recipients.push(id.to_owned());
+        self.recipients.push(id.into());
         self
+    }
+
+    /// Adds a recipient whose `profile`, an object with `id`, is merged into the stored one.
+    pub fn recipient_profile(mut self, profile: Value) -> Self {
+        self.recipients.push(profile);
+        self
+    }
+
+    /// Like [`Self::actor`], with a profile as for [`Self::recipient_profile`].
+    pub fn actor_profile(self, profile: Value) -> Self {
+        self.with_field("actor", profile)
     }
 
     /// Excludes a recipient from the audience.
@@ -78,12 +89,13 @@ impl Trigger {
 
     /// Omits empty lists, as the other SDKs do, so that the server deduplicates the same trigger across SDKs.
     fn to_json(&self) -> Value {
-        let non_empty_field = |name: &str, ids: &[String]| (!ids.is_empty()).then(|| (name.to_owned(), json!(ids)));
-        let audience =
-            non_empty_field("topics", &self.topics).into_iter().chain(non_empty_field("recipients", &self.recipients));
+        let non_empty_field = |name: &str, items: Value| (items != json!([])).then(|| (name.to_owned(), items));
+        let audience = non_empty_field("topics", json!(self.topics))
+            .into_iter()
+            .chain(non_empty_field("recipients", json!(self.recipients)));
         let mut body = self.fields.clone();
         body.insert("to".to_owned(), Value::Object(audience.collect()));
-        body.extend(non_empty_field("exclude", &self.excluded));
+        body.extend(non_empty_field("exclude", json!(self.excluded)));
         Value::Object(body)
     }
 }

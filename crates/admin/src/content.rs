@@ -161,7 +161,7 @@ fn extract_subject(message: RenderedContent) -> Option<String> {
     match message {
         RenderedContent::Email(email) => Some(email.subject),
         RenderedContent::Sms { text, .. } | RenderedContent::Chat { text } => Some(text),
-        RenderedContent::Push { payload, .. } | RenderedContent::Inbox { payload } => {
+        RenderedContent::Push { payload, .. } | RenderedContent::Inbox { payload, .. } => {
             let payload: Value = serde_json::from_str(&payload).ok()?;
             TITLE_POINTERS.iter().find_map(|pointer| payload.pointer(pointer)?.as_str()).map(str::to_owned)
         }

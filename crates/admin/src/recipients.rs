@@ -69,7 +69,9 @@ impl Admin {
         for _ in 0..MAX_SCANNED_PAGES {
             let page = self.deps.recipients.list_recipients(owner, results.next_cursor.as_deref(), limit).await?;
             for (id, profile) in page.recipients {
-                if search.is_none_or(|search| search.matches(&text, &id, &profile))
+                let name = || self.deps.vault.readable_identity(owner, &id, &profile).name.unwrap_or_default();
+                if search
+                    .is_none_or(|search| search.matches(&text, &id, &profile) || name().to_lowercase().contains(&text))
                     && results.recipients.iter().all(|(found_id, _)| *found_id != id)
                 {
                     results.recipients.push((id, Some(profile)));

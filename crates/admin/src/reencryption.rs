@@ -136,11 +136,11 @@ impl Reencryptor {
         if is_up_to_date || options.dry_run && !may_be_index {
             return Ok(Outcome::Unchanged);
         }
-        let stored = self.read(collection, &entry.id).await?;
+        let stored = self.read(collection, entry).await?;
         if stored.body.is_empty() || may_be_index && is_change_index(&stored.body) {
             return Ok(Outcome::Ignored);
         }
-        if options.dry_run || version_stamp(&stored.body) != entry.stamp {
+        if options.dry_run || version_stamp(&stored.body) != version_stamp(&entry.stamp) {
             return Ok(Outcome::Unchanged);
         }
         let (value, outcome) = match self.convert(collection, &entry.id, stored, options) {
@@ -154,9 +154,11 @@ impl Reencryptor {
         Ok(if is_written { outcome } else { Outcome::Unchanged })
     }
 
-    async fn read(&self, collection: Collection, id: &[u8]) -> Result<RawValue> {
+    async fn read(&self, collection: Collection, entry: &RawEntry) -> Result<RawValue> {
+        let id = entry.id.as_slice();
         let key = id.try_into().map(Key::from_bytes).map_err(|_| StoreError::Corrupt("a record's key".into()));
         Ok(match collection {
+            Collection::Identities => entry.stamp.clone().into(),
             Collection::Documents => self.vault.read_sealed(key?, DocumentPart::Whole).await?.into(),
             Collection::Records => {
                 self.workflows.get_records(vec![key?]).await.pop().transpose()?.unwrap_or_default().into()

@@ -82,21 +82,25 @@ pub(crate) async fn list(
         matches_partial_addresses: reveals_addresses,
     });
     let page = api.call_store("recipient", admin.find_recipients(&owner, search.as_ref(), cursor)).await?;
-    let rows =
-        Value::from_iter(page.recipients.into_iter().map(|(id, profile)| to_row(&id, profile, reveals_addresses)));
+    let rows = Value::from_iter(
+        page.recipients.into_iter().map(|(id, profile)| to_row(&api, &owner, &id, profile, reveals_addresses)),
+    );
     Ok(Json(json!({"data": rows, "next_cursor": page.next_cursor, "revealed": reveals_addresses})))
 }
 
-fn to_row(id: &str, profile: Option<Profile>, reveals_addresses: bool) -> Value {
+fn to_row(api: &Api, owner: &Owner, id: &str, profile: Option<Profile>, reveals_addresses: bool) -> Value {
     let format_address =
         |channel, value: Address| if reveals_addresses { value.0 } else { address::mask(channel, &value) };
     let is_stored = profile.is_some();
-    let Profile { email, phone, locale, time_zone, .. } = profile.unwrap_or_default();
-    let name = email.as_ref().and_then(|mailbox| mailbox.name.clone()).filter(|_| reveals_addresses);
+    let profile = profile.unwrap_or_default();
+    let identity = api.deps.intake.deps().vault.readable_identity(owner, id, &profile);
+    let Profile { email, phone, locale, time_zone, .. } = profile;
+    let mailbox_name = email.as_ref().and_then(|mailbox| mailbox.name.clone()).filter(|_| reveals_addresses);
     json!({
         "id": id,
         "stored": is_stored,
-        "name": name,
+        "name": identity.name.or(mailbox_name),
+        "avatar_url": identity.avatar_url,
         "email": email.map(|mailbox| format_address(ChannelKind::Email, mailbox.email)),
         "phone": phone.map(|number| format_address(ChannelKind::Sms, number)),
         "locale": locale,
@@ -115,10 +119,11 @@ pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>,
         api.deps.intake.topic_details().list_for_recipient(&*api.deps.topics, &person, None, None, MAX_TOPIC_PAGE_SIZE);
     let topics = api.call_store("list_recipient_topics", topics).await?;
     let suppressions = find_suppressions(&api, &owner, &id, stored.as_ref().map(|stored| &stored.profile)).await?;
+    let stored = stored.map(|stored| RecipientView::new(&api, &owner, id.clone(), &stored));
     let preferences = PreferenceAccess::new(owner.clone(), Some(auth.key.id), id.clone(), brand).view(&api).await?;
     let topic_views = Vec::from_iter(topics.items.into_iter().map(RecipientTopicView::from));
     Ok(Json(json!({
-        "stored": stored.map(|stored| RecipientView::new(id, &stored)),
+        "stored": stored,
         "preferences": preferences,
         "topics": {"data": topic_views, "has_more": topics.next_cursor.is_some()},
         "suppressions": suppressions,

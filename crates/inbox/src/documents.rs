@@ -36,6 +36,7 @@ impl DocumentInboxes {
             created_at: content.created_at,
             expires_at: entry.expires_at,
             state: entry.state,
+            actor: None,
             snoozed_until: None,
             completed_actions: [].into(),
             version: entry.changed_version,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use belfry_core::person::Person;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::{DeliveryId, Key, NotificationId, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -56,6 +57,7 @@ pub struct Message {
     pub group: Group,
     /// JSON text.
     pub payload: String,
+    pub actor: Option<Person>,
     pub created_at: UnixMs,
     pub expires_at: UnixMs,
     pub state: MessageState,

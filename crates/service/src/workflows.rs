@@ -53,6 +53,8 @@ pub struct DerivedTrigger<'a> {
     /// Whether the trigger is accepted although its class's expiry has passed since `intent_at`.
     pub accepts_expired: bool,
     pub traceparent: Option<&'a str>,
+    /// When the body was written, if it is submitted repeatedly. Its inline people yield to later changes.
+    pub written_at: Option<UnixMs>,
     /// If true, the trigger is not stored.
     pub dry_run: bool,
 }

@@ -123,8 +123,18 @@ impl KeyNames {
     /// Glob pattern for the [`Self::document`] keys of one shard, or of all.
     #[must_use]
     pub fn document_pattern(&self, shard: Option<u16>) -> Vec<u8> {
+        self.id_pattern(shard, "vault", size_of::<Key>())
+    }
+
+    /// Like [`Self::document_pattern`], for recipients.
+    #[must_use]
+    pub fn recipient_pattern(&self, shard: Option<u16>) -> Vec<u8> {
+        self.id_pattern(shard, "rcp", crate::codec::layout::NAME_DIGEST_LEN)
+    }
+
+    fn id_pattern(&self, shard: Option<u16>, kind: &str, id_len: usize) -> Vec<u8> {
         let shard = shard.map_or_else(|| "[0-9]*".to_owned(), |shard| shard.to_string());
-        format!("{}:{{{shard}}}:vault{}", escape_glob(&self.prefix), "?".repeat(size_of::<Key>())).into_bytes()
+        format!("{}:{{{shard}}}:{kind}{}", escape_glob(&self.prefix), "?".repeat(id_len)).into_bytes()
     }
 
     /// Key of a recipient's preferences.

@@ -11,8 +11,8 @@ use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::markers::Marker;
 use belfry_core::ports::recipients::{
-    DeadToken, DeadTokensPage, Device, DeviceRef, MAX_DEVICES, MAX_RECIPIENT_PAGE_SIZE, NewDevice, Profile, Recipient,
-    RecipientPage, RecipientStore, RegisterDeviceResult,
+    DeadToken, DeadTokensPage, Device, DeviceRef, MAX_DEVICES, MAX_RECIPIENT_PAGE_SIZE, NewDevice, Profile,
+    ProfileSwap, Recipient, RecipientPage, RecipientStore, RegisterDeviceResult,
 };
 use belfry_core::store_rules::devices::{self, TokenInvalidation};
 use belfry_core::stored;
@@ -101,14 +101,31 @@ fn to_recipient((profile, stamped): RecipientHash) -> Result<Option<Recipient>> 
     Ok(Some(Recipient { profile: profile.unwrap_or_default(), devices }))
 }
 
+fn encode_profile(profile: &Profile) -> Result<Vec<u8>> {
+    serde_json::to_vec(profile).map_err(|_| StoreError::Corrupt("cannot serialize a profile".into()))
+}
+
 #[async_trait]
 impl RecipientStore for RedisStore {
     async fn put_profile(&self, owner: &Owner, recipient: &str, profile: &Profile) -> Result<()> {
-        let json = serde_json::to_vec(profile).map_err(|_| StoreError::Corrupt("cannot serialize a profile".into()))?;
         let key = self.key_names.recipient(&recipient_digest(owner, recipient));
-        let args = vec![json, index_member(owner, recipient)];
+        let args = vec![encode_profile(profile)?, index_member(owner, recipient)];
         self.run_indexed_recipient_op(owner, &key, "profile", args).await?;
         self.wait_until_keys_durable(vec![key]).await
+    }
+
+    async fn swap_profiles(&self, owner: &Owner, swaps: Vec<ProfileSwap>) -> Result<Vec<bool>> {
+        let mut key_by_shard = BTreeMap::new();
+        let mut calls = Vec::new();
+        for swap in swaps {
+            let digest = recipient_digest(owner, &swap.recipient);
+            let key = self.key_names.recipient(&digest);
+            key_by_shard.insert(self.key_names.shard_of_digest(&digest), key.clone());
+            calls.push(self.swap_profile(owner, key, swap));
+        }
+        let results = futures::future::try_join_all(calls).await?;
+        self.wait_until_keys_durable(key_by_shard.into_values().collect()).await?;
+        Ok(results)
     }
 
     async fn get_recipient(&self, owner: &Owner, recipient: &str) -> Result<Option<Recipient>> {
@@ -450,6 +467,22 @@ impl RedisStore {
             key[key.len() - NAME_DIGEST_LEN..].try_into().map_err(|_| corrupt("a name"))?;
         let index_key = self.key_names.recipients(self.key_names.shard_of_digest(&digest), &hash_owner(owner));
         self.run_recipient_script(vec![key.to_vec(), index_key], operation, args).await
+    }
+
+    async fn swap_profile(&self, owner: &Owner, key: Vec<u8>, swap: ProfileSwap) -> Result<bool> {
+        let mut expected = encode_profile(&swap.expected)?;
+        // Another version may have encoded the same profile differently, which takes a second attempt.
+        for _ in 0..2 {
+            let args = vec![encode_profile(&swap.new)?, index_member(owner, &swap.recipient), expected];
+            expected = match self.run_indexed_recipient_op(owner, &key, "swap", args).await? {
+                Some(Value::Int(1)) => return Ok(true),
+                reply => replies::into_bytes(reply.ok_or_else(|| corrupt("a script reply"))?)?,
+            };
+            if stored::decode::<Profile>("a recipient", &expected)? != swap.expected {
+                break;
+            }
+        }
+        Ok(false)
     }
 
     async fn run_recipient_script(

@@ -1,5 +1,6 @@
 //! Scans and rewrites values as bytes.
 
+use belfry_core::crypto::identities::{ciphertext_in_profile, profile_prefix};
 use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
 use rusqlite::types::{ToSqlOutput, ValueRef};
@@ -20,6 +21,7 @@ impl ReadQueries<'_> {
             Collection::Documents => sql::SCAN_DOCUMENTS,
             Collection::Records => sql::SCAN_WORKFLOW_RECORDS,
             Collection::Snapshots => sql::SCAN_TEMPLATES,
+            Collection::Identities => sql::SCAN_PROFILES,
         })?;
         let mut position = cursor.position.cast_signed();
         let mut rows = statement.query(params![position, limit])?;
@@ -29,6 +31,10 @@ impl ReadQueries<'_> {
             entries.push(RawEntry { id: row.get(1)?, stamp: row.get(2)? });
         }
         let is_full = entries.len() == usize::from(limit);
+        if collection == Collection::Identities {
+            let to_identity = |entry: RawEntry| Some(RawEntry { stamp: ciphertext_in_profile(&entry.stamp)?, ..entry });
+            entries = entries.into_iter().filter_map(to_identity).collect();
+        }
         Ok(ScanPage { entries, next: is_full.then_some(ScanCursor { shard: 0, position: position.cast_unsigned() }) })
     }
 }
@@ -39,6 +45,10 @@ impl SqliteCore {
             Collection::Documents => (sql::REWRITE_DOCUMENT, sql::DROP_DOCUMENT),
             Collection::Records => (sql::REWRITE_WORKFLOW_RECORD, sql::DROP_WORKFLOW_RECORD),
             Collection::Snapshots => return self.rewrite_snapshot(entry, value),
+            Collection::Identities => {
+                let row = params![entry.id, profile_prefix(&entry.stamp), profile_prefix(&value.body)];
+                return Ok(self.conn.prepare_cached(sql::REWRITE_PROFILE_PREFIX)?.execute(row)? == 1);
+            }
         };
         let row = params![entry.id, entry.stamp, version_stamp(&value.body), value.body];
         let is_rewritten = self.conn.prepare_cached(update)?.execute(row)? == 1;

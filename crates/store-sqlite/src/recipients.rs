@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{
     DEAD_TOKEN_RETENTION_MS, DeadToken, DeadTokensPage, Device, DeviceRef, MAX_DEAD_TOKEN_PAGE_SIZE, MAX_DEVICES,
-    MAX_RECIPIENT_PAGE_SIZE, NewDevice, Profile, Recipient, RecipientPage, RegisterDeviceResult,
+    MAX_RECIPIENT_PAGE_SIZE, NewDevice, Profile, ProfileSwap, Recipient, RecipientPage, RegisterDeviceResult,
 };
 use belfry_core::store_rules::devices::{self, TokenInvalidation};
 use belfry_domain::UnixMs;
@@ -30,6 +30,14 @@ impl SqliteCore {
         let owner_id = self.intern_owner(owner)?;
         self.conn.prepare_cached(sql::PUT_PROFILE)?.execute(params![owner_id, recipient, rows::to_json(profile)?])?;
         Ok(())
+    }
+
+    pub(super) fn swap_profile(&mut self, owner: &Owner, swap: &ProfileSwap) -> Result<bool> {
+        let is_expected = self.reads().recipient(owner, &swap.recipient)?.unwrap_or_default().profile == swap.expected;
+        if is_expected {
+            self.put_profile(owner, &swap.recipient, &swap.new)?;
+        }
+        Ok(is_expected)
     }
 
     /// # Errors

@@ -248,6 +248,9 @@ statements! {
     PROFILES = "SELECT recipient, body FROM profiles WHERE owner = ?1 AND recipient > ?2 ORDER BY recipient LIMIT ?3";
     RECIPIENTS_WITH_DEVICES = "SELECT DISTINCT recipient FROM devices WHERE owner = ?1 AND recipient > ?2
         ORDER BY recipient LIMIT ?3";
+    SCAN_PROFILES = "SELECT seq, CAST(seq AS BLOB), CAST(body AS BLOB) FROM profiles WHERE seq > ?1 ORDER BY seq LIMIT ?2";
+    REWRITE_PROFILE_PREFIX = "UPDATE profiles SET body = ?3 || substr(body, length(?2) + 1)
+        WHERE seq = CAST(?1 AS INTEGER) AND substr(body, 1, length(?2)) = ?2";
     DROP_PROFILE = "DELETE FROM profiles WHERE owner = ?1 AND recipient = ?2";
     PUT_DEVICE = "INSERT INTO devices (owner, recipient, id, kind, app, token, body) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
         ON CONFLICT (owner, recipient, id) DO UPDATE SET kind = excluded.kind, app = excluded.app,

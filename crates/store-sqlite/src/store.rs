@@ -26,8 +26,8 @@ use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore, PutPauseResul
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, PreferenceStore, RecipientRef};
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor, ScanPage};
 use belfry_core::ports::recipients::{
-    DeadToken, DeadTokensPage, Device, DeviceRef, NewDevice, Profile, Recipient, RecipientPage, RecipientStore,
-    RegisterDeviceResult,
+    DeadToken, DeadTokensPage, Device, DeviceRef, NewDevice, Profile, ProfileSwap, Recipient, RecipientPage,
+    RecipientStore, RegisterDeviceResult,
 };
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_core::ports::suppressions::{
@@ -373,6 +373,11 @@ impl RecipientStore for SqliteStore {
     async fn put_profile(&self, owner: &Owner, recipient: &str, profile: &Profile) -> StoreResult<()> {
         let (owner, recipient, profile) = (owner.clone(), recipient.to_owned(), profile.clone());
         self.executor.write(OnDisk, move |db, _| db.put_profile(&owner, &recipient, &profile)).await
+    }
+
+    async fn swap_profiles(&self, owner: &Owner, swaps: Vec<ProfileSwap>) -> StoreResult<Vec<bool>> {
+        let owner = owner.clone();
+        self.executor.write(OnDisk, move |db, _| swaps.iter().map(|swap| db.swap_profile(&owner, swap)).collect()).await
     }
 
     async fn get_recipient(&self, owner: &Owner, recipient: &str) -> StoreResult<Option<Recipient>> {

@@ -61,6 +61,11 @@ pub const PHONE_SYNONYMS: &[&str] = &[
     "tel",
 ];
 
+pub const LOCALE_SYNONYMS: &[&str] =
+    &["language", "preferredlanguage", "languagecode", "lang", "sprache", "langue", "språk", "idioma"];
+
+pub const TIME_ZONE_SYNONYMS: &[&str] = &["tz", "timezonename", "iptimezone", "zeitzone"];
+
 /// A column that an import looks for.
 #[derive(Debug)]
 pub struct Field {

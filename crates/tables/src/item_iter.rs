@@ -64,7 +64,8 @@ impl<R: Read> Items<R> {
         let (member_names, cells, bare_list_field): (Vec<String>, Vec<String>, _) =
             match serde_json::from_str::<Value>(text) {
                 Ok(Value::Object(members)) if !members.is_empty() => {
-                    let (member_names, cells) = members.into_iter().map(|(name, value)| (name, to_cell(value))).unzip();
+                    let (member_names, cells) =
+                        members.into_iter().flat_map(|(name, value)| to_columns(name, value)).unzip();
                     (member_names, cells, None)
                 }
                 Ok(Value::String(cell)) if self.schema.string_record_field().is_some() => {
@@ -84,6 +85,16 @@ impl<R: Read> Items<R> {
             self.last_member_names = Some(member_names);
         }
         self.pending_items.push_back(Item::Row(Row::new(line, cells.iter().map(String::as_str))));
+    }
+}
+
+/// Spreads an `attributes` object over the columns `attributes.NAME`. Any other member is one column.
+fn to_columns(name: String, value: Value) -> Vec<(String, String)> {
+    match value {
+        Value::Object(members) if name == "attributes" => {
+            members.into_iter().map(|(member, value)| (format!("{name}.{member}"), to_cell(value))).collect()
+        }
+        _ => vec![(name, to_cell(value))],
     }
 }
 

@@ -18,7 +18,9 @@ mod text;
 pub mod values;
 mod workbook;
 
-pub use columns::{Column, EMAIL_SYNONYMS, Field, Header, MAX_COLUMNS, PHONE_SYNONYMS, Schema};
+pub use columns::{
+    Column, EMAIL_SYNONYMS, Field, Header, LOCALE_SYNONYMS, MAX_COLUMNS, PHONE_SYNONYMS, Schema, TIME_ZONE_SYNONYMS,
+};
 pub use item::{Item, JOINED_ROWS_MESSAGE, LineProblem, Row, TableError};
 pub use item_iter::Items;
 pub use opt_out::OptOutColumn;

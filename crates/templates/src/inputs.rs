@@ -15,6 +15,7 @@ use serde_json::value::RawValue;
 
 use crate::RenderRules;
 use crate::cells::Cells;
+use crate::people::People;
 use crate::push::PushFormat;
 use crate::stored_attachments::InputAttachment;
 
@@ -27,6 +28,9 @@ pub const INBOX_SLOT: &str = "recipient";
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenderInputs {
+    /// It must stay the first field; see [`Self::json_has_people`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub people: Option<Box<People>>,
     pub to: Destinations,
     pub source: ContentSource,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -95,6 +99,12 @@ impl RenderInputs {
     #[must_use]
     pub fn json_time_zone(json: &str) -> Option<String> {
         serde_json::from_str::<InputsSummary>(json).ok()?.time_zone
+    }
+
+    /// Whether the serialized inputs contain [`Self::people`].
+    #[must_use]
+    pub fn json_has_people(json: &str) -> bool {
+        json.starts_with("{\"people\":")
     }
 
     /// Whether the serialized inputs contain a [`Self::code`].

@@ -28,6 +28,7 @@ mod meta;
 mod nulls;
 mod overlay;
 mod page;
+pub mod people;
 pub mod plain;
 pub mod preview;
 pub mod push;
@@ -214,6 +215,12 @@ impl TemplateCatalog {
     #[must_use]
     pub fn uses_recipient_links(&self, version: &str) -> bool {
         self.find_version(version).is_some_and(|template| template.compiled().uses_recipient_links)
+    }
+
+    /// Returns what a version reads about people; nothing for a version that is not in memory.
+    #[must_use]
+    pub fn people_used(&self, version: &str) -> people::PeopleUsed {
+        self.find_version(version).map(|template| template.compiled().people_used).unwrap_or_default()
     }
 
     /// Whether the template uses a variable that a table column of this name would fill.

@@ -16,6 +16,7 @@ use thiserror::Error;
 
 use crate::files::{HTML, PUSH, SMS, SUBJECT, TEXT};
 use crate::inputs::{ContentSource, Destinations, Device, RecipientLinks, RenderInputs};
+use crate::people::People;
 use crate::{MAX_PUSH_BYTES, RenderError, RenderErrorKind, TemplateCatalog};
 
 /// The result of a preview.
@@ -39,6 +40,8 @@ pub struct PreviewOptions {
     pub time_zone: Option<String>,
     /// A JSON object. Defaults to the template's sample.
     pub data: Option<Box<RawValue>>,
+    /// Defaults to sample people.
+    pub people: Option<People>,
 }
 
 impl PreviewOptions {
@@ -63,6 +66,7 @@ impl PreviewOptions {
         let sample = || RawValue::from_string(catalog.sample(&template.name, Some(&template.locale))?.to_owned()).ok();
         let data = self.data.clone().or_else(sample)?;
         Some(RenderInputs {
+            people: Some(Box::new(self.people.clone().unwrap_or_else(|| People::for_preview(None, Vec::new())))),
             locale: self.locale.clone(),
             time_zone: self.time_zone.clone(),
             ..sample_inputs(catalog, template, data)
@@ -149,7 +153,7 @@ pub fn render_samples(
     name: &str,
     locale: &str,
 ) -> Option<Vec<(ChannelKind, Result<RenderedContent, RenderError>)>> {
-    let options = PreviewOptions { locale: Some(locale.into()), time_zone: None, data: None };
+    let options = PreviewOptions { locale: Some(locale.into()), ..PreviewOptions::default() };
     let inputs = options.build_inputs(catalog, &catalog.freeze(name, Some(locale)).ok()?)?;
     Some(
         catalog
@@ -257,7 +261,7 @@ fn format_message(message: RenderedContent) -> (String, PreviewParts) {
         RenderedContent::Push { payload, .. } => {
             (format!("Push, {} of {MAX_PUSH_BYTES} bytes", payload.len()), vec![(Some(PUSH), payload + "\n")])
         }
-        RenderedContent::Inbox { payload } => ("Inbox".to_owned(), vec![(None, payload + "\n")]),
+        RenderedContent::Inbox { payload, .. } => ("Inbox".to_owned(), vec![(None, payload + "\n")]),
         RenderedContent::Webhook { body } => ("Webhook".to_owned(), vec![(None, body + "\n")]),
         RenderedContent::Chat { text } => ("Chat".to_owned(), vec![(None, text + "\n")]),
     }
@@ -291,6 +295,7 @@ fn sample_inputs(catalog: &TemplateCatalog, template: &TemplateRef, data: Box<Ra
     let device = |kind| Device { kind, token: Address("sample".to_owned()), app: None, environment: None, id: None };
     let address = |text: &str| Some(Address(text.to_owned()));
     RenderInputs {
+        people: None,
         code: None,
         push_format: crate::push::PushFormat::CURRENT,
         brand: None,

@@ -23,7 +23,7 @@ use crate::rules::{RenderRules, write_json_nulls};
 use crate::stored_attachments::InputAttachment;
 use crate::template::{Template, filename_template_name, header_template_name};
 use crate::value::{NumberMode, from_json};
-use crate::{attachments, brand, language, plain, push, text};
+use crate::{attachments, brand, language, people, plain, push, text};
 
 /// Maximum size of one body part, in bytes. Mail clients start to clip messages above 100 KiB.
 pub const MAX_BODY_BYTES: usize = 1024 * 1024;
@@ -95,6 +95,9 @@ pub fn complete(
     if let ContentSource::Template { envelope, .. } = &inputs.source {
         content = apply_envelope(content, envelope.as_deref())?;
     }
+    if let (RenderedContent::Inbox { actors, .. }, Some(people)) = (&mut content, &inputs.people) {
+        *actors = people.for_inbox();
+    }
     Ok(with_unsubscribe_headers(brand::with_senders(content, inputs.brand.as_deref()), inputs, slot))
 }
 
@@ -105,14 +108,16 @@ fn builtin_values(inputs: &RenderInputs, template: &Template, locale: &str, slot
     // A locale may translate only some files, so the body's own language decides.
     let (text, html) = template.find_body(locale);
     let body_language = html.or(text).map_or(locale, |path| template.language_of(&path));
-    Value::from_pairs([
+    let people = people::values::variables(inputs, template.compiled().people_used, body_language);
+    let members = [
         ("locale", Value::from(locale)),
         ("direction", Value::from(if is_right_to_left(body_language) { "rtl" } else { "ltr" })),
         ("brand", brand::template_value(inputs.brand.as_deref())),
         ("time_zone", value_or_null(inputs.time_zone.clone())),
         ("unsubscribe_url", value_or_null(links.and_then(|links| links.unsubscribe_url(slot)))),
         ("preferences_url", value_or_null(links.and_then(|links| links.preferences_url(slot)))),
-    ])
+    ];
+    Value::from_pairs(members.into_iter().chain(people))
 }
 
 /// Applies the request's sender, reply-to, headers and attachments to a templated email. A request header replaces a
@@ -208,6 +213,7 @@ fn render_inline(
             build_push(push_json.get(), channel, inputs.push_format).map_err(|error| error.at_pointer("/push"))?
         }
         ChannelKind::Inbox => RenderedContent::Inbox {
+            actors: None,
             payload: build_inbox_payload(inline.push.as_ref().ok_or_else(|| missing_field("push"))?.get())?,
         },
         // Passed through verbatim, because the signature covers these exact bytes.
@@ -424,7 +430,7 @@ impl<'a> TemplateRenderer<'a> {
                 build_push(&self.render_file(&file, MAX_BODY_BYTES)?, channel, inputs.push_format)
                     .map_err(|error| self.attribute_error_to_file(error, &file))?
             }
-            ChannelKind::Inbox => RenderedContent::Inbox { payload: self.render_inbox_payload()? },
+            ChannelKind::Inbox => RenderedContent::Inbox { payload: self.render_inbox_payload()?, actors: None },
             ChannelKind::Webhook => RenderedContent::Webhook {
                 body: format!(
                     "{{\"template\":\"{}\",\"data\":{}}}",

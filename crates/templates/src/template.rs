@@ -15,6 +15,7 @@ use crate::json::Json;
 use crate::locales::{closest_variant, fallback_chain};
 use crate::meta::{AttachmentSpec, TemplateMeta};
 use crate::overlay::TemplateOrigin;
+use crate::people::PeopleUsed;
 use crate::rewrite::{Rewrites, rewrite_environment};
 use crate::thread_pool::AbandonedJobCount;
 use crate::warnings::find_warnings;
@@ -76,6 +77,7 @@ pub struct Compiled {
     pub variable_origins: BTreeMap<String, grammar::VariableOrigins>,
     /// Whether any file uses the unsubscribe or preferences link.
     pub uses_recipient_links: bool,
+    pub people_used: PeopleUsed,
 }
 
 impl Compiled {
@@ -84,7 +86,8 @@ impl Compiled {
         let uses_recipient_links = variables.values().flatten().any(|name| LINK_VARIABLES.contains(&name.as_str()));
         let variable_origins =
             files.template_sources().map(|(path, text)| (path.clone(), grammar::variable_origins(text))).collect();
-        Self { environment, variables, variable_origins, uses_recipient_links }
+        let people_used = PeopleUsed::new(&variables, files);
+        Self { environment, variables, variable_origins, uses_recipient_links, people_used }
     }
 }
 

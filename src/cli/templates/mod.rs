@@ -8,8 +8,12 @@ mod remote;
 use std::path::PathBuf;
 
 use anyhow::anyhow;
+use belfry_service::recipients::preview::PreviewPeople;
+use belfry_service::request::fields::summarize_problems;
+use belfry_service::request::object::RequestObject as _;
 use belfry_templates::diff::{PartChange, diff};
 use belfry_templates::lint::{LintFinding, LintLevel, lint, lint_catalog};
+use belfry_templates::people::People;
 use belfry_templates::preview::{PreviewError, PreviewOptions, preview};
 use belfry_templates::{TemplateCatalog, TemplateError};
 use clap::{Args, Subcommand};
@@ -83,12 +87,24 @@ pub struct PreviewInputArgs {
     /// Template data as JSON: inline text, @FILE, or - for standard input; default: the sample data
     #[arg(long = "data", value_name = "JSON")]
     fields: Option<String>,
+    /// A JSON object with `recipient`, `actor` or `actors`: inline text or @FILE; default: sample people
+    #[arg(long, value_name = "JSON")]
+    people: Option<String>,
+}
+
+fn read_people(argument: &str) -> anyhow::Result<Option<People>> {
+    let text = read_json_arg("--people", argument)?;
+    let invalid = |detail: &str| CommandError::new(Exit::Usage, format!("--people: {detail}"));
+    let node = belfry_service::request::json::parse(text.get().as_bytes()).map_err(|_| invalid("is not valid JSON"))?;
+    let people = PreviewPeople::parse_with(&node, |people, _| Some(people.into_people()));
+    Ok(people.map_err(|problems| invalid(&summarize_problems(&problems, 5).join("; ")))?)
 }
 
 impl PreviewInputArgs {
     fn to_preview_options(&self, locale: Option<&String>) -> anyhow::Result<PreviewOptions> {
         let data = self.fields.as_deref().map(|data| read_json_arg("--data", data)).transpose()?;
-        Ok(PreviewOptions { locale: locale.cloned(), time_zone: self.time_zone.clone(), data })
+        let people = self.people.as_deref().map(read_people).transpose()?.flatten();
+        Ok(PreviewOptions { locale: locale.cloned(), time_zone: self.time_zone.clone(), data, people })
     }
 }
 

@@ -1,7 +1,6 @@
 //! The `topics` command: manages subscriptions and mutes, and notifies a topic's subscribers.
 
 mod import;
-mod rows;
 
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use clap::{Args, Subcommand};
@@ -160,7 +159,9 @@ pub async fn run(context: &CommandContext, command: &TopicsCommand) -> anyhow::R
         TopicsCommand::Remove(args) => {
             change_subscribers(context, &connect(&args.target.server)?, args, ("remove", "removed")).await
         }
-        TopicsCommand::Import(args) => import::run(context, &connect(&args.target.server)?, args).await,
+        TopicsCommand::Import(args) => {
+            super::import::run(context, &connect(&args.target.server)?, &args.file, &args.target).await
+        }
         TopicsCommand::Mute(args) => set_muted(context, &connect(&args.target.server)?, args, true).await,
         TopicsCommand::Unmute(args) => set_muted(context, &connect(&args.target.server)?, args, false).await,
         TopicsCommand::Delete(args) => delete(context, &connect(&args.server)?, &args.topic).await,

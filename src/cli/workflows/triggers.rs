@@ -32,9 +32,9 @@ pub struct SharedTriggerArgs {
     /// The templates' data as JSON: text, @FILE, or - for standard input
     #[arg(long, value_name = "JSON")]
     data: Option<String>,
-    /// The recipient who caused the event, and is not notified of it
-    #[arg(long, value_name = "ID")]
-    actor: Option<String>,
+    /// The recipient who caused the event, and is not notified of it: an id, or a JSON object with `id` and profile fields
+    #[arg(long, value_name = "ID", value_parser = parse_person)]
+    actor: Option<serde_json::Value>,
     /// Another recipient to leave out; repeat for several
     #[arg(long, value_name = "ID")]
     exclude: Vec<String>,
@@ -53,9 +53,9 @@ pub struct TriggerArgs {
     /// Start a run for each subscriber of this topic; repeat for several
     #[arg(long, group = "audience", value_parser = parse_id)]
     topic: Vec<String>,
-    /// Start a run for this recipient; repeat for several
-    #[arg(long, group = "audience", value_name = "ID", value_parser = parse_id)]
-    recipient: Vec<String>,
+    /// Start a run for this recipient, an id or a JSON object with `id` and profile fields; repeat for several
+    #[arg(long, group = "audience", value_name = "ID", value_parser = parse_person)]
+    recipient: Vec<serde_json::Value>,
     /// Your name for cancelling the runs later
     #[arg(long, value_name = "KEY")]
     cancel_key: Option<String>,
@@ -98,11 +98,15 @@ struct TriggerBody<'a, T> {
     #[serde(skip_serializing_if = "Option::is_none")]
     data: Option<Box<RawValue>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    actor: Option<&'a str>,
+    actor: Option<&'a serde_json::Value>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     exclude: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
     brand: Option<&'a str>,
+}
+
+fn parse_person(text: &str) -> Result<serde_json::Value, &'static str> {
+    if text.starts_with('{') { text.parse().map_err(|_| "is not valid JSON") } else { parse_id(text).map(Into::into) }
 }
 
 /// Maps a JSON pointer into a request to the flag that set that field.
@@ -133,7 +137,7 @@ impl SharedTriggerArgs {
         let body = serde_json::to_string(&TriggerBody {
             own_fields,
             data: self.data.as_deref().map(|data| read_json_arg("--data", data)).transpose()?,
-            actor: self.actor.as_deref(),
+            actor: self.actor.as_ref(),
             exclude: &self.exclude,
             brand: self.brand.as_deref(),
         })?;
@@ -168,9 +172,9 @@ impl SharedTriggerArgs {
 
 pub async fn trigger(context: &CommandContext, client: &Client, args: &TriggerArgs) -> anyhow::Result<Exit> {
     let mut fields = json!({"to": {}});
-    for (name, ids) in [("topics", &args.topic), ("recipients", &args.recipient)] {
-        if !ids.is_empty() {
-            fields["to"][name] = json!(ids);
+    for (name, ids) in [("topics", json!(args.topic)), ("recipients", json!(args.recipient))] {
+        if ids != json!([]) {
+            fields["to"][name] = ids;
         }
     }
     if let Some(cancel_key) = &args.cancel_key {

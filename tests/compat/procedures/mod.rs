@@ -2,6 +2,7 @@
 
 mod copy;
 mod lost_key;
+mod names;
 mod restore;
 mod rotation;
 mod upgrade;

@@ -153,3 +153,40 @@ fn failed_runs_are_redriven_and_discarded() {
     assert_eq!(run_ok(dir, &format!("workflows discard {}", wait_for_failure(1))), "1 run discarded.\n");
     assert_eq!(run_ok(dir, "workflows runs --failed"), "No runs.\n");
 }
+
+#[test]
+fn imported_recipients_are_merged_and_their_ids_work_in_every_command() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
+    let table = "User ID;Given Name;Surname;E-mail;Language;Plan;Hash\na|b+/=;Ann;Null;ann@example.com;Swedish;pro;x\n\
+                 bob;Bob;;not an address;;;\n1.2E+15;Cy;;;;;\n";
+    std::fs::write(dir.join("users.csv"), table).unwrap();
+    for counts in ["1 created, 0 updated, 0 unchanged", "0 created, 0 updated, 1 unchanged"] {
+        let output = run(dir, &["recipients", "import", "users.csv", "--attribute", "plan"], &[]);
+        assert!(output.code == 3 && output.stdout.contains("line 3: email "), "{output:?}");
+        assert!(
+            output.stdout.contains("not imported: Hash;")
+                && output.stdout.ends_with(&format!("{counts}, 2 invalid.\n")),
+            "{output:?}"
+        );
+    }
+    std::fs::write(dir.join("more.json"), r#"[{"id": "a|b+/=", "name": "", "attributes": {"seats": 5}}]"#).unwrap();
+    run_ok(dir, "recipients import more.json");
+    let ann = run_json(dir, "recipients show a|b+/=");
+    assert_eq!([&ann["name"], &ann["locale"]], ["Ann Null", "sv"]);
+    assert_eq!(ann["attributes"], serde_json::json!({"plan": "pro", "seats": "5"}));
+    assert_eq!(run_json(dir, "recipients list")["data"][0], ann);
+    std::fs::write(dir.join("reminder.toml"), REMINDER_WORKFLOW).unwrap();
+    for command in [
+        "topics add org/repo a|b+/=",
+        "topics mute org/repo a|b+/=",
+        "workflows runs --recipient a|b+/=",
+        "workflows push reminder.toml",
+        r#"workflows trigger reminder --recipient {"id":"cy","name":"Cy"} --data {"order":42}"#,
+    ] {
+        run_ok(dir, command);
+    }
+    assert!(run_ok(dir, "topics list --recipient a|b+/=").contains("org/repo"));
+    assert_eq!(run_json(dir, "recipients show cy")["name"], "Cy");
+}

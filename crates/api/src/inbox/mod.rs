@@ -102,6 +102,21 @@ pub struct InboxMessage {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub completed_actions: Vec<String>,
+    /// The trigger's actor, if they had a name or an avatar. After a batch, that of the last item.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub actor: Option<InboxActor>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct InboxActor {
+    pub id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub avatar_url: Option<String>,
 }
 
 impl From<Message> for InboxMessage {
@@ -113,6 +128,11 @@ impl From<Message> for InboxMessage {
             class: message.group.class,
             brand: message.group.brand,
             state: message.state,
+            actor: message.actor.map(|actor| InboxActor {
+                id: actor.id,
+                name: actor.name,
+                avatar_url: actor.avatar_url,
+            }),
             snoozed_until: message.snoozed_until.map(rfc3339),
             completed_actions: Vec::from_iter(message.completed_actions),
             created_at: rfc3339(message.created_at),

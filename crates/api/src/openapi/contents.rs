@@ -85,6 +85,9 @@ const GROUPS: &[(&str, &[Section])] = &[
                 description: "Manage stored recipients and their devices, and list dead tokens",
                 leading_operations: &[
                     "put_recipient",
+                    "patch_recipient",
+                    "merge_recipients",
+                    "list_recipients",
                     "recipient",
                     "remove_recipient",
                     "recipient_token",

@@ -412,7 +412,7 @@ impl From<RenderedContent> for MessageView {
             RenderedContent::Push { payload, .. } => Self::Push { payload },
             RenderedContent::Webhook { body } => Self::Webhook { body },
             RenderedContent::Chat { text } => Self::Chat { text },
-            RenderedContent::Inbox { payload } => Self::Inbox { payload },
+            RenderedContent::Inbox { payload, .. } => Self::Inbox { payload },
         }
     }
 }

@@ -279,7 +279,7 @@ async fn export(
                 None => mailbox.email.0.clone(),
             }),
             phone: stored.profile.phone.clone().map(|phone| phone.0),
-            ..RecipientView::new(name, &stored)
+            ..RecipientView::new(&api, &auth.caller.owner(), name, &stored)
         }),
         preferences: records_page.preferences.map(|stored| crate::preferences::view::to_export(&stored.preferences)),
         inbox: inbox.messages.into_iter().map(Into::into).collect(),

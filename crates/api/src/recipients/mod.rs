@@ -2,6 +2,8 @@
 //! caller.
 
 pub mod dead_tokens;
+mod list;
+mod merge;
 pub mod token;
 
 use std::collections::BTreeMap;
@@ -10,11 +12,13 @@ use axum::Json;
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{Device, DeviceRef, MAX_DEVICES, Recipient};
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_domain::ChannelKind;
 use belfry_domain::device::{DeviceStatus, TokenRejection};
-use belfry_service::recipients::{read_device, read_profile};
+use belfry_service::recipients::read_device;
+use belfry_service::recipients::request::read_patch;
 use belfry_service::request::address;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
@@ -22,15 +26,27 @@ use belfry_service::request::recipient::{DeviceRequest, ProfileRequest};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::openapi::{BodyProblems, DeviceProblems, PathIdLookupProblems, PathIdProblems, closed_sets};
+use crate::openapi::{ConflictProblems, DeviceProblems, PathIdLookupProblems, PathIdProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::routes::{Routes, routes};
-use crate::state::SharedApi;
+use crate::state::{Api, SharedApi};
 
 pub(super) fn routes() -> Routes {
-    routes![put, read, remove, register, get_device, remove_device, dead_tokens::list, token::create_token]
+    routes![
+        list::list,
+        merge::merge_many,
+        merge::patch,
+        put,
+        read,
+        remove,
+        register,
+        get_device,
+        remove_device,
+        dead_tokens::list,
+        token::create_token
+    ]
 }
 
 /// A stored recipient.
@@ -38,6 +54,12 @@ pub(super) fn routes() -> Routes {
 #[schema(as = StoredRecipient)]
 pub struct RecipientView {
     pub id: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub avatar_url: Option<String>,
     /// The email address, masked.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -101,10 +123,13 @@ pub enum DeviceStanding {
 }
 
 impl RecipientView {
-    pub fn new(id: String, recipient: &Recipient) -> Self {
+    pub fn new(api: &Api, owner: &Owner, id: String, recipient: &Recipient) -> Self {
         let profile = &recipient.profile;
+        let identity = api.deps.intake.deps().vault.readable_identity(owner, &id, profile);
         Self {
             id,
+            name: identity.name,
+            avatar_url: identity.avatar_url,
             email: profile.email.as_ref().map(|mailbox| address::mask(ChannelKind::Email, &mailbox.email)),
             phone: profile.phone.as_ref().map(|phone| address::mask(ChannelKind::Sms, phone)),
             locale: profile.locale.clone(),
@@ -197,7 +222,7 @@ const fn upsert_status(is_new: bool) -> StatusCode {
     responses(
         (status = 200, description = "The recipient was updated.", body = RecipientView),
         (status = 201, description = "The recipient was created.", body = RecipientView),
-        BodyProblems
+        ConflictProblems
     ),
     security(("key" = []))
 )]
@@ -208,10 +233,13 @@ pub async fn put(
     request: Request,
 ) -> Result<(StatusCode, Json<RecipientView>), Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let profile = read_profile(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
+    let fields = read_patch(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
+    if let Some(field) = fields.identity_field() {
+        api.require_people_format(field).await?;
+    }
     let owner = auth.caller.owner();
-    let saved = api.call_store("put_profile", api.deps.recipients.put_profile(&owner, &id, profile)).await?;
-    Ok((upsert_status(saved.is_new), Json(RecipientView::new(id, &saved.value))))
+    let saved = api.call_store("put_profile", api.deps.intake.replace_profile(&owner, &id, &fields)).await?;
+    Ok((upsert_status(saved.is_new), Json(RecipientView::new(&api, &owner, id, &saved.value))))
 }
 
 /// Get a recipient
@@ -233,7 +261,7 @@ pub async fn read(
 ) -> Result<Json<RecipientView>, Problem> {
     let recipient = api.call_store("recipient", api.deps.recipients.get_recipient(&auth.caller.owner(), &id)).await?;
     let recipient = recipient.ok_or_else(Problem::not_found)?;
-    Ok(Json(RecipientView::new(id, &recipient)))
+    Ok(Json(RecipientView::new(&api, &auth.caller.owner(), id, &recipient)))
 }
 
 /// Delete a recipient

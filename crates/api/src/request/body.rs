@@ -174,5 +174,6 @@ pub(crate) fn is_json(headers: &HeaderMap) -> bool {
     let is_utf8 = parts.filter_map(|part| part.split_once('=')).all(|(name, value)| {
         !name.eq_ignore_ascii_case("charset") || value.trim_matches('"').eq_ignore_ascii_case("utf-8")
     });
-    media_type.eq_ignore_ascii_case("application/json") && is_utf8
+    ["application/json", "application/merge-patch+json"].iter().any(|name| media_type.eq_ignore_ascii_case(name))
+        && is_utf8
 }

@@ -17,7 +17,8 @@ use crate::state::Api;
 const RECIPIENT_ROUTES: [&str; 3] = ["/v1/recipients/", "/v1/preferences/", "/v1/inbox/"];
 /// Route prefixes for data that belongs to a tenant. Keys, pauses, sources, dead letters and restore holds are per
 /// region.
-const TENANT_ROUTES: [&str; 14] = [
+const TENANT_ROUTES: [&str; 15] = [
+    "/v1/recipients",
     "/v1/notifications",
     "/v1/deliveries",
     "/v1/cancellations",

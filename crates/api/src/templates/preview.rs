@@ -9,11 +9,12 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::ChannelKind;
 use belfry_domain::timeline::EntryPoint;
-use belfry_service::accept::plan::Arrival;
+use belfry_service::accept::plan::{Arrival, derive_notification_id};
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::brands::NewBrand;
+use belfry_service::recipients::preview::PreviewPeople;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::{FieldProblem, Problems};
 use belfry_service::request::json::Node;
@@ -22,6 +23,7 @@ use belfry_service::request::rules::{Reader, Rule};
 use belfry_service::request::schema::Kind;
 use belfry_service::request::{closed_sets, rules};
 use belfry_templates::FilesByPath;
+use belfry_templates::people::People;
 use belfry_templates::preview::{PreviewOptions, render_channels};
 use belfry_templates::stored::Draft;
 use serde_json::json;
@@ -49,6 +51,8 @@ pub(super) fn routes() -> Routes {
 request! {
     /// What to preview. Without `version` and `files`, the template as it is sent now.
     struct NewTemplatePreview {
+        #[flatten]
+        people: PreviewPeople,
         /// `live`, `latest`, `base` or a version id.
         version: Option<String> = version(),
         /// Unsaved files, instead of `version`.
@@ -67,6 +71,8 @@ request! {
 
     /// A test email.
     struct NewTemplateTest {
+        #[flatten]
+        people: PreviewPeople,
         /// The email address. A dashboard user omits it, and gets the email at their user name.
         to: Field<String> = text(320).doc_bounds(..),
         /// `live`, `latest`, `base` or a version id.
@@ -150,9 +156,14 @@ pub async fn preview(
     request: Request,
 ) -> Result<Json<TemplatePreview>, Problem> {
     let validate = |request, problems: &mut Problems| {
-        let NewTemplatePreview { version, files, channel, locale, time_zone, data, brand } = request;
+        let NewTemplatePreview { people, version, files, channel, locale, time_zone, data, brand } = request;
         let brand = brand.unwrap_or(BrandChoice::Stored(None));
-        Some((Source::new(version, files, problems), PreviewOptions { locale, time_zone, data }, channel, brand))
+        Some((
+            Source::new(version, files, problems),
+            PreviewOptions { locale, time_zone, data, people: people.into_people() },
+            channel,
+            brand,
+        ))
     };
     let (source, options, channel, brand) =
         api.optional_json_body(request, MAX_TEMPLATE_BODY_BYTES).await?.parse(validate)?;
@@ -204,20 +215,25 @@ pub async fn send_test(
         let json = body.json()?;
         NewTemplateTest::parse_with(
             &json,
-            |NewTemplateTest { mut to, version, files, locale, data, brand }, problems| {
+            |NewTemplateTest { people, mut to, version, files, locale, data, brand }, problems| {
                 if audit.user.is_some() && to.is_present() {
                     problems.add("/to", "must be omitted: a dashboard user can send a test only to themselves");
                 }
                 let to = audit.user.clone().or_else(|| to.take_required(problems));
                 // A preview's `time_zone` is unknown here, and its value is checked as well.
                 let time_zone = Field::read(&json, "time_zone", &preview_zone()).take(problems);
-                Some((Source::new(version, files, problems), PreviewOptions { locale, time_zone, data }, brand, to?))
+                Some((
+                    Source::new(version, files, problems),
+                    PreviewOptions { locale, time_zone, data, people: people.into_people() },
+                    brand,
+                    to?,
+                ))
             },
         )
         .map_err(Problem::invalid)?
     };
     let draft = source.load(&api, &auth.caller.owner(), &name).await?;
-    let PreviewOptions { locale, data, .. } = with_sample_data(options, &draft, &name);
+    let PreviewOptions { locale, data, people, .. } = with_sample_data(options, &draft, &name);
     let policy = (api.deps.policy)();
     let class = draft.version.class.as_deref().filter(|class| policy.classes.contains_key(*class));
     // Include the version in the metadata, so that reusing an idempotency key for another draft is a conflict.
@@ -227,7 +243,7 @@ pub async fn send_test(
     });
     let body = format!("{{\"data\":{},{}", data.as_deref().map_or("{}", RawValue::get), &fields.to_string()[1..]);
     let audit_summary = format!("version={}", draft.version.version);
-    let accept_future = accept_test_notification(&api, &auth.caller, (&name, &draft), brand, (key, &body));
+    let accept_future = accept_test_notification(&api, &auth.caller, (&name, &draft), brand, people, (key, &body));
     let id = audit.run(&api, &auth.key, &audit_summary, accept_future, |_| StatusCode::ACCEPTED).await?;
     Ok((StatusCode::ACCEPTED, Json(TemplateTest { id })))
 }
@@ -238,6 +254,7 @@ async fn accept_test_notification(
     caller: &Caller,
     (name, draft): (&str, &Draft),
     brand: Option<String>,
+    people: Option<People>,
     (key, body): (String, &str),
 ) -> Result<String, Problem> {
     let intake = &api.deps.intake;
@@ -246,7 +263,15 @@ async fn accept_test_notification(
     let templates = &LoadedTemplates::with_version(name, draft.catalog.clone());
     let context = RequestContext { caller, recipients: &StoredRecipients::default(), brands, templates };
     let arrival = Arrival { key, via: EntryPoint::Http, traceparent: None };
-    let candidate = intake.prepare(context, &arrival, &parse_json(body.as_bytes())?, None).await;
+    let id = derive_notification_id(caller, &arrival.key, None);
+    let node = parse_json(body.as_bytes())?;
+    let mut candidate =
+        intake.prepare_with_people(id, &people.clone().unwrap_or_default(), context, &arrival, &node).await;
+    // Storing people ends rollback to version 0.2, so only a template that needs the samples gets them.
+    if people.is_none() && !candidate.problems().is_empty() {
+        candidate =
+            intake.prepare_with_people(id, &People::for_preview(None, Vec::new()), context, &arrival, &node).await;
+    }
     match api.call_store("accept", intake.accept(caller, vec![candidate])).await?.pop() {
         Some(AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt)) => Ok(receipt.id),
         Some(AcceptOutcome::Refused(refusal)) if refusal.is_timeout() => {

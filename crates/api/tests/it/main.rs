@@ -35,6 +35,7 @@ mod outbox;
 mod pauses;
 mod phone_numbers;
 mod preferences;
+mod profiles;
 mod rate_limits;
 mod recipient_page_states;
 mod recipient_pages;

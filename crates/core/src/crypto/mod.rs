@@ -1,5 +1,7 @@
 //! Encrypted documents, sealed links, signed tracking marks for email, and webhook signatures.
 
+pub mod actors;
+pub mod identities;
 pub mod links;
 pub mod mail_mark;
 pub mod snapshots;

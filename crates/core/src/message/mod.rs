@@ -123,7 +123,18 @@ pub enum RenderedContent {
     },
     Inbox {
         payload: String,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        actors: Option<Box<InboxActors>>,
     },
+}
+
+/// The people who caused an inbox message.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InboxActors {
+    /// The actor that the inbox shows beside the message.
+    pub latest: Option<crate::person::Person>,
+    /// Erasing any of these actors withdraws the message.
+    pub keys: Vec<Key>,
 }
 
 /// How urgent a push is. APNs: priority 10, 5, 1; web push: Urgency `high`, `normal`, `low`.

@@ -8,10 +8,12 @@ pub enum Collection {
     Documents,
     Records,
     Snapshots,
+    /// The ciphertext inside profiles. It is small, so an entry's stamp is the whole value.
+    Identities,
 }
 
 impl Collection {
-    pub const ALL: [Self; 3] = [Self::Documents, Self::Records, Self::Snapshots];
+    pub const ALL: [Self; 4] = [Self::Documents, Self::Records, Self::Snapshots, Self::Identities];
 }
 
 /// Where a scan continues. The default is the start.
@@ -24,7 +26,7 @@ pub struct ScanCursor {
 /// One version of a stored value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RawEntry {
-    /// A document's or record's key, or a snapshot's template version.
+    /// A document's or record's key, a snapshot's template version, or the store's own id of a profile.
     pub id: Vec<u8>,
     /// The body's [`version_stamp`](super::documents::version_stamp).
     pub stamp: Vec<u8>,

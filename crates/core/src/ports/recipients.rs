@@ -27,6 +27,9 @@ pub const DEAD_TOKEN_RETENTION_MS: i64 = 30 * 24 * 60 * 60 * 1000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Profile {
+    /// The encrypted name and avatar. It must stay the first field; see [`crate::crypto::identities`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email: Option<Mailbox>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -38,6 +41,17 @@ pub struct Profile {
     /// Caller-defined attributes, used to select audiences.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub attributes: BTreeMap<String, String>,
+    /// When each field was last written, so that a delayed write cannot replace a newer value.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub written_at: BTreeMap<String, UnixMs>,
+}
+
+/// A compare-and-swap of one profile. An absent profile equals the default one.
+#[derive(Clone, Debug)]
+pub struct ProfileSwap {
+    pub recipient: String,
+    pub expected: Profile,
+    pub new: Profile,
 }
 
 /// Maximum attributes per recipient.
@@ -167,6 +181,9 @@ pub struct DeadTokensPage {
 pub trait RecipientStore: Send + Sync + 'static {
     /// Replaces the whole profile, leaving devices unchanged. Durable on return.
     async fn put_profile(&self, owner: &Owner, recipient: &str, profile: &Profile) -> Result<(), StoreError>;
+
+    /// Applies each swap whose stored profile is `expected`, and returns, in order, whether it did. Durable on return.
+    async fn swap_profiles(&self, owner: &Owner, swaps: Vec<ProfileSwap>) -> Result<Vec<bool>, StoreError>;
 
     /// Returns the profile and all devices, or `None` if there is neither.
     async fn get_recipient(&self, owner: &Owner, recipient: &str) -> Result<Option<Recipient>, StoreError>;

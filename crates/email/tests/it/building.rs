@@ -113,6 +113,7 @@ fn templated_mail() -> EmailMessage {
         locale: None,
         time_zone: None,
         links: None,
+        people: None,
         code: None,
         push_format: belfry_templates::push::PushFormat::default(),
         brand: None,

@@ -42,6 +42,7 @@ fn validate_and_build(to: &str, content: &Value) -> Result<(), Vec<String>> {
         locale: None,
         time_zone: None,
         links: None,
+        people: None,
         code: None,
         push_format: belfry_templates::push::PushFormat::default(),
         brand: None,

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use belfry_core::brand::DEFAULT_BRAND;
+use belfry_core::person::Person;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::{DeliveryId, Key, NotificationId, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,8 @@ pub(super) struct StoredItem {
     category: Option<String>,
     #[serde(rename = "m")]
     payload: String,
+    #[serde(rename = "w", skip_serializing_if = "Option::is_none")]
+    actor: Option<Person>,
     #[serde(rename = "t")]
     created_at: UnixMs,
     #[serde(rename = "u")]
@@ -77,6 +80,7 @@ impl From<Item> for StoredItem {
             class: message.group.class,
             category: message.group.category,
             payload: message.payload,
+            actor: message.actor,
             created_at: message.created_at,
             expires_at: offset(message.expires_at),
             retry_until: offset(retry_until),
@@ -104,6 +108,7 @@ impl From<StoredItem> for Item {
             delivery: DeliveryId(stored.delivery),
             group: Group { brand, class: stored.class, category: stored.category },
             payload: stored.payload,
+            actor: stored.actor,
             created_at: stored.created_at,
             expires_at: time(stored.expires_at),
             state: stored.state.unwrap_or(MessageState::Unread),

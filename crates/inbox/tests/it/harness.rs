@@ -109,6 +109,7 @@ impl Harness {
             created_at: now,
             expires_at: now.plus(4 * HOUR),
             state: MessageState::Unread,
+            actor: None,
             snoozed_until: None,
             completed_actions: [].into(),
             version: 0,

@@ -84,6 +84,7 @@ impl InboxProvider {
             delivery: outgoing.delivery,
             group: Group { brand: Some(brand), class: outgoing.class.clone(), category: notification.category.clone() },
             payload: payload.to_owned(),
+            actor: None,
             created_at: now,
             expires_at: now.plus(self.retention),
             state: MessageState::Unread,
@@ -111,14 +112,19 @@ impl Provider for InboxProvider {
     }
 
     async fn send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Outcome {
-        let (RenderedContent::Inbox { payload }, Some(notification)) = (&outgoing.message, &call.notification) else {
+        let (RenderedContent::Inbox { payload, actors }, Some(notification)) = (&outgoing.message, &call.notification)
+        else {
             return Outcome::Refused {
                 reason: Reason::with_detail(ReasonCode::RenderFailed, "the message is not an inbox message"),
             };
         };
         let owner = Owner { tenant: outgoing.tenant.clone(), environment: outgoing.environment.clone() };
         let recipient = RecipientRef { owner, recipient: outgoing.address.0.clone() };
-        let new_message = self.new_message(outgoing, notification, payload);
+        let mut new_message = self.new_message(outgoing, notification, payload);
+        if let Some(actors) = actors {
+            new_message.message.actor.clone_from(&actors.latest);
+            new_message.sources.keys.extend(&actors.keys);
+        }
         let may_commit = || call.commit().is_ok();
         let result = tokio::select! {
             biased;

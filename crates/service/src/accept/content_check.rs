@@ -7,6 +7,7 @@ use belfry_domain::ChannelKind;
 use belfry_domain::notification::TemplateRef;
 use belfry_sandbox::Requester;
 use belfry_templates::inputs::{ContentSource, RenderInputs};
+use belfry_templates::people::PeopleUsed;
 use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog};
 
 use crate::request::fields::FieldProblem;
@@ -31,6 +32,10 @@ pub trait ContentCheck: Send + Sync + 'static {
 
     /// Whether the pinned template uses an unsubscribe or preferences link.
     fn template_uses_links(&self, template: &TemplateRef) -> bool;
+
+    fn people_used(&self, _template: &TemplateRef) -> PeopleUsed {
+        PeopleUsed::default()
+    }
 
     /// Whether the current version of a template is known to read an audience's column.
     fn template_reads_column(&self, _template: &str, _column: &str) -> bool {
@@ -72,6 +77,10 @@ impl ContentCheck for TemplateCatalog {
 
     fn template_uses_links(&self, template: &TemplateRef) -> bool {
         Self::uses_recipient_links(self, &template.version)
+    }
+
+    fn people_used(&self, template: &TemplateRef) -> PeopleUsed {
+        Self::people_used(self, &template.version)
     }
 
     fn template_reads_column(&self, template: &str, column: &str) -> bool {
@@ -124,9 +133,20 @@ fn to_field_problem(source: &ContentSource, error: &RenderError) -> FieldProblem
         (ContentSource::Template { .. }, RenderErrorKind::MissingVariable, None) => "/data".into(),
         (ContentSource::Template { .. }, _, _) => "/template".into(),
     };
+    let pointer = person_pointer(pointer);
     FieldProblem {
         timed_out: error.kind == RenderErrorKind::TimedOut,
         render_error: Some(error.kind),
         ..FieldProblem::new(pointer, error.to_string())
+    }
+}
+
+/// Redirects a pointer at a missing part of a person, which is not in the request's data, to where they are named.
+#[must_use]
+pub fn person_pointer(pointer: String) -> String {
+    match pointer.strip_prefix("/data/belfry/") {
+        Some(rest) if rest.starts_with("recipient") => "/to/recipient".into(),
+        Some(rest) if rest.starts_with("actor") => "/actor".into(),
+        _ => pointer,
     }
 }

@@ -58,6 +58,7 @@ pub use candidate::Candidate;
 use canonical::Secret;
 use content_check::ContentCheck;
 use links::LinkSealer;
+pub use prepare::StepIntent;
 use urgent_traffic::UrgentTraffic;
 
 /// Returns the current policy, which a reload replaces as a whole.

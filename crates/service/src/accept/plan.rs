@@ -84,6 +84,9 @@ pub fn plan(
     let deliveries = plan_deliveries(&submission, id, &address_hashes, arrival.via, context);
     let message_id_version = message_id_version(&submission, context.policy);
     let recipient = submission.inputs.to.recipient.clone();
+    if let Some(people) = &mut submission.inputs.people {
+        people.conceal_actors();
+    }
     let attachments = submission.inputs.detach_contents(&caller.owner());
     let mut planned = NewNotification {
         attachments,

@@ -9,6 +9,7 @@ use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Notification, NotificationId, UnixMs};
 use belfry_templates::cells::Cells;
+use belfry_templates::people::{People, sample_recipient};
 
 use super::canonical::fingerprint;
 use super::plan::{Arrival, PlanContext, derive_notification_id, plan};
@@ -18,6 +19,14 @@ use super::{Candidate, Intake};
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 use crate::request::json::Node;
+
+/// What a workflow's `send` step has besides its request.
+pub struct StepIntent<'a> {
+    pub id: NotificationId,
+    pub origin: WorkflowOrigin,
+    pub actors: &'a People,
+    pub traceparent: Option<&'a str>,
+}
 
 impl Intake {
     /// Parses, validates and plans one request. `ignored_member` names a JSON member that is not part of the request (a
@@ -77,25 +86,35 @@ impl Intake {
     }
 
     /// Prepares the notification of a workflow run's `send` step.
-    pub async fn prepare_step(
-        &self,
-        id: NotificationId,
-        origin: &WorkflowOrigin,
-        context: RequestContext<'_>,
-        traceparent: Option<&str>,
-        node: &Node<'_>,
-    ) -> Candidate {
+    pub async fn prepare_step(&self, step: StepIntent<'_>, context: RequestContext<'_>, node: &Node<'_>) -> Candidate {
+        let StepIntent { id, mut origin, actors, traceparent } = step;
         let via = EntryPoint::Workflow;
         let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
-        let mut candidate = self.prepare_with_id((id, via), context, &arrival, node, None).await;
+        let mut candidate = self.prepare_with_people(id, actors, context, &arrival, node).await;
         if let Ok(Some(planned)) = &mut candidate.plan {
-            let mut origin = origin.clone();
             if planned.deliveries.iter().all(|delivery| delivery.channel != ChannelKind::Inbox) {
                 origin.sources = None;
             }
             planned.notification.workflow = Some(Box::new(origin));
         }
         candidate
+    }
+
+    /// Prepares a request with people whom it does not name itself.
+    pub async fn prepare_with_people(
+        &self,
+        id: NotificationId,
+        people: &People,
+        context: RequestContext<'_>,
+        arrival: &Arrival,
+        node: &Node<'_>,
+    ) -> Candidate {
+        let policy = (self.deps.policy)();
+        let validation = ValidationContext {
+            people: Some(people),
+            ..self.validation_context(&policy, context, self.deps.clock.now())
+        };
+        self.validate_and_plan((id, arrival.via), validation, arrival, node, None).await
     }
 
     /// Prepares a request under an id that was derived elsewhere.
@@ -165,14 +184,16 @@ impl Intake {
             is_accepted_work: false,
             escalation: None,
             cells: None,
+            people: None,
             rules: self.render_rules(),
         }
     }
 
-    /// Returns every problem with a request, without planning it.
-    pub async fn validate(&self, context: RequestContext<'_>, node: &Node<'_>) -> Vec<FieldProblem> {
+    /// Returns every problem with a request to a sample recipient, without planning it.
+    pub async fn validate(&self, context: RequestContext<'_>, actors: People, node: &Node<'_>) -> Vec<FieldProblem> {
         let (policy, now) = ((self.deps.policy)(), self.deps.clock.now());
-        let validation = self.validation_context(&policy, context, now);
+        let people = actors.with_recipient(sample_recipient());
+        let validation = ValidationContext { people: Some(&people), ..self.validation_context(&policy, context, now) };
         validate_in_any_region(node, None, validation).await.err().map(|refusal| refusal.errors).unwrap_or_default()
     }
 }

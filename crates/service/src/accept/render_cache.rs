@@ -35,7 +35,9 @@ impl RenderCache {
         slots: &[ChannelSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
-        let Some(key) = cache_key(inputs, slots) else {
+        let reads_recipient =
+            inputs.source.template_ref().is_some_and(|template| renderer.people_used(template).recipient);
+        let Some(key) = cache_key(inputs, slots).filter(|_| !reads_recipient) else {
             return renderer.render_and_hash(requester, inputs, slots, inspect).await;
         };
         if let Some(cached) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
@@ -63,13 +65,13 @@ impl RenderCache {
 /// no template.
 fn cache_key(inputs: &RenderInputs, slots: &[ChannelSlot]) -> Option<String> {
     // Destructure every field, so that the compiler flags a new one that is missing from the key.
-    let RenderInputs { to: _, source, locale, time_zone, links, code, push_format, brand } = inputs;
+    let RenderInputs { people, to: _, source, locale, time_zone, links, code, push_format, brand } = inputs;
     let channels: Vec<&str> = slots.iter().map(|(channel, _)| channel.name()).collect();
     let is_recipient_specific = links.is_some() || code.is_some() || channels.contains(&ChannelKind::Email.name());
     if is_recipient_specific || !matches!(source, ContentSource::Template { envelope: None, .. }) {
         return None;
     }
-    serde_json::to_string(&(channels, source, locale, time_zone, push_format, brand)).ok()
+    serde_json::to_string(&(people, channels, source, locale, time_zone, push_format, brand)).ok()
 }
 
 #[cfg(test)]

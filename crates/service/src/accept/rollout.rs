@@ -6,9 +6,11 @@ use std::sync::{Arc, OnceLock, Weak};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
 use belfry_templates::RenderRules;
+use belfry_templates::inputs::RenderInputs;
 
-use super::Intake;
 use super::channels::is_missing_address;
+use super::submission::Refusal;
+use super::{Candidate, Intake};
 use crate::request::fields::FieldProblem;
 
 /// The monitor, which is attached after the services are built.
@@ -44,6 +46,20 @@ impl Intake {
     /// Returns the newest rules that every running node knows, because any of them may render the message.
     pub(super) fn render_rules(&self) -> RenderRules {
         if self.rollout.has_older_nodes() { RenderRules::V1 } else { RenderRules::CURRENT }
+    }
+
+    /// Refuses the candidates that have frozen people while version 0.2, which would send them without, may run.
+    pub(super) async fn require_format_for_people(&self, candidates: &mut [Candidate]) -> Result<(), StoreError> {
+        let has_people = |candidate: &Candidate| matches!(&candidate.plan, Ok(Some(planned)) if RenderInputs::json_has_people(&planned.inputs));
+        if !candidates.iter().any(has_people) || self.people_format.try_switch().await? {
+            return Ok(());
+        }
+        let detail = "reads a profile, which version 0.2 cannot; upgrade every node and turn off store.keep_rollback";
+        for candidate in candidates.iter_mut().filter(|candidate| has_people(candidate)) {
+            candidate.plan =
+                Err(Refusal { too_old: false, transient: true, errors: vec![FieldProblem::new("/template", detail)] });
+        }
+        Ok(())
     }
 
     /// Whether accepted work that this node refuses for `problems` should be tried again later.

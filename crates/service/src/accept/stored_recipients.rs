@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::message::Address;
+use belfry_core::person::Person;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::recipients::Recipient;
 use belfry_domain::device::{DeviceStatus, SkippedDevice};
 use belfry_templates::inputs::Device;
@@ -29,7 +29,7 @@ pub struct RequestContext<'a> {
 
 /// Stored recipients by id. Ids that are not stored are absent.
 #[derive(Debug, Default)]
-pub struct StoredRecipients(BTreeMap<String, Recipient>);
+pub struct StoredRecipients(BTreeMap<String, (Recipient, Person)>);
 
 /// Cheap pre-check of whether a request could name a stored recipient. Most do not, and need not be parsed twice.
 #[must_use]
@@ -63,11 +63,10 @@ impl Intake {
     ) -> Result<StoredRecipients, StoreError> {
         let (owner, ids) = (caller.owner(), Vec::from_iter(ids));
         let mut recipients = BTreeMap::new();
-        for chunk in ids.chunks(MAX_BATCH_ITEMS) {
-            let chunk_recipients = self.deps.recipients.get_recipients(&owner, chunk).await?;
-            recipients.extend(
-                chunk.iter().zip(chunk_recipients).filter_map(|(id, recipient)| Some((id.clone(), recipient?))),
-            );
+        for (stored, id) in self.read_recipients(&owner, &ids).await?.into_iter().zip(ids) {
+            let Some(stored) = stored else { continue };
+            let person = Person::new(&id, self.deps.vault.readable_identity(&owner, &id, &stored.profile));
+            recipients.insert(id, (stored, person));
         }
         Ok(StoredRecipients(recipients))
     }
@@ -77,25 +76,34 @@ impl StoredRecipients {
     /// Creates a set with a single recipient that need not be stored, such as a sample for validation.
     #[must_use]
     pub fn with_recipient(id: &str, recipient: Recipient) -> Self {
-        Self([(id.to_owned(), recipient)].into())
+        Self([(id.to_owned(), (recipient, Person::default()))].into())
     }
 
     /// Returns a stored recipient's time zone.
     pub(crate) fn recipient_time_zone(&self, recipient: &str) -> Option<&str> {
-        self.0.get(recipient)?.profile.time_zone.as_deref()
+        self.0.get(recipient)?.0.profile.time_zone.as_deref()
+    }
+
+    pub(super) fn person(&self, id: &str) -> Option<Person> {
+        let (stored, person) = self.0.get(id)?;
+        Some(Person { attributes: stored.profile.attributes.clone(), ..person.clone() })
     }
 
     /// Fills in the fields that the request omits from the stored recipient; values in the request take precedence.
     /// Returns the stored devices that were left out because nothing may be sent to them.
     pub(super) fn fill_from_profile(&self, parsed: &mut ParsedRecipient) -> Vec<SkippedDevice> {
-        let Some(stored_recipient) = parsed.to.recipient.as_ref().and_then(|id| self.0.get(id)) else {
+        let Some((stored_recipient, person)) = parsed.to.recipient.as_ref().and_then(|id| self.0.get(id)) else {
             return Vec::new();
         };
         let Recipient { profile, devices } = stored_recipient;
         let to = &mut parsed.to;
         // An earlier release may have stored a masked address.
         let stored_email = profile.email.as_ref().filter(|mailbox| !address::is_masked(&mailbox.email.0));
+        let requested_name = to.email.as_mut().and_then(|mailbox| mailbox.name.take());
         to.email = to.email.take().or_else(|| stored_email.cloned());
+        if let Some(mailbox) = &mut to.email {
+            mailbox.name = requested_name.or_else(|| person.name.clone()).or_else(|| mailbox.name.take());
+        }
         // A profile from an earlier release holds the number as it was written.
         let stored_phone = profile.phone.as_ref().map(|number| Address(phone::normalize(&number.0).into_owned()));
         to.phone = to.phone.take().or(stored_phone);

@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use belfry_core::brand::Brand;
 use belfry_core::category::CategoryStore;
 use belfry_core::message::RenderedContent;
 use belfry_core::policy::Policy;
@@ -15,6 +16,7 @@ use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::RenderRules;
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, InlineMessage, RecipientLinks, RenderInputs};
+use belfry_templates::people::People;
 use belfry_templates::push::PushFormat;
 use serde_json::value::RawValue;
 
@@ -58,6 +60,8 @@ pub struct ValidationContext<'a> {
     /// Present if the request's data comes from a row of a table.
     pub cells: Option<&'a Cells>,
     pub rules: RenderRules,
+    /// The actors, and any recipient who takes the place of the stored one.
+    pub people: Option<&'a People>,
 }
 
 impl ValidationContext<'_> {
@@ -68,6 +72,34 @@ impl ValidationContext<'_> {
 
     fn is_digest_class(&self, class: &Class) -> bool {
         self.policy.admission_rules(&class.name).digest.is_some()
+    }
+
+    /// Returns the inputs without their links.
+    fn freeze(
+        &self,
+        recipient: ParsedRecipient,
+        source: ContentSource,
+        brand: Option<Box<Brand>>,
+        slots: &[AddressSlot],
+    ) -> RenderInputs {
+        let ParsedRecipient { to, locale, time_zone } = recipient;
+        let used = source.template_ref().map(|template| self.content_check.people_used(template)).unwrap_or_default();
+        let mut people = self.people.cloned().unwrap_or_default();
+        if used.recipient && people.recipient.is_none() {
+            people.recipient = to.recipient.as_ref().and_then(|id| self.request_context.recipients.person(id));
+        }
+        let people = people.retain_used(used, slots.iter().any(|slot| slot.channel == ChannelKind::Inbox));
+        RenderInputs {
+            people,
+            to,
+            source,
+            locale,
+            time_zone,
+            links: None,
+            code: None,
+            push_format: push_format(slots),
+            brand,
+        }
     }
 
     fn create_links(
@@ -192,8 +224,7 @@ pub(super) async fn validate_in_any_region(
     let metadata = request.metadata.take(problems);
     let is_too_old = validator.check_too_old(class.as_ref());
     if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
-        let push_format = push_format(&slots);
-        let mut inputs = RenderInputs { to, source, locale, time_zone, links: None, code: None, push_format, brand };
+        let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
         inputs.links = context.create_links(&class, category.as_deref(), &inputs, &slots);
         if let Some(content_hashes) = validator.render_content_hashes(&class, &inputs, &slots, is_digest_class).await {
             return Ok(Submission {

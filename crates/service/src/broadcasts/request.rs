@@ -7,6 +7,7 @@ use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::UnixMs;
 use belfry_domain::broadcast::{BroadcastPlan, InvalidRateError, LocalSendTime, Rate};
 use belfry_domain::zone::LocalTime;
+use belfry_templates::people::People;
 use serde::{Deserialize, Serialize};
 
 use super::row::{AudienceRow, BroadcastContent, NOTIFICATION_MEMBER, PER_ROW_MEMBERS};
@@ -149,8 +150,9 @@ async fn validate_notification(
     let request = parse(request.as_bytes()).ok()?;
     let no_recipients = StoredRecipients::default();
     let uses_template = template.is_present();
-    for problem in
-        intake.validate(RequestContext { caller, recipients: &no_recipients, brands, templates }, &request).await
+    for problem in intake
+        .validate(RequestContext { caller, recipients: &no_recipients, brands, templates }, People::default(), &request)
+        .await
     {
         // Ignore errors in values that the rows will supply, since those are not known yet.
         let depends_on_row = problem.pointer.starts_with("/to")

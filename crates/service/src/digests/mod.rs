@@ -23,6 +23,7 @@ use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, NotificationId, 
 use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
+use belfry_templates::people::People;
 use futures::{StreamExt as _, stream};
 use serde_json::value::RawValue;
 
@@ -228,7 +229,9 @@ impl DigestService {
             // If the items do not fit in one message, retry with half of them; the rest go into later parts.
             let template = items[item_count - 1].record.notification.template.as_ref();
             let content_check = self.intake.frozen_content_check(&due_slot.owner.tenant, template).await?;
-            match self.plan_digest(due_slot, id, (&items[..item_count], &*content_check), (policy, class)).await {
+            let people = self.people_of(&items[..item_count]).await?;
+            match self.plan_digest(due_slot, id, people, (&items[..item_count], &*content_check), (policy, class)).await
+            {
                 DigestPlan::Planned(new_notification) => {
                     return self.accept_digest(*new_notification, part).await.map(Some);
                 }
@@ -237,6 +240,17 @@ impl DigestService {
             }
         }
         Ok(None)
+    }
+
+    async fn people_of(&self, items: &[DigestItem]) -> Result<Option<Box<People>>, StoreError> {
+        let read =
+            |json: &str| RenderInputs::json_has_people(json).then(|| RenderInputs::from_stored(json).ok()?.people)?;
+        let mut people =
+            People::merge(&Vec::from_iter(items.iter().map(|item| *read(&item.inputs_json).unwrap_or_default())));
+        if let Some(people) = &mut people {
+            self.intake.deps.vault.open_actors(&mut people.actors).await?;
+        }
+        Ok(people)
     }
 
     async fn accept_digest(&self, digest: NewNotification, part: u32) -> Result<BTreeSet<NotificationId>, StoreError> {
@@ -346,6 +360,7 @@ impl DigestService {
         &self,
         due_slot: &DueSlot,
         id: NotificationId,
+        people: Option<Box<People>>,
         (items, content_check): (&[DigestItem], &dyn ContentCheck),
         (policy, class): (&Policy, &Class),
     ) -> DigestPlan {
@@ -368,7 +383,7 @@ impl DigestService {
             now,
         };
         let links = self.intake.link_sealer().create_links(policy, link_context);
-        let inputs = RenderInputs { links, ..inputs };
+        let inputs = RenderInputs { people, links, ..inputs };
         let render_slots = [(slots[0].channel, slots[0].name.clone())];
         let requester = Requester::new(&caller.tenant, Purpose::Background);
         let content_hashes =

@@ -19,6 +19,8 @@ use crate::accept::plan::parse_traceparent;
 use crate::request::fields::FieldProblem;
 use crate::request::instant;
 use crate::request::json::{self, Node, Value};
+use crate::request::object::RequestObject as _;
+use crate::request::recipient::ProfileRequest;
 
 /// The notification request that one route produces from an event.
 pub struct RoutedEvent {
@@ -172,7 +174,16 @@ fn missing_field_problem(name: &str, expression: &str) -> FieldProblem {
     FieldProblem::new(format!("/{name}"), format!("requires {expression}, which is missing from the event"))
 }
 
-impl StructuredEvent<'_> {
+/// Returns the `id` and the profile fields of an object. Events have other consumers, so other members are ignored.
+fn inline_person(node: &Node<'_>) -> Option<Json> {
+    let id = text_at(node, "/id")?;
+    let mut person: Map<String, Json> = serde_json::from_str(node.raw).ok()?;
+    person.retain(|name, _| ProfileRequest::field_names().contains(&name.as_str()));
+    person.insert("id".into(), id.into());
+    Some(person.into())
+}
+
+impl<'a> StructuredEvent<'a> {
     /// Evaluates a route expression: a template if it contains `{`, a JSON pointer if it starts with `/`, otherwise a
     /// literal.
     fn evaluate(&self, expression: &str) -> Result<Option<String>, String> {
@@ -187,19 +198,27 @@ impl StructuredEvent<'_> {
         self.evaluate(expression?).ok()?
     }
 
+    fn node_at(&self, expression: &str) -> Option<&Node<'a>> {
+        (expression.starts_with('/') && !expression.contains('{')).then(|| resolve_pointer(&self.node, expression))?
+    }
+
     /// Evaluates an expression to a list of ids: a pointer may lead to a list. A missing value is an empty list.
-    fn evaluate_ids(&self, expression: &str) -> Result<Vec<Json>, String> {
-        let is_pointer = expression.starts_with('/') && !expression.contains('{');
-        match is_pointer.then(|| resolve_pointer(&self.node, expression)).flatten().map(|node| &node.value) {
+    fn evaluate_ids(&self, expression: &str, allows_people: bool) -> Result<Vec<Json>, String> {
+        let person = |node: &Node<'_>| inline_person(node).filter(|_| allows_people);
+        match self.node_at(expression) {
             // An item that is not an id becomes `null`, which trigger validation reports with its index.
-            Some(Value::List(items)) => Ok(items.iter().map(|item| json!(text_at(item, ""))).collect()),
+            Some(Node { value: Value::List(items), .. }) => {
+                Ok(items.iter().map(|item| person(item).unwrap_or_else(|| json!(text_at(item, "")))).collect())
+            }
+            Some(node) if let Some(person) = person(node) => Ok(vec![person]),
             _ => Ok(self.evaluate(expression)?.into_iter().map(Json::from).collect()),
         }
     }
 
     fn build_trigger(&self, route: &EventRoute) -> Result<Json, FieldProblem> {
         let ids_for = |name: &str, expression: &str| {
-            self.evaluate_ids(expression).map_err(|reason| evaluation_problem(name, expression, &reason))
+            self.evaluate_ids(expression, name == "to/recipients")
+                .map_err(|reason| evaluation_problem(name, expression, &reason))
         };
         let mut body = json!({"to": {}});
         for (name, expression) in &route.to {
@@ -243,6 +262,12 @@ impl StructuredEvent<'_> {
         let mut body =
             if route.workflow.is_some() { self.build_trigger(route)? } else { self.build_notification(route, time)? };
         for (name, expression) in route.field_mappings() {
+            if name == "actor"
+                && let Some(actor) = self.node_at(expression).and_then(inline_person)
+            {
+                body[name] = actor;
+                continue;
+            }
             body[name] =
                 self.evaluate_field(name, expression)?.ok_or_else(|| missing_field_problem(name, expression))?.into();
         }

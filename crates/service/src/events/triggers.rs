@@ -52,6 +52,7 @@ impl EventService {
             intent_at: routed_event.time,
             accepts_expired: rules.accepts_expired,
             traceparent: routed_event.traceparent.as_deref(),
+            written_at: None,
             dry_run,
         };
         self.intake.workflows()?.submit_trigger(caller, trigger).await

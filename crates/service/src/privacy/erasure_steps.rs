@@ -17,11 +17,13 @@ use super::erasure::{ErasureStage, ErasureStep, FIRST_RECORDS_STAGE};
 use super::{Result, profile_addresses};
 use crate::dead_letters::DeadLetterId;
 use crate::otp::CodeScope;
+use crate::recipients::patch::ProfilePatch;
+use crate::recipients::request::InlineRecipient;
 use crate::request::{address, instant, phone};
 use crate::schedules::trigger::ScheduledTrigger;
 
 /// Page size when scanning the outbox for a notification's messages.
-const OUTBOX_PAGE_SIZE: u16 = 1_000;
+pub(super) const OUTBOX_PAGE_SIZE: u16 = 1_000;
 /// Pages of profiles scanned in one step.
 const PROFILE_PAGES_PER_STEP: usize = 8;
 /// Shown in place of the masked address of a retained suppression.
@@ -45,6 +47,7 @@ impl ErasureStep<'_> {
             stored_recipient.iter().flat_map(|recipient| &recipient.devices).map(|device| device.token.token.0.clone());
         self.clear_outbox(known_addresses.chain(tokens).collect()).await?;
         if let Some(recipient_id) = &self.subject.recipient {
+            self.erase_name(recipient_id, stored_recipient.as_ref()).await?;
             // Remove even if no recipient was found, to complete an interrupted removal.
             self.privacy.intake.deps.recipients.remove_recipient(&self.owner, recipient_id).await?;
         }
@@ -115,13 +118,16 @@ impl ErasureStep<'_> {
                 return Ok(ErasureStage::DeadTokens(None));
             }
             let page = store.list_recipients(&self.owner, after.as_deref(), MAX_RECIPIENT_PAGE_SIZE).await?;
-            for (recipient_id, mut profile) in page.recipients {
+            for (recipient_id, profile) in page.recipients {
                 let is_requested =
                     |address: &str| self.address_hashes.from_request.contains(&self.privacy.hash_address(address));
-                let email = profile.email.take_if(|mailbox| is_requested(&mailbox.email.0));
-                let phone = profile.phone.take_if(|number| is_requested(&number.0));
-                if email.is_some() || phone.is_some() {
-                    store.put_profile(&self.owner, &recipient_id, &profile).await?;
+                let email = profile.email.filter(|mailbox| is_requested(&mailbox.email.0)).map(|_| "email");
+                let phone = profile.phone.filter(|number| is_requested(&number.0)).map(|_| "phone");
+                let patch = ProfilePatch::removing(email.into_iter().chain(phone));
+                if !patch.is_empty() {
+                    let people = vec![(String::new(), InlineRecipient { id: recipient_id.clone(), patch })];
+                    // A removal cannot exceed a limit, so it is never refused.
+                    drop(self.privacy.intake.merge_profiles(&self.owner, people).await?);
                     self.report.profile_count += 1;
                     self.report.note_retained(format!("recipient {recipient_id}"));
                 }

@@ -3,6 +3,7 @@
 mod erasure;
 mod erasure_steps;
 mod export;
+mod names;
 mod replay;
 mod reset;
 

@@ -118,6 +118,7 @@ impl PrivacyService {
         store_deadline::renew();
         self.topics.erase_recipient_topics(&person.owner, &person.recipient).await?;
         store_deadline::renew();
+        self.intake.deps.vault.remove(person.owner.actor_key(&person.recipient).into()).await?;
         self.intake.deps.recipients.remove_recipient(&person.owner, &person.recipient).await?;
         store_deadline::renew();
         Ok(())

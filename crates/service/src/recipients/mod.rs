@@ -1,6 +1,10 @@
 //! Stored recipients. Their data is validated as in a notification request, and device tokens are stored under the same
 //! hash that deliveries to them use.
 
+pub mod patch;
+pub mod preview;
+pub mod profiles;
+pub mod request;
 pub mod tokens;
 
 use std::sync::Arc;
@@ -9,7 +13,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{
-    DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Profile, Recipient, RecipientStore, RegisterDeviceResult,
+    DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Recipient, RecipientStore, RegisterDeviceResult,
 };
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_templates::inputs;
@@ -19,7 +23,7 @@ use crate::request::address;
 use crate::request::fields::FieldProblem;
 use crate::request::json::Node;
 use crate::request::object::RequestObject as _;
-use crate::request::recipient::{DeviceRequest, ProfileRequest, token_format_error};
+use crate::request::recipient::{DeviceRequest, token_format_error};
 
 /// Result of a create-or-update operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,30 +45,14 @@ impl RecipientService {
         Self { recipients, clock, secret: Secret::new(secret) }
     }
 
-    /// Creates or replaces a profile.
-    ///
     /// # Errors
     /// [`StoreError`]: this and every other method here is safe to retry.
-    pub async fn put_profile(
-        &self,
-        owner: &Owner,
-        id: &str,
-        profile: Profile,
-    ) -> Result<Upserted<Recipient>, StoreError> {
-        let existing_recipient = self.recipients.get_recipient(owner, id).await?;
-        self.recipients.put_profile(owner, id, &profile).await?;
-        let is_new = existing_recipient.is_none();
-        Ok(Upserted { value: Recipient { profile, devices: existing_recipient.unwrap_or_default().devices }, is_new })
-    }
-
-    /// # Errors
-    /// As [`Self::put_profile`].
     pub async fn get_recipient(&self, owner: &Owner, id: &str) -> Result<Option<Recipient>, StoreError> {
         self.recipients.get_recipient(owner, id).await
     }
 
     /// # Errors
-    /// As [`Self::put_profile`].
+    /// As [`Self::get_recipient`].
     pub async fn remove_recipient(&self, owner: &Owner, id: &str) -> Result<bool, StoreError> {
         self.recipients.remove_recipient(owner, id).await
     }
@@ -72,7 +60,7 @@ impl RecipientService {
     /// Registers a device. Returns `None` if the recipient already has the maximum number of other devices.
     ///
     /// # Errors
-    /// As [`Self::put_profile`].
+    /// As [`Self::get_recipient`].
     pub async fn register_device(
         &self,
         owner: &Owner,
@@ -97,19 +85,19 @@ impl RecipientService {
     }
 
     /// # Errors
-    /// As [`Self::put_profile`].
+    /// As [`Self::get_recipient`].
     pub async fn get_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<Option<Device>, StoreError> {
         self.recipients.get_device(owner, device_ref).await
     }
 
     /// # Errors
-    /// As [`Self::put_profile`].
+    /// As [`Self::get_recipient`].
     pub async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<bool, StoreError> {
         self.recipients.remove_device(owner, device_ref).await
     }
 
     /// # Errors
-    /// As [`Self::put_profile`].
+    /// As [`Self::get_recipient`].
     pub async fn list_dead_tokens(
         &self,
         owner: &Owner,
@@ -119,16 +107,6 @@ impl RecipientService {
     ) -> Result<DeadTokensPage, StoreError> {
         self.recipients.list_dead_tokens(owner, since, after, limit).await
     }
-}
-
-/// Parses a profile.
-///
-/// # Errors
-/// Every invalid field.
-pub fn read_profile(node: &Node<'_>) -> Result<Profile, Vec<FieldProblem>> {
-    ProfileRequest::parse_with(node, |ProfileRequest { email, phone, locale, time_zone, attributes }, _| {
-        Some(Profile { email, phone, locale, time_zone, attributes: attributes.unwrap_or_default() })
-    })
 }
 
 /// Parses a device.

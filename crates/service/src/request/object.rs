@@ -75,7 +75,7 @@ pub fn members<'n, 'a>(node: &'n Node<'a>) -> impl Iterator<Item = (&'n str, &'n
     members_with_nulls(node).iter().filter(|(_, value)| !value.is_null()).map(|(name, value)| (name.as_ref(), value))
 }
 
-fn members_with_nulls<'n, 'a>(node: &'n Node<'a>) -> &'n [(Cow<'a, str>, Node<'a>)] {
+pub(crate) fn members_with_nulls<'n, 'a>(node: &'n Node<'a>) -> &'n [(Cow<'a, str>, Node<'a>)] {
     if let Value::Object(members) = &node.value { members } else { &[] }
 }
 

@@ -60,6 +60,10 @@ request! {
 
     /// A recipient's stored details, excluding devices.
     pub struct ProfileRequest as Profile {
+        /// The display name, for templates and an email's To header.
+        pub name: Option<String> = text(255).example("Ann Lee"),
+        /// The URL of the recipient's picture.
+        pub avatar_url: Option<String> = text(2048).ensure(is_avatar_url, INVALID_AVATAR_MESSAGE).doc_pattern("^https?://"),
         /// `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
         pub email: Option<Mailbox> = mailbox().example("ann@example.com"),
         /// A phone number in E.164 format.
@@ -107,6 +111,14 @@ fn report_masked<T: AsRef<str>>(text: T, problems: &mut Problems) -> Option<T> {
         problems.add_transient(FieldProblem::new("", address::MASKED_MESSAGE));
     }
     Some(text)
+}
+
+pub const INVALID_AVATAR_MESSAGE: &str = "must be an http or https URL, with spaces and quotes percent-encoded";
+
+#[must_use]
+pub fn is_avatar_url(text: &str) -> bool {
+    let is_web_url = |url: http::Uri| matches!(url.scheme_str(), Some("http" | "https"));
+    !text.contains(|c: char| c.is_whitespace() || "\"'<>\\".contains(c)) && text.parse().is_ok_and(is_web_url)
 }
 
 fn phone_number<'a>() -> Rule<impl Reader<'a, Address>> {

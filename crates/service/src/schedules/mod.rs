@@ -121,7 +121,12 @@ impl ScheduleService {
         spec: &ScheduleSpec,
     ) -> Result<Vec<FieldProblem>, StoreError> {
         let Some(trigger) = ScheduledTrigger::from_stored(&spec.notification_json) else { return Ok(Vec::new()) };
-        let (_, DerivedOutcome::Refused(mut problems)) = trigger.submit(&self.intake, caller, name, None).await? else {
+        let (_, DerivedOutcome::Refused(mut problems)) = trigger.submit(&self.intake, caller, name, None, None).await?
+        else {
+            if trigger.needs_people_format() && !self.intake.people_format().try_switch().await? {
+                let detail = "has ids or inline people that version 0.2 would skip; upgrade every node and turn off store.keep_rollback";
+                return Ok(vec![FieldProblem::new(trigger.definition_pointer(""), detail)]);
+            }
             return Ok(Vec::new());
         };
         for problem in &mut problems {

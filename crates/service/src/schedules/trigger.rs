@@ -97,6 +97,7 @@ impl ScheduledTrigger {
         caller: &Caller,
         schedule_name: &str,
         slot: Option<UnixMs>,
+        written_at: Option<UnixMs>,
     ) -> Result<(TriggerId, DerivedOutcome), StoreError> {
         let id = TriggerId::from_schedule_slot(
             &caller.tenant,
@@ -113,15 +114,25 @@ impl ScheduledTrigger {
             // The schedule's `missed` policy decides how late a slot may be.
             accepts_expired: true,
             traceparent: None,
+            written_at,
             dry_run: slot.is_none(),
         };
         Ok((id, intake.workflows()?.submit_trigger(caller, trigger).await?))
     }
 
+    /// Whether it has an inline person or an id that version 0.2, which may run the schedule, cannot read.
+    pub(super) fn needs_people_format(&self) -> bool {
+        let Ok(body) = parse(self.request.as_bytes()) else { return false };
+        let is_new_id = |id: &str| is_valid_id(id) && id.contains(['|', '+', '=', '/']);
+        let audience = items_of(body.member("to"), "recipients").chain(items_of(body.member("to"), "topics"));
+        let mut nodes = audience.chain(items_of(Some(&body), "exclude")).chain(body.member("actor"));
+        is_new_id(&self.name) || nodes.any(|node| node.member("id").is_some() || node.text().is_some_and(is_new_id))
+    }
+
     /// Returns the trigger without any mention of `person`, or `None` if they were its whole audience.
     pub(crate) fn without_person(&self, person: &str) -> Option<Self> {
         let Ok(body) = parse(self.request.as_bytes()) else { return Some(self.clone()) };
-        let is_person = |node: &Node<'_>| node.text() == Some(person);
+        let is_person = |node: &Node<'_>| node.member("id").unwrap_or(node).text() == Some(person);
         let audience = || items_of(body.member("to"), "recipients").chain(items_of(body.member("to"), "topics"));
         let recipient_nodes = || items_of(body.member("to"), "recipients");
         let is_mentioned =
@@ -133,7 +144,8 @@ impl ScheduledTrigger {
             return None;
         }
         let ids_without_person = |parent: Option<&Node<'_>>, name: &str| {
-            json!(items_of(parent, name).filter_map(Node::text).filter(|id| *id != person).collect::<Vec<_>>())
+            let others = items_of(parent, name).filter(|node| !is_person(node));
+            others.filter_map(|node| node.raw.parse::<serde_json::Value>().ok()).collect::<serde_json::Value>()
         };
         let topics: Vec<&str> = items_of(body.member("to"), "topics").filter_map(Node::text).collect();
         let Value::Object(members) = &body.value else { return Some(self.clone()) };

@@ -248,7 +248,7 @@ async fn trigger_slots(
 ) -> Result<Option<Vec<SlotResult>>, StoreError> {
     let (caller, mut submissions) = (schedule_caller(schedule), Vec::new());
     for slot in slots {
-        submissions.push(trigger.submit(&deps.intake, &caller, &schedule.name, Some(*slot)));
+        submissions.push(trigger.submit(&deps.intake, &caller, &schedule.name, Some(*slot), Some(schedule.changed_at)));
     }
     let outcomes = futures::future::try_join_all(submissions).await?;
     let (now, mut results) = (deps.clock.now(), Vec::new());

@@ -11,6 +11,7 @@ use belfry_core::ports::documents::{DocumentKey, DocumentPart};
 use belfry_core::ports::installation::{InstallationStore, TemplateSnapshot};
 use belfry_core::ports::markers::{Marker, Markers};
 use belfry_core::ports::raw::{Collection, RawEntry, RawValue, ScanCursor};
+use belfry_core::ports::recipients::Profile;
 use belfry_core::ports::records::{Due, RecordWrite, TakeDueRequest, Transaction, WorkQueue};
 use belfry_domain::Key;
 
@@ -44,7 +45,7 @@ async fn scan_ids(h: &Harness, collection: Collection, byte: u8) -> BTreeSet<Vec
         entries.extend(page.entries);
         next = page.next;
     }
-    entries.into_iter().filter(|entry| entry.stamp == [byte; 16]).map(|entry| entry.id).collect()
+    entries.into_iter().filter(|entry| entry.stamp.starts_with(&[byte; 16])).map(|entry| entry.id).collect()
 }
 
 async fn rewrite(h: &Harness, collection: Collection, id: &[u8], stamp_byte: u8, body: &[u8]) -> bool {
@@ -57,6 +58,13 @@ async fn a_scan_finds_every_value_and_a_rewrite_needs_its_stamp(h: Harness) {
         h.store.swap_document(DocumentKey::in_list(key(100 + number), key(number)), &[], &[1; 20], None).await.unwrap();
         put_record(&h, key(number), None).await;
         h.store.put_raw_snapshot(&format!("v{number}"), vec![1; 20].into()).await.unwrap();
+        // Base64 of 16 bytes with the value 1.
+        let profile = Profile {
+            identity: Some("AQEBAQEBAQEBAQEBAQEBAQ".into()),
+            locale: Some("sv".into()),
+            ..Profile::default()
+        };
+        h.store.put_profile(&acme(), &number.to_string(), &profile).await.unwrap();
     }
     for collection in Collection::ALL {
         let ids = Vec::from_iter(scan_ids(&h, collection, 1).await);
@@ -67,6 +75,8 @@ async fn a_scan_finds_every_value_and_a_rewrite_needs_its_stamp(h: Harness) {
         assert!(!rewrite(&h, collection, &ids[1], 1, &[255; 20]).await, "a deleted value stays deleted");
         assert_eq!(scan_ids(&h, collection, 255).await, [ids[0].clone()].into());
     }
+    let profiles = h.store.list_recipients(&acme(), None, 99).await.unwrap().recipients;
+    assert_eq!(profiles.iter().filter(|(_, profile)| profile.locale.is_some()).count(), 20);
 }
 
 async fn a_rewrite_keeps_the_expiry_and_the_due_time(h: Harness) {

@@ -7,19 +7,34 @@ local MAX_SCAN_STEPS = 16
 
 local function document_stamp(key) return call('GETRANGE', key, 0, ${document.STAMP.last_offset}) end
 
--- ARGV[4]: the pattern of the key names. It also matches the lists of documents, which are not strings.
-function verbs.scan_documents()
+-- ARGV[4]: the pattern of the key names.
+local function scan_keys(key_type, id_len, stamp_of)
   local cursor, found = ARGV[2], {}
   for _ = 1, MAX_SCAN_STEPS do
-    local page = call('SCAN', cursor, 'MATCH', ARGV[4], 'COUNT', ARGV[3], 'TYPE', 'string')
+    local page = call('SCAN', cursor, 'MATCH', ARGV[4], 'COUNT', ARGV[3], 'TYPE', key_type)
     cursor = page[1]
     for _, key in ipairs(page[2]) do
-      found[#found + 1] = sub(key, -${ID_LEN})
-      found[#found + 1] = document_stamp(key)
+      found[#found + 1] = sub(key, -id_len)
+      found[#found + 1] = stamp_of(key)
     end
     if cursor == '0' or #found >= tonumber(ARGV[3]) then break end
   end
   return { cursor, found }
+end
+
+-- The pattern also matches the lists of documents, which are not strings.
+function verbs.scan_documents() return scan_keys('string', ${ID_LEN}, document_stamp) end
+
+local function profile_of(key) return call('HGET', key, 'p') or '' end
+
+function verbs.scan_profiles() return scan_keys('hash', ${NAME_DIGEST_LEN}, profile_of) end
+
+-- KEYS[2]: the recipient. Replaces the prefix ARGV[2] of the profile with ARGV[3].
+function verbs.rewrite_profile()
+  local profile = profile_of(KEYS[2])
+  if sub(profile, 1, #ARGV[2]) ~= ARGV[2] then return 0 end
+  call('HSET', KEYS[2], 'p', ARGV[3] .. sub(profile, #ARGV[2] + 1))
+  return 1
 end
 
 local function scan_hash(key)

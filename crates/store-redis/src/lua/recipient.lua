@@ -25,6 +25,13 @@ local function profile()
   return 1
 end
 
+-- Like `profile`, if the stored profile is ARGV[4]. Otherwise returns the stored profile.
+local function swap()
+  local now = call('HGET', KEYS[1], 'p') or '{}'
+  if now ~= ARGV[4] then return now end
+  return profile()
+end
+
 -- Compare-and-swap of a device. KEYS[2]: the owner's list. ARGV[2]: the field; ARGV[3]: expected value, or empty;
 -- ARGV[4]: new value; ARGV[5]: maximum number of devices; ARGV[6]: list member. Returns DONE if it is now stored,
 -- CONFLICT or LIMIT_REACHED.
@@ -84,5 +91,6 @@ end
 
 local verbs = {
   whole = get_all, each = get_each, one = get_field, profile = profile, device = device, drop = drop, page = page,
+  swap = swap,
 }
 return { verbs[ARGV[1]]() }

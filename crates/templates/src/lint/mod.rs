@@ -17,6 +17,7 @@ use belfry_domain::ChannelKind;
 
 use crate::files::{HTML, META, MJML, PARTS, PUSH, SAMPLE, SHARED, SMS, SUBJECT, TEXT, is_attachment};
 use crate::folder::FolderContents;
+use crate::inputs::RenderInputs;
 use crate::json::Json;
 use crate::preview::{PreviewOptions, decoded_len, lint_rule_for, sample_slot};
 use crate::template::Template;
@@ -324,10 +325,27 @@ impl TemplateLinter<'_> {
             };
             for channel in self.template.meta.channels.clone() {
                 match catalog.render(&inputs, channel, sample_slot(channel)) {
-                    Ok(message) => self.check_message(&message, &locale),
+                    Ok(message) => {
+                        self.check_message(&message, &locale);
+                        self.check_without_profile(catalog, &inputs, channel);
+                    }
                     Err(problem) => self.report_render_error(&problem),
                 }
             }
+        }
+    }
+
+    /// Warns if the sample fails for a recipient who has no name or attributes.
+    fn check_without_profile(&mut self, catalog: &TemplateCatalog, inputs: &RenderInputs, channel: ChannelKind) {
+        if !self.template.compiled().people_used.recipient {
+            return;
+        }
+        let mut inputs = inputs.clone();
+        inputs.people.get_or_insert_default().recipient = None;
+        if let Err(error) = catalog.render(&inputs, channel, sample_slot(channel)) {
+            let file = error.file.strip_prefix(&format!("{}/", self.template.files.name)).unwrap_or(&error.file);
+            let message = "fails for a recipient whose profile lacks this value; supply a fallback with `default`";
+            self.add_finding(LintLevel::Warning, "needs_profile", (file, error.line), message);
         }
     }
 

@@ -16,6 +16,7 @@ use super::compiled_cache::{LruCache, estimated_bytes};
 use super::lock;
 use crate::files::TemplateFiles;
 use crate::inputs::{ContentSource, RenderInputs};
+use crate::people::PeopleUsed;
 use crate::render::{self, CurrentFile, NumberCheck};
 use crate::template::{Compiled, Execution, Rewritten, Template};
 use crate::{RenderError, TemplateImportError, TemplateMeta, TemplateOrigin};
@@ -62,6 +63,7 @@ impl Summary {
     pub fn into_template(self, files: TemplateFiles, execution: Execution) -> Template {
         let Self { version, meta, locale_folders, variables, uses_recipient_links } = self;
         let environment = Environment::empty();
+        let people_used = PeopleUsed::new(&variables, &files);
         Template {
             files,
             version,
@@ -69,8 +71,14 @@ impl Summary {
             origin: TemplateOrigin::Folder,
             layout_problem: None,
             warnings: Vec::new(),
-            compiled: Compiled { environment, variables, variable_origins: BTreeMap::new(), uses_recipient_links }
-                .into(),
+            compiled: Compiled {
+                environment,
+                variables,
+                variable_origins: BTreeMap::new(),
+                uses_recipient_links,
+                people_used,
+            }
+            .into(),
             rewritten: Rewritten::default(),
             execution,
             inline_images: BTreeMap::new(),

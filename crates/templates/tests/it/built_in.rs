@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use belfry_domain::ChannelKind;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::inputs::RecipientLinks;
+use belfry_templates::people::People;
 
 use crate::{body_text, render, render_email, template_inputs};
 
@@ -105,5 +106,20 @@ fn a_digest_separates_its_footer_links() {
         inputs.links = Some(RecipientLinks { base: "https://notify.example".to_owned(), unsubscribe: true, tokens });
         let html = render_email(&catalog, &inputs).html.unwrap();
         assert!(html.contains(&format!("{before_unsubscribe}<a href=\"https://notify.example/u/token\"")), "{html}");
+    }
+}
+
+/// Otherwise a request that uses nothing new would store people, and end rollback to version 0.2.
+#[test]
+fn built_in_templates_read_only_peoples_names() {
+    let catalog = TemplateCatalog::built_in().unwrap();
+    for name in catalog.names() {
+        let used = catalog.people_used(&catalog.freeze(name, None).unwrap().version);
+        assert!(!used.attributes && !used.nameless_actors, "{name}");
+    }
+    for (data, greeting) in [("{}", "Hello Ann Lee,"), (r#"{"name": "Bo"}"#, "Hello Bo,")] {
+        let mut inputs = template_inputs(&catalog, "welcome", None, data);
+        inputs.people = Some(People::for_preview(None, Vec::new()).into());
+        assert!(render_email(&catalog, &inputs).text.starts_with(greeting));
     }
 }

@@ -68,6 +68,7 @@ pub fn template_inputs(catalog: &TemplateCatalog, template: &str, locale: Option
         locale: locale.map(str::to_owned),
         time_zone: None,
         links: None,
+        people: None,
         code: None,
         push_format: belfry_templates::push::PushFormat::CURRENT,
         brand: None,
@@ -81,6 +82,7 @@ pub fn inline_inputs(inline: InlineMessage) -> RenderInputs {
         locale: None,
         time_zone: None,
         links: None,
+        people: None,
         code: None,
         push_format: belfry_templates::push::PushFormat::CURRENT,
         brand: None,
@@ -120,7 +122,7 @@ pub fn body_text(message: &RenderedContent) -> &str {
     match message {
         RenderedContent::Email(email) => &email.text,
         RenderedContent::Sms { text, .. } | RenderedContent::Chat { text } => text,
-        RenderedContent::Push { payload, .. } | RenderedContent::Inbox { payload } => payload,
+        RenderedContent::Push { payload, .. } | RenderedContent::Inbox { payload, .. } => payload,
         RenderedContent::Webhook { body } => body,
     }
 }

@@ -97,7 +97,7 @@ impl WorkflowService {
             retained_ids.push(id.to_string());
         }
         let member = format!(r#""actor":{}"#, json!(actor));
-        for notification in notifications_after_batch(workflow, id) {
+        for notification in self.notifications_with_items(&recipient.owner, workflow, id).await? {
             let inputs = self.deps.intake.deps().deliveries.get_inputs(notification).await?;
             if inputs.is_some_and(|inputs| inputs.contains(&member))
                 && !self.delete_sent_content(&recipient.owner, notification, retention).await?
@@ -107,6 +107,22 @@ impl WorkflowService {
             self.deps.intake.erase_actor_from_inbox(&recipient, notification, actor).await?;
         }
         Ok(retained_ids)
+    }
+
+    /// Returns a run's notifications that follow a batch, and the class digests into which they were merged.
+    async fn notifications_with_items(
+        &self,
+        owner: &Owner,
+        workflow: &Workflow,
+        run: RunId,
+    ) -> Result<Vec<NotificationId>> {
+        let mut ids = notifications_after_batch(workflow, run);
+        for id in ids.clone() {
+            let record = self.deps.intake.deps().deliveries.read(owner, id).await?;
+            let deliveries = record.iter().flat_map(|record| &record.deliveries);
+            ids.extend(deliveries.filter_map(|delivery| delivery.merged_into().or_else(|| delivery.merging_into())));
+        }
+        Ok(ids)
     }
 
     /// Deletes a notification's content unless a delivery or a redrive still needs it. Returns whether it is gone.
@@ -138,7 +154,7 @@ impl WorkflowService {
         };
         let recipient = RecipientRef { owner: trigger.state.owner(), recipient: run.recipient().to_owned() };
         let mut expiry = None;
-        for id in notifications_after_batch(&trigger.workflow, continuation) {
+        for id in self.notifications_with_items(&recipient.owner, &trigger.workflow, continuation).await? {
             match self.deps.intake.inbox_messages_with_actor(&recipient, id, actor).await {
                 // An inbox that cannot be read shows nothing.
                 Err(StoreError::Corrupt(_)) => {}
@@ -166,7 +182,11 @@ impl WorkflowService {
         let last_end = runs.iter().chain(&continuations).filter_map(|run| run.value.ended_at()).max();
         let policy = (self.deps.intake.deps().policy)();
         let classes = trigger.workflow.sends().filter_map(|(_, send)| policy.classes.get(&send.class));
-        let lifetime = classes.map(|class| class.expiry + class.receipt_window + class.content_retention).max();
+        // An item can wait for its digest until it expires, and the digest then has an expiry of its own.
+        let expiries = |class: &str| if policy.admission_rules(class).digest.is_some() { 2 } else { 1 };
+        let lifetime = classes
+            .map(|class| class.expiry * expiries(&class.name) + class.receipt_window + class.content_retention)
+            .max();
         Ok(last_end.zip(lifetime).map(|(at, lifetime)| at.plus(lifetime)))
     }
 }

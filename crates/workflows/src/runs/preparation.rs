@@ -10,7 +10,7 @@ use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::channels::is_missing_address;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::accept::{Candidate, Intake};
+use belfry_service::accept::{Candidate, Intake, StepIntent};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_templates::RenderErrorKind;
@@ -21,6 +21,7 @@ use super::sends::{
     PendingSend, ROLLOUT_RETRY_PERIOD, SLOW_TEMPLATE_RETRY_PERIOD, StepRequest, items_json, parse_step_request,
 };
 use crate::WorkflowService;
+use crate::triggers::people::actors_of;
 
 pub(super) struct SendPreparer<'a> {
     pub intake: &'a Intake,
@@ -87,13 +88,15 @@ impl SendPreparer<'_> {
             brands: &brands,
             templates: &self.templates,
         };
+        let actors = &actors_of(run.sources().iter().map(|trigger| &trigger.content));
         let traceparent = content.traceparent.as_deref();
         let prepare = |json: String, mut skipped_channels: SkippedChannels| async move {
             skipped_channels.extend(skipped.clone());
             let name = run.trigger.state.workflow.clone();
             let sources = Some(run.message_sources());
             let origin = WorkflowOrigin { name, run: run.id(), step: step_name.to_owned(), skipped_channels, sources };
-            self.intake.prepare_step(pending.id, &origin, context, traceparent, &parse_step_request(&json)).await
+            let step = StepIntent { id: pending.id, origin, actors, traceparent };
+            self.intake.prepare_step(step, context, &parse_step_request(&json)).await
         };
         Some(request.validate_with(prepare, Candidate::problems).await)
     }

@@ -2,11 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use belfry_core::person::{Identity, Person};
+use belfry_core::ports::recipients::Profile;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::UnixMs;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::workflow::SendFact;
 use belfry_domain::zone::Zone;
+use belfry_service::recipients::request::{InlineRecipient, id_or_recipient};
+use belfry_service::request::fields::{Problems, summarize_problems};
+use belfry_service::request::{json, rules};
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -43,6 +48,8 @@ struct ScenarioFile {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Recipient {
+    pub name: Option<String>,
+    pub avatar_url: Option<String>,
     pub locale: Option<String>,
     pub time_zone: Option<String>,
     /// By category. A missing one is `instant`.
@@ -80,7 +87,7 @@ pub(super) enum Event {
 pub(super) struct Trigger {
     pub key: Option<String>,
     pub to: Audience,
-    pub actor: Option<String>,
+    pub actor: Option<Named>,
     #[serde(default)]
     pub exclude: Vec<String>,
     #[serde(default)]
@@ -93,7 +100,44 @@ pub(super) struct Trigger {
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Audience {
     pub topics: Vec<String>,
-    pub recipients: Vec<String>,
+    pub recipients: Vec<Named>,
+}
+
+/// An id, or an inline person as in a request.
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(try_from = "Value")]
+pub(super) struct Named(pub InlineRecipient);
+
+impl TryFrom<Value> for Named {
+    type Error = String;
+
+    fn try_from(value: Value) -> Result<Self, String> {
+        let text = value.to_string();
+        let node = json::parse(text.as_bytes()).map_err(|_| "is nested too deeply")?;
+        let person = Problems::collect(|problems| id_or_recipient(rules::line()).read(&node, problems));
+        person.map(Self).map_err(|problems| summarize_problems(&problems, 1).concat())
+    }
+}
+
+impl Trigger {
+    pub fn actor_id(&self) -> Option<&str> {
+        self.actor.as_ref().map(|actor| actor.0.id.as_str())
+    }
+}
+
+impl Recipient {
+    pub fn merge(&mut self, person: &InlineRecipient) {
+        let Self { name, avatar_url, locale, time_zone, frequency, attributes } = std::mem::take(self);
+        let mut profile = Profile { locale, time_zone, attributes, ..Profile::default() };
+        let mut identity = Identity { name, avatar_url };
+        person.patch.apply(&mut profile, &mut identity, UnixMs(0));
+        let Profile { locale, time_zone, attributes, .. } = profile;
+        *self = Self { name: identity.name, avatar_url: identity.avatar_url, locale, time_zone, frequency, attributes };
+    }
+
+    pub fn into_person(self, id: &str) -> Person {
+        Person { id: id.to_owned(), name: self.name, avatar_url: self.avatar_url, attributes: self.attributes }
+    }
 }
 
 /// Selects the messages that a step has sent to a recipient: all of them, or only the one for `trigger`.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use belfry_core::crypto::actors::FrozenActor;
 use belfry_domain::workflow::{
     ActionResult, BatchId, ItemDecision, JoinBatch, NextAction, ReserveThrottle, RunEnd, RunFacts, RunId, RunState,
     SendFact, SendNotification, SendProgress, Step, TriggerId, Workflow, check_trigger, decide_item, next_action,
@@ -9,9 +10,10 @@ use belfry_domain::workflow::{
 use belfry_domain::{Key, UnixMs};
 use belfry_service::request::instant::rfc3339;
 use belfry_templates::conditions::{RunEvaluator, RunVariables};
+use belfry_templates::people::People;
 use serde_json::{Value, json};
 
-use super::format::{Cancel, Event, Receipt, Recipient, Scenario, Subscription, Trigger};
+use super::format::{Cancel, Event, Named, Receipt, Recipient, Scenario, Subscription, Trigger};
 use super::report::{PlayedMessage, PlayedRun, Report};
 
 /// Maximum number of runs that a scenario's triggers start.
@@ -55,6 +57,8 @@ struct Run<'a> {
     /// The run's trigger or, if it continues a batch, that of the last item.
     trigger: &'a Trigger,
     trigger_key: Option<String>,
+    /// The trigger's actor as they were then. Set in the runs that a trigger starts.
+    actor: Option<FrozenActor>,
     /// The items of the batch that the run continues.
     items: Option<Vec<Value>>,
     /// The runs that the triggers of its items started, as indexes into the player's `runs`.
@@ -147,8 +151,11 @@ impl<'a> Player<'a> {
             self.report.problems.push(format!("trigger {key} is refused: {error}"));
             return Ok(());
         }
+        for Named(person) in trigger.actor.iter().chain(&trigger.to.recipients) {
+            self.recipients.entry(person.id.clone()).or_default().merge(person);
+        }
         let topics = self.topics;
-        let mut audience: BTreeSet<&String> = trigger.to.recipients.iter().collect();
+        let mut audience: BTreeSet<&String> = trigger.to.recipients.iter().map(|named| &named.0.id).collect();
         for topic in &trigger.to.topics {
             match topics.get(topic).filter(|subscribers| !subscribers.is_empty()) {
                 Some(subscribers) => {
@@ -157,7 +164,7 @@ impl<'a> Player<'a> {
                 None => self.report.notes.push(format!("trigger {key}: topic {topic} has no subscribers")),
             }
         }
-        audience.retain(|id| trigger.actor.as_ref() != Some(*id) && !trigger.exclude.contains(*id));
+        audience.retain(|id| trigger.actor_id() != Some(id.as_str()) && !trigger.exclude.contains(*id));
         if self.runs.len() + audience.len() > MAX_RUNS {
             return Err(format!("a scenario can start at most {MAX_RUNS} runs"));
         }
@@ -169,6 +176,7 @@ impl<'a> Player<'a> {
                 recipient: recipient.clone(),
                 trigger,
                 trigger_key: Some(key.clone()),
+                actor: trigger.actor_id().map(|id| self.recipient(id).into_person(id).into()),
                 origins: vec![self.runs.len()],
                 items: None,
                 state,
@@ -276,8 +284,15 @@ impl<'a> Player<'a> {
         self.recipients.get(id).cloned().unwrap_or_default()
     }
 
+    fn people(&self, run: &Run<'_>) -> People {
+        let origins = run.origins.iter().map(|origin| &self.runs[*origin]);
+        let events = Vec::from_iter(origins.map(|origin| Some((origin.trigger.actor_id()?, origin.actor.as_ref()))));
+        People::from_events(&events).with_recipient(self.recipient(&run.recipient).into_person(&run.recipient))
+    }
+
     fn send(&mut self, run_index: usize, SendNotification { step, send, .. }: SendNotification<'_>) {
         let Recipient { locale, time_zone, .. } = self.recipient(&self.runs[run_index].recipient);
+        let people = self.people(&self.runs[run_index]);
         let run = &mut self.runs[run_index];
         let items = send.follows_batch.then(|| run.items.clone().unwrap_or_else(|| vec![run.to_item()]));
         self.report.messages.push(PlayedMessage {
@@ -289,6 +304,7 @@ impl<'a> Player<'a> {
             send: send.clone(),
             count: items.as_ref().map(Vec::len),
             data: items.map_or_else(|| json!(run.trigger.data), |items| json!({"count": items.len(), "items": items})),
+            people,
             rendered: None,
         });
         run.state.apply(ActionResult::Accepted, self.now);
@@ -334,7 +350,9 @@ impl<'a> Player<'a> {
         let Run { recipient, trigger: Trigger { to, .. }, state, .. } = &self.runs[run_index];
         let follows = |topic: &String| self.subscribes(topic, recipient) && !self.mutes.contains(&(topic, recipient));
         let batch = self.workflow.step(step).and_then(Step::batch);
-        if batch.is_some_and(|batch| batch.drops_as_muted(&to.topics, to.recipients.contains(recipient), follows)) {
+        if batch.is_some_and(|batch| {
+            batch.drops_as_muted(&to.topics, to.recipients.iter().any(|named| named.0.id == *recipient), follows)
+        }) {
             return ItemDecision::Muted;
         }
         self.with_facts(run_index, |facts| decide_item(self.workflow, step, state, facts.evaluator))
@@ -356,6 +374,7 @@ impl<'a> Player<'a> {
             recipient: last_item.recipient.clone(),
             trigger: last_item.trigger,
             trigger_key: None,
+            actor: None,
             items: Some(included_indexes.iter().map(|run_index| self.runs[*run_index].to_item()).collect()),
             state: RunState::after_batch(step, self.now),
             origins: included_indexes,
@@ -378,17 +397,11 @@ impl<'a> Player<'a> {
 
 impl Run<'_> {
     fn to_item(&self) -> Value {
-        json!({"data": self.trigger.data, "at": rfc3339(self.state.started_at), "actor": self.trigger.actor})
+        json!({"data": self.trigger.data, "at": rfc3339(self.state.started_at), "actor": self.trigger.actor_id()})
     }
 }
 
 /// Returns the variables that depend only on the trigger.
 fn trigger_variables<'a>(trigger: &'a Trigger, data: &'a str) -> RunVariables<'a> {
-    RunVariables {
-        data,
-        recipient: None,
-        actor: trigger.actor.as_deref(),
-        brand: trigger.brand.as_deref(),
-        items: None,
-    }
+    RunVariables { data, recipient: None, actor: trigger.actor_id(), brand: trigger.brand.as_deref(), items: None }
 }

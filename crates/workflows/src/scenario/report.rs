@@ -1,8 +1,10 @@
 //! The result of playing a scenario.
 
+use belfry_core::person::Person;
 use belfry_domain::workflow::{RunId, RunState, SendStep};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_service::request::instant::rfc3339;
+use belfry_templates::people::People;
 use belfry_templates::preview::{PreviewError, PreviewOptions, preview_on};
 use belfry_templates::{RenderErrorKind, TemplateCatalog};
 use serde_json::Value;
@@ -33,6 +35,7 @@ pub struct PlayedMessage {
     pub count: Option<usize>,
     /// The template data.
     pub data: Value,
+    pub people: People,
     /// The message on each of the step's channels, once [`Report::render`] has run.
     pub rendered: Option<String>,
 }
@@ -52,7 +55,15 @@ impl Report {
     /// template. `class_channels` gives the channels of a step that names none.
     pub fn render(&mut self, catalog: &TemplateCatalog, class_channels: impl Fn(&str) -> Vec<ChannelKind>) {
         for message in &mut self.messages {
+            let template = catalog.freeze(&message.send.template, None);
+            let used = template.map(|template| catalog.people_used(&template.version)).unwrap_or_default();
+            let mut people = message.people.clone();
+            if !used.nameless_actors && !people.actors.iter().flat_map(|actor| &actor.person).any(Person::has_identity)
+            {
+                people = People::default().with_recipient(people.recipient.unwrap_or_default());
+            }
             let options = PreviewOptions {
+                people: Some(people),
                 locale: message.locale.clone(),
                 time_zone: message.time_zone.clone(),
                 data: serde_json::value::to_raw_value(&message.data).ok(),

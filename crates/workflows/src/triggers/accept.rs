@@ -25,9 +25,9 @@ use belfry_templates::conditions::RunVariables;
 use super::audience::SkippedRecipients;
 use super::record::{Phase, Program, TriggerContent, TriggerState, content_key, with_classes};
 use super::request::TriggerRequest;
-use crate::WorkflowService;
 use crate::definitions::resolve_categories;
 use crate::lists::List;
+use crate::{WORK_LEASE, WorkflowService};
 
 /// The parts of a trigger request other than its body.
 #[derive(Clone, Debug)]
@@ -84,7 +84,7 @@ impl WorkflowService {
         body: &Node<'_>,
     ) -> Result<TriggerOutcome> {
         let (id, request_fingerprint) = (arrival.id, fingerprint(self.deps.intake.secret(), body, None));
-        let refusal = match self.plan_trigger(caller, arrival, body, &request_fingerprint).await? {
+        let refusal = match self.plan_trigger(caller, arrival, body, &request_fingerprint, None).await? {
             Ok(trigger) => match self.store_trigger(id, trigger).await? {
                 Some(receipt) => return Ok(TriggerOutcome::Created(receipt)),
                 None => None,
@@ -97,10 +97,18 @@ impl WorkflowService {
 
     /// Stores a trigger, or returns `None` if one with this id exists.
     pub(super) async fn store_trigger(&self, id: TriggerId, trigger: NewTrigger) -> Result<Option<TriggerReceipt>> {
-        let NewTrigger { state, content, version, .. } = trigger;
+        let NewTrigger { mut state, mut content, version, .. } = trigger;
+        if let Some(actor) = &mut content.frozen_actor {
+            self.records.vault.seal_actor(&state.owner(), actor, &*self.deps.intake.deps().rng).await?;
+        }
+        if state.has_pending_profiles() {
+            // This request holds the lease, so that the profiles are stored before it is answered.
+            state.due_at = state.due_at.plus(WORK_LEASE);
+        }
         let receipt = TriggerReceipt { id, workflow: state.workflow.clone(), version, created_at: state.created_at };
         let mut change = Change::default();
-        self.put_trigger(&mut change, &mut Tracked::new(id.0, state));
+        let mut record = Tracked::new(id.0, state);
+        self.put_trigger(&mut change, &mut record);
         let has_attachments = content.attachments.is_some();
         self.put_attachments(&mut change, id, &content);
         self.records.put(&mut change, &mut Tracked::new(content_key(id), content), None, |_| Index::default());
@@ -109,7 +117,11 @@ impl WorkflowService {
             belfry_core::store_deadline::renew();
         }
         change.events.push(WorkflowEvent::Triggered { trigger: id, result: "accepted" });
-        Ok(self.records.commit_all(vec![change]).await?.then_some(receipt))
+        if !self.records.commit_all(vec![change]).await? {
+            return Ok(None);
+        }
+        self.write_pending_profiles(record).await?;
+        Ok(Some(receipt))
     }
 
     /// Compares the request with the stored trigger of the same id. Returns `None` if there is none.
@@ -124,6 +136,12 @@ impl WorkflowService {
         self.deps.intake.deps().deliveries.wait_until_durable().await?;
         let is_same_request = stored.content.target == arrival.target.path()
             && stored.content.fingerprint.request_hash == request_fingerprint.request_hash;
+        if is_same_request
+            && stored.state.has_pending_profiles()
+            && let Some(record) = self.records.get(id.0).await?
+        {
+            self.write_pending_profiles(record).await?;
+        }
         let result = if is_same_request { "duplicate" } else { "key_reused" };
         self.records.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::Triggered { trigger: id, result }));
         Ok(Some(if is_same_request {
@@ -140,6 +158,7 @@ impl WorkflowService {
         arrival: &TriggerArrival<'_>,
         body: &Node<'_>,
         request_fingerprint: &Fingerprint,
+        written_at: Option<UnixMs>,
     ) -> Result<std::result::Result<NewTrigger, TriggerOutcome>> {
         let (mut request, workflow) = match self.parse_trigger(caller, arrival.target, body).await? {
             Ok(parsed) => parsed,
@@ -160,21 +179,18 @@ impl WorkflowService {
         if brand.is_none() && request.brand.is_some() {
             return Ok(Err(TriggerOutcome::Refused(vec![FieldProblem::new("/brand", "is not a stored brand")])));
         }
-        let audience = &request.audience;
-        let is_one_recipient = audience.topics.is_empty() && audience.recipients.len() == 1;
-        let content = TriggerContent {
+        let defined_program = Program::Workflow { version: workflow.version };
+        let mut content = TriggerContent {
             target: arrival.target.path(),
             fingerprint: request_fingerprint.clone(),
             nonce: self.deps.intake.deps().rng.next_u64(),
-            program: request
-                .notification
-                .take()
-                .map_or(Program::Workflow { version: workflow.version }, Program::Notification),
+            program: request.notification.take().map_or(defined_program, Program::Notification),
             requested_by: caller.key_id.clone(),
             traceparent: arrival.traceparent.clone(),
-            topics: audience.topics.clone(),
-            only_recipient: audience.recipients.first().filter(|_| is_one_recipient).cloned(),
+            topics: request.audience.topics.clone(),
+            only_recipient: request.audience.only_recipient(),
             actor: request.actor.take(),
+            frozen_actor: None,
             brand,
             data: std::mem::take(&mut request.data),
             attachments,
@@ -183,12 +199,15 @@ impl WorkflowService {
         };
         let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();
         let templates = self.load_templates(caller, template_names).await?;
-        let problems = self.check_steps(caller, &workflow, &content, &templates).await;
+        let used = self.people_used(&workflow, &templates);
+        let mut problems = self.plan_people(&caller.owner(), &mut request, &mut content, &used, written_at).await?;
+        if problems.is_empty() {
+            problems = self.check_steps(caller, &workflow, &content, &templates).await;
+        }
         if !problems.is_empty() {
             return Ok(Err(TriggerOutcome::Refused(problems)));
         }
-        let newer_field = workflow.definition.newer_field().or(content.attachments.as_ref().and(Some("attachments")));
-        if let Some(field) = newer_field
+        if let Some(field) = newer_field(&workflow, &request, &content)
             && !self.deps.intake.people_format().try_switch().await?
         {
             return Ok(Err(TriggerOutcome::NeedsUpgrade(field)));
@@ -302,6 +321,16 @@ impl WorkflowService {
     }
 }
 
+/// Returns a field of the trigger or its workflow that version 0.2 lacks.
+fn newer_field(workflow: &Workflow, request: &TriggerRequest, content: &TriggerContent) -> Option<&'static str> {
+    let fields = [
+        ("attachments", content.attachments.is_some()),
+        ("actor", content.frozen_actor.is_some()),
+        ("to.recipients", !request.audience.profiles.is_empty()),
+    ];
+    workflow.definition.newer_field().or_else(|| fields.into_iter().find_map(|(name, is_used)| is_used.then_some(name)))
+}
+
 /// Returns the workflow's own class, or else that of its first `send` step.
 fn default_class(workflow: &Workflow) -> String {
     let mut classes = [&workflow.definition.class].into_iter().chain(workflow.sends().map(|(_, send)| &send.class));
@@ -328,6 +357,7 @@ fn problem_in_step(problem: FieldProblem, step: &str, follows_batch: bool) -> Fi
     let hint = if reads_outside_items { "; after a batch, a template gets only `items` and `count`" } else { "" };
     let (pointer, detail) = match pointer.strip_prefix("/data/items/0/data").or_else(|| pointer.strip_prefix("/data")) {
         Some(rest) => (format!("/data{rest}"), format!("step `{step}`: {detail}{hint}")),
+        None if pointer == "/actor" => (pointer.clone(), format!("step `{step}`: {detail}")),
         None => (String::new(), format!("step `{step}`: `{}`: {detail}", pointer.trim_start_matches('/'))),
     };
     FieldProblem { pointer, detail, ..problem }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_domain::workflow::{RunId, Step, TriggerId, Workflow};
+use belfry_service::recipients::profiles::ProfileWrite;
 use serde::{Deserialize, Serialize};
 
 use crate::WorkflowService;
@@ -19,9 +20,16 @@ pub(crate) struct Audience {
     pub after: Option<String>,
     /// The actor and the request's `exclude`.
     pub excluded: BTreeSet<String>,
+    /// The changes of inline people that are not known to be stored. No run starts before they are.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub profiles: Vec<ProfileWrite>,
 }
 
 impl Audience {
+    pub fn only_recipient(&self) -> Option<String> {
+        self.recipients.first().filter(|_| self.topics.is_empty() && self.recipients.len() == 1).cloned()
+    }
+
     /// Returns the runs that `drop_muted` must spare although the trigger has topics.
     pub fn named_runs(&self, id: TriggerId, workflow: &Workflow) -> BTreeSet<RunId> {
         let drops_muted = workflow.steps.iter().filter_map(Step::batch).any(|batch| batch.drop_muted);

@@ -28,7 +28,7 @@ impl WorkflowService {
             Err(_) => return Err(StoreError::Corrupt("invalid JSON in the source of a trigger".into())),
         };
         let plan_result = match derived.body.map(|body| parse(body.as_bytes())) {
-            Ok(Ok(body)) => self.plan_trigger(caller, &arrival, &body, &source_fingerprint).await?,
+            Ok(Ok(body)) => self.plan_trigger(caller, &arrival, &body, &source_fingerprint, derived.written_at).await?,
             Ok(Err(_)) => Err(refused(FieldProblem::new("/data", "is nested too deeply"))),
             Err(problem) => Err(refused(problem.clone())),
         };

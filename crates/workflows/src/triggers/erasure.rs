@@ -1,5 +1,6 @@
 //! Erases a person from triggers, and deletes the data of triggers that reached nobody else.
 
+use belfry_core::crypto::actors::FrozenActor;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::Key;
@@ -42,6 +43,7 @@ impl WorkflowService {
             for mut record in self.records.get_all::<TriggerState>(page.items).await? {
                 let id = TriggerId(record.key);
                 let Phase::FanOut(audience) = &mut record.value.phase else { continue };
+                audience.profiles.retain(|write| write.id != person);
                 let recipient_count_before = audience.recipients.len();
                 audience.recipients.retain(|recipient| recipient != person);
                 let was_listed = audience.excluded.remove(person) || audience.recipients.len() < recipient_count_before;
@@ -92,6 +94,7 @@ impl WorkflowService {
         }
         if content.value.actor.as_deref() == Some(person) {
             content.value.actor = Some(ERASED_ACTOR.to_owned());
+            content.value.frozen_actor = content.value.frozen_actor.and(Some(FrozenActor::default()));
             state.value.lists.push(List::triggers_of_erased_actor(&state.value.owner(), person).key);
         }
         state.value.lists.retain(|list_key| *list_key != list.key);

@@ -74,6 +74,9 @@ impl WorkflowService {
     /// should continue it.
     async fn create_page(&self, fan_out: FanOut) -> Result<(Vec<ActiveRun>, Option<FanOut>)> {
         let FanOut { mut record, trigger, mut remaining_count, next_page } = fan_out;
+        if record.value.has_pending_profiles() {
+            return self.write_pending_profiles(record).await.map(|()| (Vec::new(), None));
+        }
         if record.value.is_bulk {
             // Shorten this step of bulk work if an urgent message has arrived since it began.
             remaining_count = remaining_count.min(self.max_bulk_step_size());

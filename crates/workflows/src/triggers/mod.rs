@@ -8,6 +8,7 @@ mod derived;
 mod erasure;
 mod expiry;
 mod fan_out;
+pub(crate) mod people;
 pub(crate) mod record;
 mod request;
 mod reset;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::brand::Brand;
+use belfry_core::crypto::actors::FrozenActor;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::{Due, WorkQueue};
@@ -142,6 +143,9 @@ pub(crate) struct TriggerContent {
     /// Set if the whole audience is one named recipient. The trigger then counts as that recipient's personal data.
     pub only_recipient: Option<String>,
     pub actor: Option<String>,
+    /// Set if the actor has a name or an avatar, or if a template needs them regardless.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub frozen_actor: Option<FrozenActor>,
     /// The brand as it was when the trigger was accepted.
     pub brand: Option<Brand>,
     /// The trigger's data, as the text of a JSON object.

@@ -7,6 +7,7 @@ use belfry_service::accept::channels::channel_list;
 use belfry_service::accept::inline::attachment_list;
 use belfry_service::accept::request::NewNotification;
 use belfry_service::accept::submission::MAX_NAME_CHARS;
+use belfry_service::recipients::request::{InlineRecipient, id_or_recipient};
 use belfry_service::request::fields::{FieldProblem, Problems};
 use belfry_service::request::json::{MAX_DEPTH, Node};
 use belfry_service::request::object::{Field, RequestObject as _, members, request, require_object};
@@ -35,8 +36,8 @@ request! {
     /// A request to run a workflow once for each person in an audience.
     pub struct NewTrigger {
         pub to: Field<TriggerAudience> = nested::<TriggerAudience>().required(),
-        /// The recipient who caused the event. They get no run.
-        pub actor: Option<String> = identifier(parse_id).doc_pattern(ID_PATTERN),
+        /// The recipient who caused the event. They get no run. An object is merged into their profile.
+        pub actor: Option<InlineRecipient> = id_or_recipient(identifier(parse_id)),
         /// Other recipients who get no run.
         pub exclude: Vec<String> = list(MAX_RECIPIENTS, identifier(parse_id)),
         /// The data for the workflow's templates, conditions and keys. At most 128 KiB.
@@ -53,9 +54,10 @@ request! {
     /// At least one topic or recipient. A person who is reached in several ways gets one run.
     pub struct TriggerAudience {
         pub topics: Vec<String> = list(MAX_TOPICS, identifier(parse_id)),
-        /// Recipient ids. An invalid one is reported in the trigger's status and does not affect the others.
-        pub recipients: Vec<Option<String>> =
-            sparse_list(MAX_RECIPIENTS, custom(Kind::String, |node, _| parse_id(node.text()?).ok())),
+        /// Recipient ids, or objects that are merged into the recipients' profiles.
+        /// An invalid bare id is reported in the trigger's status and does not affect the others.
+        pub recipients: Vec<Option<InlineRecipient>> =
+            sparse_list(MAX_RECIPIENTS, id_or_recipient(custom(Kind::String, |node, _| parse_id(node.text()?).ok()))),
     }
 
     /// The fields of a topic notification that become a trigger and its step. The others are copied to each
@@ -102,6 +104,8 @@ pub(super) struct TriggerRequest {
     /// The indexes in `to.recipients` of values that are not recipient ids.
     pub invalid_recipients: Vec<u16>,
     pub actor: Option<String>,
+    /// The actor and the recipients with changes to their profiles, each with their JSON pointer.
+    pub people: Vec<(String, InlineRecipient)>,
     pub data: String,
     /// JSON text.
     pub attachments: Option<String>,
@@ -154,10 +158,13 @@ impl TriggerRequest {
     }
 
     fn without_audience(NewTrigger { actor, exclude, data, attachments, brand, .. }: NewTrigger) -> Self {
+        let people = Vec::from_iter(actor.clone().map(|actor| ("/actor".to_owned(), actor)));
+        let actor = actor.map(|actor| actor.id);
         Self {
             audience: Audience { excluded: exclude.into_iter().chain(actor.clone()).collect(), ..Audience::default() },
             invalid_recipients: Vec::new(),
             actor,
+            people,
             data: data.unwrap_or_else(|| "{}".into()),
             attachments: (!attachments.is_empty()).then(|| serde_json::json!(attachments).to_string()),
             brand,
@@ -171,12 +178,17 @@ impl TriggerRequest {
         let invalid_recipients = (0_u16..).zip(&recipients).filter(|(_, id)| id.is_none());
         self.invalid_recipients = invalid_recipients.map(|(index, _)| index).collect();
         self.audience.topics = BTreeSet::from_iter(topics).into_iter().collect();
-        self.audience.recipients = BTreeSet::from_iter(recipients).into_iter().flatten().collect();
+        self.audience.recipients =
+            BTreeSet::from_iter(recipients.iter().flatten().map(|person| person.id.clone())).into_iter().collect();
+        let inline = rules::valid_items(recipients).filter(|(_, person)| !person.patch.is_empty());
+        self.people.extend(inline.map(|(index, person)| (format!("/to/recipients/{index}"), person)));
         if !self.audience.is_empty() {
             return;
         }
         for index in &self.invalid_recipients {
-            problems.add(format!("/to/recipients/{index}"), INVALID_ID_MESSAGE);
+            if !problems.has_any_at(&format!("/to/recipients/{index}/id")) {
+                problems.add(format!("/to/recipients/{index}"), INVALID_ID_MESSAGE);
+            }
         }
         if problems.is_empty() {
             problems.add("/to", "must name at least one topic or recipient");

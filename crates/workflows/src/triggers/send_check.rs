@@ -13,6 +13,7 @@ use belfry_service::accept::channels::is_missing_address;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::request::fields::FieldProblem;
 
+use super::people::actors_of;
 use super::record::TriggerContent;
 use crate::WorkflowService;
 use crate::runs::sends::{StepRequest, item_json, parse_step_request};
@@ -36,7 +37,7 @@ impl WorkflowService {
         let items = send.follows_batch.then(|| (format!("[{}]", item_json(content, self.now())), 1));
         let request = StepRequest { content, send, to: BASIC_SAMPLE_RECIPIENT.to_owned(), items: items.clone() };
         let mut problems = self.validate_step(context, &request).await;
-        problems.retain(|problem| !is_missing_address(problem));
+        problems.retain(|problem| !is_missing_address(problem) && problem.pointer != "/to/recipient");
         let policy = (intake.deps().policy)();
         let channels = unchecked_channels(send, &policy);
         // A step without a template has inline content, which uses no data and so needs no further check.
@@ -50,13 +51,15 @@ impl WorkflowService {
         let mut problems = self.validate_step(context, &request).await;
         // Keep only timeouts and problems with the data. Other problems may concern channels on which no recipient has
         // an address.
-        problems.retain(|problem| problem.timed_out || problem.pointer.starts_with("/data"));
+        problems
+            .retain(|problem| problem.timed_out || problem.pointer.starts_with("/data") || problem.pointer == "/actor");
         problems
     }
 
     async fn validate_step(&self, context: RequestContext<'_>, request: &StepRequest<'_>) -> Vec<FieldProblem> {
-        let validate =
-            |json: String, _| async move { self.deps.intake.validate(context, &parse_step_request(&json)).await };
+        let validate = |json: String, _| async move {
+            self.deps.intake.validate(context, actors_of([request.content]), &parse_step_request(&json)).await
+        };
         request.validate_with(validate, Vec::as_slice).await
     }
 }

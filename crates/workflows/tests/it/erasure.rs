@@ -216,6 +216,7 @@ async fn an_actor_is_erased_from_an_inbox_message_for_as_long_as_it_is_retained(
         created_at: now,
         expires_at: now.plus(90 * DAY),
         state: MessageState::Unread,
+        actor: None,
         snoozed_until: None,
         completed_actions: [].into(),
         version: 0,

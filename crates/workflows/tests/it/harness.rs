@@ -191,7 +191,7 @@ pub async fn run_workers_for(duration: Duration) {
     tokio::time::sleep(duration).await;
 }
 
-fn caller() -> Caller {
+pub fn caller() -> Caller {
     Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "key_1".into() }
 }
 

@@ -13,6 +13,7 @@ mod events;
 mod fan_out;
 mod harness;
 mod lifetimes;
+mod people;
 mod rebatching;
 mod recovery;
 mod reencryption;

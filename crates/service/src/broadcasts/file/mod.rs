@@ -13,8 +13,8 @@ use std::collections::VecDeque;
 
 use belfry_domain::broadcast::{AudienceLayout, RowProblem};
 use belfry_tables::{
-    EMAIL_SYNONYMS, Field, Item, JOINED_ROWS_MESSAGE, LineProblem, Options, PHONE_SYNONYMS, Schema, TableError,
-    TableReader, Workbook,
+    EMAIL_SYNONYMS, Field, Item, JOINED_ROWS_MESSAGE, LOCALE_SYNONYMS, LineProblem, Options, PHONE_SYNONYMS, Schema,
+    TIME_ZONE_SYNONYMS, TableError, TableReader, Workbook,
 };
 
 use super::row::AudienceRow;
@@ -37,21 +37,8 @@ pub static SCHEMA: Schema = Schema {
         Field { name: "recipient", synonyms: &[], marks_header: true },
         Field { name: "email", synonyms: EMAIL_SYNONYMS, marks_header: true },
         Field { name: "phone", synonyms: PHONE_SYNONYMS, marks_header: true },
-        Field {
-            name: "locale",
-            synonyms: &[
-                "language",
-                "preferredlanguage",
-                "languagecode",
-                "lang",
-                "sprache",
-                "langue",
-                "språk",
-                "idioma",
-            ],
-            marks_header: false,
-        },
-        Field { name: "time_zone", synonyms: &["tz", "timezonename", "iptimezone", "zeitzone"], marks_header: false },
+        Field { name: "locale", synonyms: LOCALE_SYNONYMS, marks_header: false },
+        Field { name: "time_zone", synonyms: TIME_ZONE_SYNONYMS, marks_header: false },
         Field { name: "webhook", synonyms: &[], marks_header: true },
         Field { name: "chat", synonyms: &[], marks_header: true },
     ],

@@ -29,6 +29,7 @@ fn profile(email: &str) -> Profile {
         locale: Some("sv".into()),
         time_zone: Some("Europe/Stockholm".into()),
         attributes: [("plan".to_owned(), "\u{1f514} \"pro\"".to_owned())].into(),
+        ..Profile::default()
     }
 }
 

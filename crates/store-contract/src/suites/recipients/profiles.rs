@@ -1,6 +1,6 @@
 //! Tests recipient profiles, and what is deleted with a recipient.
 
-use belfry_core::ports::recipients::{Profile, Recipient};
+use belfry_core::ports::recipients::{Profile, ProfileSwap, Recipient};
 
 use super::{device, device_ref, other_owner, profile};
 use crate::fixture::acme;
@@ -8,6 +8,7 @@ use crate::harness::Harness;
 use crate::suites::on_every_store;
 
 on_every_store!(
+    a_swap_needs_the_stored_profile,
     a_profile_round_trips_and_replaces_the_previous_one,
     profile_and_devices_are_updated_independently,
     an_empty_profile_still_creates_a_recipient,
@@ -95,4 +96,22 @@ async fn names_with_separators_do_not_collide(h: Harness) {
         assert_eq!(devices[0], h.device(name, name).await.unwrap());
         assert_eq!(devices[0].token.hash, format!("hash {index}"));
     }
+}
+
+async fn a_swap_needs_the_stored_profile(h: Harness) {
+    let swap = |id: &str, expected: &Profile, email| ProfileSwap {
+        recipient: id.into(),
+        expected: expected.clone(),
+        new: profile(email),
+    };
+    let first = profile("1@example.com");
+    let absent = Profile::default();
+    let swaps = vec![swap("a|b/c", &absent, "1@example.com"), swap("bob", &first, "2@example.com")];
+    assert_eq!(h.store.swap_profiles(&acme(), swaps).await.unwrap(), [true, false]);
+    for (expected, is_applied) in [(&absent, false), (&first, true)] {
+        let swaps = vec![swap("a|b/c", expected, "3@example.com")];
+        assert_eq!(h.store.swap_profiles(&acme(), swaps).await.unwrap(), [is_applied]);
+    }
+    let page = h.store.list_recipients(&acme(), None, 9).await.unwrap();
+    assert_eq!(page.recipients, [("a|b/c".to_owned(), profile("3@example.com"))]);
 }

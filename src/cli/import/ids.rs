@@ -1,11 +1,11 @@
-//! Finds the recipient id in each row of a subscriber file.
+//! Finds the recipient id in each row of a file.
 
 use belfry_core::text::column_name::comparison_key;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_tables::values::{id, number, words};
-use belfry_tables::{Field, Header, OptOutColumn, Options, Row, Schema};
+use belfry_tables::{Field, Header, OptOutColumn, Options, Row};
 
-const RECIPIENT: Field = Field {
+pub const RECIPIENT: Field = Field {
     name: "recipient",
     synonyms: &[
         "recipientid",
@@ -21,29 +21,20 @@ const RECIPIENT: Field = Field {
     marks_header: true,
 };
 
-pub static SCHEMA: Schema = Schema {
-    fields: &[RECIPIENT],
-    bare_list_field: None,
-    keeps_other_columns: false,
-    json_envelopes: &["subscribers", "recipients", "items", "data"],
-    max_row_bytes: 1024 * 1024,
-};
-
 const CHOOSE_COLUMN_HINT: &str = "choose the column with --map COLUMN=recipient";
-const OPTED_OUT_WARNING: &str = "says that the recipient has opted out, but the column does not stop the row; undo it \
-                                 with `belfry topics remove`";
+const OPTED_OUT_WARNING: &str = "says that the recipient has opted out, but the column does not stop the row";
 const ROUNDED_ID_MESSAGE: &str = "is in scientific notation, so Excel has rounded it; export the column as text";
 
 /// Parses the rows below one header.
-pub struct RowParser {
-    header: Header,
+pub struct IdParser {
+    pub header: Header,
     id_column: usize,
     /// The other columns whose names suggest recipient ids.
     alternative_columns: Vec<usize>,
     opt_out_columns: Vec<OptOutColumn>,
 }
 
-impl RowParser {
+impl IdParser {
     /// Returns `None` if no column holds recipient ids.
     pub fn new(header: Header, options: &Options) -> Option<Self> {
         Some(Self {
@@ -84,7 +75,12 @@ impl RowParser {
     ///
     /// # Errors
     /// The row has no valid id.
-    pub fn parse<'r>(&self, row: &'r Row, mut warn: impl FnMut(String)) -> Result<Option<&'r str>, String> {
+    pub fn parse<'r>(
+        &self,
+        row: &'r Row,
+        opt_out_hint: &str,
+        mut warn: impl FnMut(String),
+    ) -> Result<Option<&'r str>, String> {
         let cell = row.cell(self.id_column);
         let mut recipient = id::read(cell).ok_or("has no recipient")?;
         if id::is_total_label(cell) || recipient == self.column_name(self.id_column) {
@@ -105,7 +101,7 @@ impl RowParser {
             warn("looks like a header; if it is one, remove the lines above it".into());
         }
         for column in self.opt_out_columns.iter().filter(|column| column.has_opted_out(row) == Some(true)) {
-            warn(format!("{} {OPTED_OUT_WARNING}", self.column_name(column.index)));
+            warn(format!("{} {OPTED_OUT_WARNING}; {opt_out_hint}", self.column_name(column.index)));
         }
         Ok(Some(recipient))
     }

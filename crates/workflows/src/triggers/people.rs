@@ -1,0 +1,92 @@
+//! A trigger's inline people and its actor. Changes to profiles are stored with the trigger and applied afterwards, so
+//! a duplicate or refused request changes none, and a worker completes them after a crash.
+
+use belfry_core::person::Person;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::records::{Result, Tracked};
+use belfry_domain::UnixMs;
+use belfry_domain::workflow::Workflow;
+use belfry_service::accept::templates::LoadedTemplates;
+use belfry_service::recipients::profiles::PlannedMerge;
+use belfry_service::request::fields::FieldProblem;
+use belfry_templates::people::{People, PeopleUsed};
+
+use super::record::{Phase, TriggerContent, TriggerState};
+use super::request::TriggerRequest;
+use crate::WorkflowService;
+
+/// Returns the actors of triggers, which are oldest first.
+pub fn actors_of<'a>(triggers: impl IntoIterator<Item = &'a TriggerContent>) -> People {
+    let events = triggers.into_iter().map(|content| Some((content.actor.as_ref()?, content.frozen_actor.as_ref())));
+    People::from_events(&Vec::from_iter(events))
+}
+
+impl TriggerState {
+    pub(super) const fn has_pending_profiles(&self) -> bool {
+        matches!(&self.phase, Phase::FanOut(audience) if !audience.profiles.is_empty())
+    }
+}
+
+impl WorkflowService {
+    /// Returns what each of the workflow's templates reads about people.
+    pub(super) fn people_used(&self, workflow: &Workflow, templates: &LoadedTemplates) -> Vec<PeopleUsed> {
+        let used_by = |name: &str| {
+            let check = templates.content_check(Some(name), &*self.deps.intake.deps().content_check);
+            Some(check.people_used(&check.pin_template(name, None).ok()?))
+        };
+        workflow.sends().filter_map(|(_, send)| used_by(&send.template)).collect()
+    }
+
+    /// Adds the changes of profiles to the request's audience, and the actor to `content`. Returns any problems.
+    pub(super) async fn plan_people(
+        &self,
+        owner: &Owner,
+        request: &mut TriggerRequest,
+        content: &mut TriggerContent,
+        used: &[PeopleUsed],
+        written_at: Option<UnixMs>,
+    ) -> Result<Vec<FieldProblem>> {
+        let intake = &self.deps.intake;
+        let merges = match intake.plan_merges(owner, std::mem::take(&mut request.people), written_at).await? {
+            Ok(merges) => merges,
+            Err(problems) => return Ok(problems),
+        };
+        let policy = (intake.deps().policy)();
+        for PlannedMerge { write, is_change, merged } in merges {
+            if content.actor.as_ref() == Some(&write.id) {
+                let mut actor =
+                    Person::new(&write.id, intake.deps().vault.readable_identity(owner, &write.id, &merged.profile));
+                if used.iter().any(|used| used.actor && used.attributes) {
+                    actor.attributes = merged.profile.attributes;
+                }
+                let is_needed = actor.has_identity() || used.iter().any(|used| used.nameless_actors);
+                content.frozen_actor = is_needed.then(|| actor.into());
+            }
+            if is_change && policy.regions.intent_home(&owner.tenant, Some(&write.id)).is_none() {
+                request.audience.profiles.push(write);
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// Writes a stored trigger's pending profiles, if it has any, and makes its fan-out due.
+    pub(super) async fn write_pending_profiles(&self, mut record: Tracked<TriggerState>) -> Result<()> {
+        let writes = match &mut record.value.phase {
+            Phase::FanOut(audience) if !audience.profiles.is_empty() => std::mem::take(&mut audience.profiles),
+            _ => return Ok(()),
+        };
+        let owner = record.value.owner();
+        let created_at = record.value.created_at;
+        let new_ids: Vec<String> = writes.iter().filter(|write| write.is_new).map(|write| write.id.clone()).collect();
+        self.deps.intake.write_profiles(&owner, writes).await?;
+        record.value.due_at = self.now();
+        let is_saved = self.save_trigger(record).await;
+        if is_saved != Ok(true) {
+            // An erasure may have changed the trigger after it was read.
+            for id in new_ids {
+                self.deps.intake.remove_if_erased_since(&owner, &id, created_at).await?;
+            }
+        }
+        is_saved.map(drop)
+    }
+}

@@ -1,0 +1,99 @@
+//! Inline people, across refusals, duplicates and crashes.
+
+use std::sync::atomic::Ordering;
+
+use belfry_core::ports::deliveries::DeliveryStore as _;
+use belfry_core::ports::recipients::{Profile, RecipientStore as _};
+use belfry_core::ports::workflows::RunEraser as _;
+use belfry_domain::workflow::TriggerId;
+use belfry_service::request::json::parse;
+use belfry_service::workflows::{DerivedTrigger, Workflows as _};
+use belfry_workflows::triggers::{TriggerArrival, TriggerOutcome, TriggerTarget};
+use serde_json::{Value, json};
+
+use crate::harness::{Harness, MINUTE, WORKFLOW, caller, owner, send};
+
+const TARGET: TriggerTarget<'_> = TriggerTarget::Workflow(WORKFLOW);
+
+fn comment_for(recipients: &[Value]) -> Value {
+    json!({"to": {"recipients": recipients}, "actor": {"id": "zoe", "name": "Zoe Moss"}, "data": {"title": "A", "text": "B"}})
+}
+
+fn bob(locale: &str) -> Value {
+    json!({"id": "bob", "email": "bob@example.com", "locale": locale})
+}
+
+async fn start() -> Harness {
+    Harness::new(&[send("mail", "email", "comment")]).await
+}
+
+async fn profile(harness: &Harness, id: &str) -> Option<Profile> {
+    harness.store.get_recipient(&owner(), id).await.unwrap().map(|stored| stored.profile)
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_new_trigger_changes_profiles() {
+    let harness = start().await;
+    let body = comment_for(&[bob("fi"), json!({"id": "not an id"})]);
+    let TriggerOutcome::Refused(problems) = harness.submit("1", TARGET, &body).await else { panic!() };
+    assert_eq!(problems[0].pointer, "/to/recipients/1/id");
+    assert_eq!(profile(&harness, "bob").await, None);
+
+    let first = comment_for(&[bob("sv"), json!("not an id")]);
+    harness.trigger("1", &first).await;
+    harness.trigger("2", &comment_for(&[bob("de")])).await;
+    assert!(matches!(harness.submit("1", TARGET, &first).await, TriggerOutcome::Duplicate(_)));
+    assert!(matches!(harness.submit("2", TARGET, &first).await, TriggerOutcome::KeyReused { .. }));
+    harness.advance_time(MINUTE).await;
+    assert_eq!(profile(&harness, "bob").await.unwrap().locale.unwrap(), "de");
+
+    let inputs = harness.store.get_inputs(harness.accepted_ids()[0]).await.unwrap().unwrap();
+    let stored = json!([inputs, profile(&harness, "zoe").await.unwrap()]).to_string();
+    assert!(inputs.contains("actors") && !stored.contains("Zoe Moss"), "{stored}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_completes_the_profiles_after_a_crash_and_yields_to_later_changes() {
+    for (commit, is_applied) in [(1, true), (2, false)] {
+        let harness = start().await;
+        let failing_commit = harness.records.commit_count.load(Ordering::SeqCst) + commit;
+        *harness.records.failure.lock().unwrap() = Some((failing_commit, is_applied));
+        let id = TriggerId::from_idempotency_key("acme", "live", "main", "1");
+        let arrival = TriggerArrival { id, target: TARGET, traceparent: None };
+        let body = comment_for(&[bob("sv"), json!({"id": "cy", "email": "cy@example.com"})]).to_string();
+        assert!(harness.service.trigger(&caller(), &arrival, &parse(body.as_bytes()).unwrap()).await.is_err());
+
+        harness.trigger("2", &comment_for(&[json!({"id": "bob", "locale": "de"})])).await;
+        assert!(harness.service.erase_runs(&owner(), "cy", &*harness.store).await.unwrap());
+        harness.store.remove_recipient(&owner(), "cy").await.unwrap();
+        harness.advance_time(MINUTE).await;
+        assert_eq!(profile(&harness, "bob").await.unwrap().locale.unwrap(), "de");
+        assert_eq!(profile(&harness, "cy").await, None);
+        assert!(
+            harness.accepted_ids().contains(&belfry_domain::workflow::RunId::new(id, "bob").notification_id("mail"))
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_schedules_slot_keeps_what_was_written_after_the_schedule() {
+    let harness = start().await;
+    let written_at = Some(harness.intake.deps().clock.now());
+    harness.trigger("1", &comment_for(&[json!({"id": "bob", "locale": "de"})])).await;
+    let body = &comment_for(&[bob("sv")]).to_string();
+    let id = TriggerId::from_idempotency_key("acme", "live", "main", "slot");
+    let slot = DerivedTrigger {
+        id,
+        target: TARGET,
+        body: Ok(body),
+        fingerprint_json: body,
+        intent_at: None,
+        accepts_expired: true,
+        traceparent: None,
+        written_at,
+        dry_run: false,
+    };
+    harness.service.submit_trigger(&caller(), slot).await.unwrap();
+    let bob = profile(&harness, "bob").await.unwrap();
+    assert!(bob.email.is_some() && bob.locale.unwrap() == "de");
+}

@@ -1,0 +1,65 @@
+//! The `recipients` command: lists, shows and imports stored recipients.
+
+mod import;
+
+use clap::Subcommand;
+
+use super::CommandContext;
+use super::client::{Client, ServerArgs, path_segment};
+use super::exit::Exit;
+use super::import::FileArgs;
+use super::paging::Listing;
+use super::terminal::{json_cells, print_json};
+use super::topics::parse_id;
+
+#[derive(Subcommand)]
+pub enum RecipientsCommand {
+    /// List stored recipients, with masked addresses
+    List {
+        /// Maximum number of results
+        #[arg(long, default_value_t = 100)]
+        limit: usize,
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Print a recipient's profile and devices as JSON
+    Show {
+        /// The recipient's id
+        #[arg(value_parser = parse_id)]
+        recipient: String,
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+    /// Merge the rows of a file into recipients' profiles; safe to repeat; exit code 3 if some rows are invalid
+    Import {
+        #[command(flatten)]
+        file: FileArgs,
+        /// Store this column as an attribute; repeat for several
+        #[arg(long, value_name = "COLUMN")]
+        attribute: Vec<String>,
+        #[command(flatten)]
+        server: ServerArgs,
+    },
+}
+
+pub async fn run(context: &CommandContext, command: &RecipientsCommand) -> anyhow::Result<Exit> {
+    let config = context.load_config()?;
+    let connect = |server| Client::discover(server, &config);
+    match command {
+        RecipientsCommand::List { limit, server } => {
+            let listing = Listing::fetch(&connect(server)?, "/v1/recipients", *limit).await?;
+            listing.print(context, "recipients", &["ID", "NAME", "EMAIL", "PHONE"], |item| {
+                json_cells(item, &["id", "name", "email", "phone"])
+            })
+        }
+        RecipientsCommand::Show { recipient, server } => {
+            let response = connect(server)?.get(&format!("/v1/recipients/{}", path_segment(recipient))).await?;
+            print_json(&response.error_for_status()?.body)?;
+            Ok(Exit::Ok)
+        }
+        RecipientsCommand::Import { file, attribute, server } => {
+            let target = import::Profiles { options: file.table.to_options()?, attributes: attribute };
+            super::import::run(context, &connect(server)?, file, &target).await
+        }
+    }
+}
