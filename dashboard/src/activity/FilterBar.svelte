@@ -1,5 +1,7 @@
 <!-- The filters of the activity list. The less common ones appear on request, or when they have a value. -->
 <script lang="ts">
+  import { listBrands } from "../api/brands";
+  import { listCategories } from "../api/categories";
   import { get } from "../api/client";
   import { findNames } from "../api/notifications";
   import { listTemplates } from "../api/templates";
@@ -15,18 +17,20 @@
 
   let { values, onchange }: { values: FilterValues; onchange: (values: FilterValues) => void } = $props();
 
-  /** With more templates than a menu can offer, the name is typed. */
-  const MAX_TEMPLATE_OPTIONS = 100;
+  /** With more choices than a menu can offer, the name is typed. */
+  const MAX_MENU_OPTIONS = 100;
 
   let showsAll = $state(false);
 
   const choices = new Resource(() => get<Record<"classes" | "channels" | "providers", string[]>>("/admin/api/choices"));
-  const templates = new Resource(() => listTemplates(MAX_TEMPLATE_OPTIONS));
+  const templates = new Resource(() => listTemplates(MAX_MENU_OPTIONS));
+  const brands = new Resource(async () => (await listBrands(MAX_MENU_OPTIONS)).map(({ id }) => ({ name: id })));
+  const categories = new Resource(listCategories);
   const workflows = new Resource(async () => (showsAll ? (await listWorkflows()).data : undefined));
   const names = new Resource(() => findNames([values.group, values.asked_by]));
 
   const menuOf = (items?: { name: string }[]) =>
-    items?.length && items.length < MAX_TEMPLATE_OPTIONS ? items.map(({ name }) => name) : undefined;
+    items?.length && items.length < MAX_MENU_OPTIONS ? items.map(({ name }) => name) : undefined;
   const labelled = (values: string[] | undefined, labelOf: (value: string) => string) =>
     values?.map((value) => ({ value, label: labelOf(value) }));
 
@@ -35,6 +39,8 @@
     { name: "channel", label: "Channel", options: labelled(choices.value?.channels, channelLabel), isCommon: true },
     { name: "template", label: "Template", options: menuOf(templates.value), isCommon: true },
     { name: "class", label: "Class", options: choices.value?.classes, isCommon: true },
+    { name: "category", label: "Category", options: menuOf(categories.value), isCommon: !!categories.value?.length },
+    { name: "brand", label: "Brand", options: menuOf(brands.value), isCommon: !!brands.value?.length },
     { name: "since", label: "Time", options: PERIODS, isCommon: true },
     ...(can("help")
       ? [

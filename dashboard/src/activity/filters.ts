@@ -34,6 +34,8 @@ const URL_FILTERS = [
   "provider",
   "template",
   "class",
+  "category",
+  "brand",
   "since",
   "group",
   "workflow",

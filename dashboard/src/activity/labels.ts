@@ -24,11 +24,18 @@ export function subjectLabel(notification: Notification, summary?: ContentSummar
 
 /** What else tells this notification from its neighbours. */
 export function contextLabel(notification: Notification, summary?: ContentSummary, names?: Names): string {
-  const { template, class: className, metadata, workflow, reference, group } = notification;
+  const { template, class: className, metadata, workflow, reference, group, brand, category } = notification;
   const subject = subjectLabel(notification, summary, names).toLowerCase();
   const purpose = className === "code" && typeof metadata?.purpose === "string" && metadata.purpose;
-  const kind = [template?.name, className].find((name) => name && name.toLowerCase() !== subject);
-  const parts = [purpose || kind, workflow?.name, reference, group && !workflow && nameOf(names, group)];
+  const kind = [template?.name, category ?? className].find((name) => name && name.toLowerCase() !== subject);
+  const parts = [
+    purpose || kind,
+    category !== className && category,
+    brand !== "default" && brand,
+    workflow?.name,
+    reference,
+    group && !workflow && nameOf(names, group),
+  ];
   return [...new Set(parts)].filter((part) => part && part.toLowerCase() !== subject).join(" · ");
 }
 

@@ -1,5 +1,13 @@
 // The brands API.
 import { listUpTo, request, unlessMissing, type RequestOptions } from "./client";
+import type { Switches } from "./preferences";
+
+/** What applies in a workspace to those who have not chosen for themselves. */
+export interface WorkspaceDefaults {
+  every?: Switches;
+  categories?: Record<string, Switches>;
+  frequency?: Record<string, string>;
+}
 
 export interface BrandValues {
   name: string;
@@ -10,6 +18,8 @@ export interface BrandValues {
   color?: string;
   footer?: string;
   data?: unknown;
+  workspace?: boolean;
+  defaults?: WorkspaceDefaults;
 }
 
 export interface Brand extends BrandValues {

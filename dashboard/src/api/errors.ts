@@ -1,4 +1,5 @@
 // Failed requests.
+import { capitalize } from "../ui/format";
 
 /** One cause of a 422. `line` and `column` start at 1. */
 export interface FieldError {
@@ -35,3 +36,13 @@ export const toApiError = (error: unknown): ApiError => (error instanceof Error 
 /** Resolves to `undefined` instead of failing with a 404. */
 export const unlessMissing = <T>(response: Promise<T>): Promise<T | undefined> =>
   response.catch((error: ApiError) => (error.status === 404 ? undefined : Promise.reject(error)));
+
+/** The first error at `pointer` or below it. */
+export const errorAt = (errors: FieldError[], pointer: string): FieldError | undefined =>
+  errors.find((error) => `${error.pointer}/`.startsWith(`${pointer}/`));
+
+/** That error as a sentence to show below its field. */
+export function messageAt(errors: FieldError[], pointer: string): string | undefined {
+  const error = errorAt(errors, pointer);
+  return error && `${capitalize(error.detail)}.`;
+}

@@ -60,6 +60,7 @@ export interface Notification {
   repeats: number;
   asked_by?: string;
   brand?: string;
+  category?: string;
   event_id?: string;
   /** The items of a digest. */
   gathered?: string[];

@@ -1,6 +1,7 @@
 // Recipients and suppressions. A recipient's id may be an address, so it is only ever sent in a request's body.
 import { request, type Page } from "./client";
 import { emptyIfInvalid } from "./notifications";
+import type { Preferences } from "./preferences";
 
 export interface RecipientRow {
   id: string;
@@ -29,18 +30,12 @@ export interface Addresses {
 }
 
 export interface Profile extends Addresses {
+  name?: string;
+  avatar_url?: string;
   locale?: string;
   time_zone?: string;
   attributes?: Record<string, string>;
   devices: Device[];
-}
-
-export interface Preference {
-  category: string;
-  title?: string;
-  required: boolean;
-  channels: Record<string, boolean>;
-  channels_in_use?: string[];
 }
 
 export interface Suppression {
@@ -49,6 +44,10 @@ export interface Suppression {
   channel: string;
   kind: string;
   category?: string;
+  /** The workspace that it is limited to. */
+  brand?: string;
+  /** What the person has resubscribed to since. */
+  except?: { category: string; brand?: string }[];
   note?: string;
   /** The delivery or the API key that caused it. */
   origin: string;
@@ -58,8 +57,11 @@ export interface Suppression {
 
 export interface Recipient {
   stored: Profile | null;
-  preferences: { effective: Preference[] };
-  topics: { data: { topic: string; subscribed: boolean; muted: boolean }[]; has_more: boolean };
+  preferences: Preferences;
+  topics: {
+    data: { topic: string; title?: string; brand?: string; subscribed: boolean; muted: boolean }[];
+    has_more: boolean;
+  };
   suppressions: Suppression[];
 }
 
@@ -67,8 +69,9 @@ export interface Recipient {
 export const listRecipients = (body: { query: string; cursor?: string; reveal: boolean }) =>
   request<Page<RecipientRow>>("POST", "/admin/api/recipients", { body });
 
-export const readRecipient = (recipient: string) =>
-  request<Recipient>("POST", "/admin/api/recipient", { body: { recipient } });
+/** With `brand`, the preferences are those in that workspace. */
+export const readRecipient = (recipient: string, brand?: string) =>
+  request<Recipient>("POST", "/admin/api/recipient", { body: { recipient, brand } });
 
 /** Finds none if `text` is neither an email address nor a phone number. */
 export async function findSuppressions(text: string): Promise<Suppression[]> {

@@ -86,7 +86,10 @@ export interface Preview {
   lint: Finding[];
 }
 
-export interface PreviewRequest {
+/** Who a preview is for, and who caused it. The server validates the values. */
+export type SamplePeople = Partial<Record<"recipient" | "actor" | "actors", unknown>>;
+
+export interface PreviewRequest extends SamplePeople {
   /** Defaults to the version that is sent now. */
   files?: Files;
   locale?: string;

@@ -14,12 +14,22 @@ export interface Delay {
   after?: string;
 }
 
+export interface Batch {
+  window?: string;
+  /** By the frequency that the recipient chose. */
+  windows?: Record<string, string>;
+  key?: string;
+  max_items?: number;
+  drop_if?: string;
+  drop_muted?: boolean;
+}
+
 export interface StepDefinition {
   name: string;
   if?: string;
-  send?: { template: string; channels?: string[]; class?: string };
+  send?: { template: string; channels?: string[]; class?: string; category?: string };
   delay?: string | Delay;
-  batch?: { window: string; key?: string; max_items?: number; drop_if?: string };
+  batch?: Batch;
   throttle?: { window: string; key?: string; limit?: number };
   stop_if?: string;
 }
@@ -28,7 +38,7 @@ export interface Workflow {
   name: string;
   version: string;
   origin: string;
-  definition: { description?: string; class: string; zone?: string; steps: StepDefinition[] };
+  definition: { description?: string; class?: string; category?: string; zone?: string; steps: StepDefinition[] };
   /** Invalid expressions that an earlier release accepted. */
   problems?: string[];
   updated_at?: string;
@@ -89,6 +99,8 @@ export interface Run {
   error?: { code: string; detail: string };
   redrives: number;
   merged_into?: string;
+  /** The runs that take the items on to a second batch. */
+  continued_in?: string[];
   items: string[];
   steps: RunStep[];
 }

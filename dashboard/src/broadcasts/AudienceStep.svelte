@@ -26,7 +26,8 @@
   ] as const;
   const listId = $props.id();
 
-  const loadTopics = () => get<{ data: { name: string; subscribers: number }[] }>("/v1/topics", { limit: 1000 });
+  const loadTopics = () =>
+    get<{ data: { name: string; title?: string; subscribers: number }[] }>("/v1/topics", { limit: 1000 });
 
   const isFile = $derived(draft.source === "file");
   const upload = $derived(isFile && draft.file ? draft.upload : undefined);
@@ -71,8 +72,8 @@
             bind:value={draft.topic}
           />
           <datalist id={listId}>
-            {#each topics as { name, subscribers } (name)}<option value={name}>
-                {plural(subscribers, "subscriber")}
+            {#each topics as { name, title, subscribers } (name)}<option value={name}>
+                {title ? `${title}, ` : ""}{plural(subscribers, "subscriber")}
               </option>{/each}
           </datalist>
         {/snippet}

@@ -3,7 +3,8 @@
   import ArrowRight from "@lucide/svelte/icons/arrow-right";
   import { listBrands } from "../api/brands";
   import { createBroadcast, readBroadcast, controlBroadcast } from "../api/broadcasts";
-  import { get, newIdempotencyKey, toApiError } from "../api/client";
+  import { listCategories, listClasses } from "../api/categories";
+  import { newIdempotencyKey, toApiError } from "../api/client";
   import { listTemplates } from "../api/templates";
   import { link, navigate, router } from "../shell/router.svelte";
   import Button from "../ui/Button.svelte";
@@ -13,7 +14,7 @@
   import Field from "../ui/Field.svelte";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
-  import Select from "../ui/Select.svelte";
+  import SelectField from "../ui/SelectField.svelte";
   import { toast } from "../ui/toast.svelte";
   import { draftFor } from "./draft.svelte";
   import { parseData, toRequest } from "./form";
@@ -40,13 +41,15 @@
   let attempt = { json: "", key: "" };
 
   async function loadChoices() {
-    const [{ classes }, templates, brands] = await Promise.all([
-      get<{ classes: string[] }>("/admin/api/choices"),
+    const [{ classes }, categories, templates, brands] = await Promise.all([
+      listClasses(),
+      listCategories(),
       listTemplates(MAX_OPTIONS),
       listBrands(MAX_OPTIONS),
     ]);
     return {
       classes: classes.filter((name) => name !== "code"),
+      categories,
       templates,
       brands: [{ value: "", label: "Default" }, ...brands.map(({ id, name }) => ({ value: id, label: name }))],
     };
@@ -91,7 +94,8 @@
 <PageHeader title="New broadcast" back={{ label: "Broadcasts", href: link("broadcasts") }} />
 <Steps current="Message" />
 <Load from={loadChoices}>
-  {#snippet children({ classes, templates, brands })}
+  {#snippet children({ classes, categories, templates, brands })}
+    {const category = $derived(categories.find(({ name }) => name === draft.form.category))}
     <form class="stack" {onsubmit}>
       <div class="split">
         <Card title="Message">
@@ -106,31 +110,25 @@
           <MessageFields bind:form={draft.form} {templates} />
         </Card>
         <Card title="Delivery">
+          {#if categories.length || draft.form.category}
+            <SelectField
+              label="Category"
+              options={[{ value: "", label: "None" }, ...categories.map(({ name }) => name)]}
+              bind:value={draft.form.category}
+            />
+          {/if}
           <div class="pair">
-            <Field label="Class">
-              {#snippet children(control)}<Select
-                  {...control}
-                  required
-                  options={classes}
-                  bind:value={draft.form.class}
-                />{/snippet}
-            </Field>
-            <Field label="Channel">
-              {#snippet children(control)}<Select
-                  {...control}
-                  options={CHANNELS}
-                  bind:value={draft.form.channel}
-                />{/snippet}
-            </Field>
+            <SelectField
+              label="Class"
+              required
+              disabled={!!category}
+              options={classes}
+              bind:value={() => category?.class ?? draft.form.class, (name) => (draft.form.class = name)}
+            />
+            <SelectField label="Channel" options={CHANNELS} bind:value={draft.form.channel} />
           </div>
           {#if brands.length > 1}
-            <Field label="Brand">
-              {#snippet children(control)}<Select
-                  {...control}
-                  options={brands}
-                  bind:value={draft.form.brand}
-                />{/snippet}
-            </Field>
+            <SelectField label="Brand" options={brands} bind:value={draft.form.brand} />
           {/if}
           <Field
             label="Canary size"
@@ -148,13 +146,7 @@
             placeholder="No limit"
             bind:value={draft.form.rowsPerMinute}
           />
-          <Field label="Send">
-            {#snippet children(control)}<Select
-                {...control}
-                options={TIMINGS}
-                bind:value={draft.form.timing}
-              />{/snippet}
-          </Field>
+          <SelectField label="Send" options={TIMINGS} bind:value={draft.form.timing} />
           {#if draft.form.timing !== "now"}
             <Field
               label="Date and time"

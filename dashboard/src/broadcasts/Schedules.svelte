@@ -19,7 +19,7 @@
     state: "active" | "paused" | "over";
     cron: string;
     time_zone: string;
-    notification: { class: string; template?: string; topic?: string; workflow?: string };
+    notification: { class?: string; category?: string; template?: string; topic?: string; workflow?: string };
     next_runs: { at: string }[];
     missed_runs: number;
     last_run?: {
@@ -31,9 +31,10 @@
     };
   }
 
-  function describe({ workflow, template, topic, class: className }: Schedule["notification"]): string {
+  function describe({ workflow, template, topic, category, class: className }: Schedule["notification"]): string {
     if (workflow) return `Workflow ${workflow}`;
-    return `${template ? `Template ${template}` : `Class ${className}`}${topic ? ` to the topic ${topic}` : ""}`;
+    const kind = category ? `Category ${category}` : `Class ${className}`;
+    return `${template ? `Template ${template}` : kind}${topic ? ` to the topic ${topic}` : ""}`;
   }
 </script>
 

@@ -4,6 +4,8 @@ import type { NewBroadcast } from "../api/broadcasts";
 export interface BroadcastForm {
   name: string;
   class: string;
+  /** Takes the place of the class, unless it is empty. */
+  category: string;
   /** Empty for the class's default. */
   channel: string;
   brand: string;
@@ -24,6 +26,7 @@ export interface BroadcastForm {
 export const emptyForm = (): BroadcastForm => ({
   name: "",
   class: "marketing",
+  category: "",
   channel: "",
   brand: "",
   source: "template",
@@ -65,7 +68,7 @@ export function toRequest(form: BroadcastForm): NewBroadcast {
   return {
     name: name.trim(),
     notification: {
-      class: form.class,
+      ...(form.category ? { category: form.category } : { class: form.class }),
       channels: channel ? [channel] : undefined,
       brand: brand || undefined,
       ...(form.source === "template" ? { template, data: parseData(form.data) } : { content: contentOf(form) }),

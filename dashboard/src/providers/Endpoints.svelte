@@ -42,7 +42,7 @@
           label="Enable"
           title="Enable {id}"
           description="It receives new webhooks again. Those that it missed stay in the dead letters."
-          run={post(`/v1/endpoints/${id}/enable`)}
+          run={post(`/v1/endpoints/${encodeURIComponent(id)}/enable`)}
         />
       {/if}
     </td>

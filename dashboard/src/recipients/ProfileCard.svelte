@@ -15,6 +15,7 @@
     ["Phone", phone],
     ["Locale", profile.locale],
     ["Time zone", profile.time_zone],
+    ...(profile.avatar_url ? [["Avatar URL", profile.avatar_url]] : []),
     ...Object.entries(profile.attributes ?? {}),
   ]);
 

@@ -32,11 +32,12 @@
   let erasure = $state.raw<Erasure>();
 
   const recipient = new Resource(() => readRecipient(id));
-  // Only the list has display names, and only for the roles that may see addresses.
-  const name = new Resource(async () => {
+  // Only the list has the name that is part of an email address, and only for the roles that may see addresses.
+  const mailboxName = new Resource(async () => {
     const rows = can("operate") ? (await listRecipients({ query: id, reveal: true })).data : [];
     return rows.find((row) => row.id === id)?.name;
   });
+  const name = $derived(recipient.value?.stored?.name ?? mailboxName.value);
   const labels = $derived(
     new Map([
       ["history", "History"],
@@ -54,9 +55,9 @@
   }
 </script>
 
-<PageHeader title={name.value ?? id} back={{ label: "Recipients", href: link("recipients") }}>
+<PageHeader title={name ?? id} back={{ label: "Recipients", href: link("recipients") }}>
   {#snippet badges()}
-    {#if name.value}<CopyId value={id} label="recipient id" />{/if}
+    {#if name}<CopyId value={id} label="recipient id" />{/if}
     {#if recipient.value?.stored === null}<Badge>Not stored</Badge>{/if}
   {/snippet}
   {#snippet actions()}
@@ -75,7 +76,7 @@
     label="Recipient details"
     tabs={[...labels].map(([name, label]) => ({ label, href: withQuery({ tab: name }), isCurrent: name === tab }))}
   />
-  {#if tab === "preferences"}<Preferences preferences={preferences.effective} />
+  {#if tab === "preferences"}<Preferences general={preferences} />
   {:else if tab === "topics"}<Topics {topics} />
   {:else if tab === "devices"}<Devices devices={stored?.devices ?? []} />
   {:else if tab === "runs"}<RecipientRuns recipient={id} />

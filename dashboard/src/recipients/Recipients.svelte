@@ -35,7 +35,7 @@
     label="Search recipients"
     placeholder={can("operate")
       ? "Search by name, id, email or phone"
-      : "Search by id, or by a whole email address or phone number"}
+      : "Search by name or id, or by a whole email address or phone number"}
     maxlength={255}
     bind:value={text}
   />

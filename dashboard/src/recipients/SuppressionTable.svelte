@@ -8,16 +8,23 @@
   import ActionButton from "../ui/ActionButton.svelte";
   import Badge from "../ui/Badge.svelte";
   import ChannelIcon from "../ui/ChannelIcon.svelte";
-  import { capitalize, humanize } from "../ui/format";
   import PagedTable from "../ui/PagedTable.svelte";
   import { Resource } from "../ui/resource.svelte";
   import Table from "../ui/Table.svelte";
   import Time from "../ui/Time.svelte";
   import { ACTIONS_COLUMN, type Column } from "../ui/types";
+  import { suppressionLabel } from "./labels";
 
   let { rows, empty }: { rows?: Suppression[]; empty?: string | Snippet } = $props();
 
-  const columns: (string | Column)[] = ["Address", { label: "Reason", phone: "full" }, "Since", "Ends", ACTIONS_COLUMN];
+  const columns: (string | Column)[] = [
+    "Address",
+    { label: "Reason", phone: "full" },
+    "Workspace",
+    "Since",
+    "Ends",
+    ACTIONS_COLUMN,
+  ];
 
   let pageRows = $state.raw<Suppression[]>([]);
   const names = new Resource(() => findNames((rows ?? pageRows).map(({ origin }) => origin)));
@@ -29,20 +36,24 @@
   }
 </script>
 
-{#snippet row({ id, channel, address, kind, category, note, origin, since, until }: Suppression)}
+{#snippet row({ id, channel, address, kind, category, brand, except, note, origin, since, until }: Suppression)}
   <td><div class="row"><ChannelIcon {channel} />{address}</div></td>
   <td>
     <div class="row">
       <Badge tone={kind === "hard_bounce" || kind === "complaint" ? "danger" : "neutral"}>
-        {kind === "stop" ? "Replied STOP" : capitalize(humanize(kind))}{category ? `: ${category}` : ""}
+        {suppressionLabel(kind)}{category ? `: ${category}` : ""}
       </Badge>
       <span class="note">{note}</span>
     </div>
+    {#each except ?? [] as { category, brand }, index (index)}<small>
+        Except {category}{brand ? ` in ${brand}` : ""}
+      </small>{/each}
     <small>
       {#if origin.startsWith("dlv_")}<a href={link("notification", origin)}>Caused by this message</a>
       {:else}Added by {names.value?.get(origin) ?? origin}{/if}
     </small>
   </td>
+  <td class={{ muted: !brand }}>{brand ?? "All"}</td>
   <td class="muted"><Time at={since} /></td>
   <td class="muted">
     {#if until}<Time at={until} />{:else}Never{/if}

@@ -13,8 +13,8 @@
   columns={["Topic", { label: "Status", align: "end", phone: "inline" }]}
   empty="No subscribed or muted topics"
 >
-  {#snippet row({ topic, subscribed, muted })}
-    <td>{topic}</td>
+  {#snippet row({ topic, title, brand, subscribed, muted })}
+    <td>{title ?? topic}<small>{[title && topic, brand && `in ${brand}`].filter(Boolean).join(" ")}</small></td>
     <td>
       <div class="row">
         {#if muted}<Badge tone="warning">Muted</Badge>{/if}

@@ -24,6 +24,9 @@ function changedUser(field: Fields): string {
   return `user ${field("name")}${role === "none" ? " (removed)" : role && ` (role ${role})`}`;
 }
 
+const personInWorkspace = (field: Fields): string =>
+  `${field("recipient") || "a recipient"}${field("brand") && ` in workspace ${field("brand")}`}`;
+
 const PROVIDER_CHANGES = new Map([
   ["try_one", " (retry now)"],
   ["drain", " (limit rate)"],
@@ -46,6 +49,16 @@ const WORDINGS = new Map<string, Wording>([
   ["POST /admin/api/codes/send", ["resend", "Resent", "a one-time code"]],
   ["POST /admin/api/caps/lift", ["lift", "Lifted", "a frequency cap"]],
   ["DELETE /v1/suppressions/*", ["remove", "Removed", "a suppression"]],
+  [
+    "POST /admin/api/recipient/preferences",
+    ["change", "Changed", (field) => `the preferences of ${personInWorkspace(field)}`],
+  ],
+  [
+    "POST /admin/api/recipient/resubscribe",
+    ["resubscribe", "Resubscribed", (field) => `${personInWorkspace(field)} to ${field("category") || "a category"}`],
+  ],
+  ["PUT /v1/categories/*", ["save", "Saved", "category $1"]],
+  ["DELETE /v1/categories/*", ["delete", "Deleted", "category $1"]],
   ["POST /admin/api/templates/*", ["send", "Sent", "a test of template $1"]],
   ["PUT /v1/templates/*", ["save", "Saved", "template $1"]],
   ["DELETE /v1/templates/*", ["unpublish or delete", "Unpublished or deleted", "template $1"]],
@@ -60,6 +73,7 @@ const WORDINGS = new Map<string, Wording>([
   ["POST /admin/api/drill", ["start", "Started", "a failure drill"]],
   ["POST /admin/api/outbox/*", ["view", "Viewed", "a message in the outbox"]],
   ["DELETE /v1/outbox", ["empty", "Emptied", "the outbox"]],
+  ["POST /v1/test/reset", ["reset", "Reset", "the test environment"]],
   ["PUT /v1/outbox/misbehaviour", ["change", "Changed", "the outbox's simulated failures"]],
   ["POST /admin/api/messages/*", ["view", "Viewed", "a message's content"]],
   ["POST /admin/api/addresses", ["view", "Viewed", "a recipient's addresses"]],

@@ -141,7 +141,18 @@ export const ROUTES: Route[] = [
   ...section("Templates", [
     { name: "editor", title: "Templates", keywords: "editor", load: () => import("../editor/EditorScreens.svelte") },
     { name: "templates", title: "Usage", keywords: "samples lint", load: () => import("../editor/usage/Usage.svelte") },
-    { name: "brands", title: "Brands", keywords: "logo sender", load: () => import("../editor/EditorScreens.svelte") },
+    {
+      name: "brands",
+      title: "Brands",
+      keywords: "logo sender workspaces",
+      load: () => import("../editor/EditorScreens.svelte"),
+    },
+    {
+      name: "categories",
+      title: "Categories",
+      keywords: "preferences frequency",
+      load: () => import("../categories/Categories.svelte"),
+    },
   ]),
   ...section("Broadcasts", [
     {

@@ -11,7 +11,7 @@
   import Field from "./Field.svelte";
   import Modal from "./Modal.svelte";
   import { refreshAll } from "./resource.svelte";
-  import Select from "./Select.svelte";
+  import SelectField from "./SelectField.svelte";
   import { toast } from "./toast.svelte";
 
   const props: { action: Action } = $props();
@@ -58,14 +58,13 @@
     {/if}
     {#each action.fields ?? [] as { options, optional, ...field } (field.name)}
       {#if options}
-        <Field label={field.label} hint={field.hint}>
-          {#snippet children(control)}<Select
-              {...control}
-              name={field.name}
-              value={field.value?.toString()}
-              {options}
-            />{/snippet}
-        </Field>
+        <SelectField
+          label={field.label}
+          hint={field.hint}
+          name={field.name}
+          value={field.value?.toString()}
+          {options}
+        />
       {:else}<Field required={!optional} {...field} />{/if}
     {/each}
     {#if !action.reason && !action.isLocal}

@@ -11,6 +11,7 @@ import { capitalize, humanize } from "./format";
 import type { Icon } from "./types";
 
 const CHANNELS = new Map<string, [string, Icon]>([
+  ["all", ["All channels", Bell]],
   ["email", ["Email", Mail]],
   ["sms", ["SMS", MessageSquare]],
   ["push", ["Push", Smartphone]],

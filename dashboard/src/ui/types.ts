@@ -1,5 +1,6 @@
 // Types that several components share.
 import type { Component } from "svelte";
+import { capitalize } from "./format";
 
 export type Tone = "success" | "warning" | "danger" | "info" | "neutral";
 
@@ -12,6 +13,9 @@ export type Option<T extends string = string> = T | { value: T; label: string };
 export const valueOf = <T extends string>(option: Option<T>): T => (typeof option === "string" ? option : option.value);
 
 export const labelOf = (option: Option): string => (typeof option === "string" ? option : option.label);
+
+export const capitalized = <T extends string>(values: readonly T[]): Option<T>[] =>
+  values.map((value) => ({ value, label: capitalize(value) }));
 
 export interface MenuItem {
   label: string;

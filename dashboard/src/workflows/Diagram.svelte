@@ -3,7 +3,7 @@
   import { TOPIC_WORKFLOW, type StepCounts, type Workflow } from "../api/workflows";
   import { link } from "../shell/router.svelte";
   import { formatNumber, humanize } from "../ui/format";
-  import { describeStep, kindOf, toneOf } from "./labels";
+  import { describeStep, describeWindows, kindOf, toneOf } from "./labels";
   import StepIcon from "./StepIcon.svelte";
 
   let { name, workflow, counts }: { name: string; workflow?: Workflow; counts: StepCounts[] } = $props();
@@ -39,10 +39,13 @@
       <div>
         <h3>Trigger</h3>
         {#if workflow}
-          {const { description, zone, class: className } = $derived(workflow.definition)}
+          {const { description, zone, category, class: className } = $derived(workflow.definition)}
           <p>{description}</p>
           <small>
-            Class {className}{zone ? ` · ${zone}` : ""} · version {workflow.version.slice(0, 8)}
+            {category ? `Category ${category}` : `Class ${className}`}{zone ? ` · ${zone}` : ""} · version {workflow.version.slice(
+              0,
+              8,
+            )}
           </small>
         {:else if name === TOPIC_WORKFLOW}<p>One notification to each subscriber of a topic.</p>
         {:else}<p>No workflow has this name. Runs of a deleted workflow go on.</p>{/if}
@@ -58,6 +61,7 @@
             {#if step.send}<a href={link("editor", step.send.template)}>Template</a>{/if}
           </h3>
           <p>{summary}</p>
+          {#each describeWindows(step) as window (window)}<small>{window}</small>{/each}
           {#each expressions as [label, source] (label)}<small>{label} <code>{source}</code></small>{/each}
         </div>
         {@render figures(counts.find((counted) => counted.name === step.name))}

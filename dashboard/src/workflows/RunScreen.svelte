@@ -54,6 +54,13 @@
                   {#if step.outcome === "merged" && run.merged_into}
                     <a href={link("run", run.merged_into)}>Open the batch</a>
                   {/if}
+                  {#if run.continued_in?.length && step === run.steps.at(-1)}
+                    <p class="batch-items">
+                      {#each run.continued_in as next, index (next)}<a href={link("run", next)}>
+                          Follow item {index + 1}
+                        </a>{/each}
+                    </p>
+                  {/if}
                   {#if step.outcome === "failed" && run.state === "failed"}
                     <div class="row"><RunActions {run} /></div>
                   {/if}

@@ -1,7 +1,14 @@
 // The words, colours and links for workflows, steps and states.
-import { TOPIC_WORKFLOW, type Delay, type StepDefinition, type StepKind, type Trigger } from "../api/workflows";
+import {
+  TOPIC_WORKFLOW,
+  type Batch,
+  type Delay,
+  type StepDefinition,
+  type StepKind,
+  type Trigger,
+} from "../api/workflows";
 import { link } from "../shell/router.svelte";
-import { formatNumber, plural } from "../ui/format";
+import { capitalize, formatNumber, plural } from "../ui/format";
 import type { Tone } from "../ui/types";
 
 /** By state of a run or trigger, or by outcome of a step. What ended on purpose has no colour. */
@@ -37,7 +44,25 @@ export interface StepDescription {
 }
 
 /** A window is a duration such as `10m`, or else a time of day or a cron expression. */
-const isDuration = (window: string) => /^\d+\s*[a-z]/.test(window);
+const describeWindow = (window: string) =>
+  /^\d+\s*[a-z]/.test(window) ? `for ${window}` : `until ${window}, local time`;
+
+function describeBatch({ window, max_items, drop_muted }: Batch): string {
+  const parts = [
+    `Collect ${window ? describeWindow(window) : "as the recipient prefers"}`,
+    max_items && `up to ${plural(max_items, "item")}`,
+    drop_muted && "and drop the items of muted topics",
+  ];
+  return parts.filter(Boolean).join(", ");
+}
+
+/** What a batch does for each frequency. */
+export function describeWindows({ batch }: StepDefinition): string[] {
+  const windows = Object.entries(batch?.windows ?? {}).map(
+    ([name, window]) => `${capitalize(name)}: ${describeWindow(window)}`,
+  );
+  return windows.length ? ["Instant: no wait", ...windows] : [];
+}
 
 function describeDelay({ duration, local_time, until, before, after }: Delay): string {
   if (until) return `Wait until ${before ? `${before} before ` : after ? `${after} after ` : ""}a time from the data`;
@@ -47,13 +72,11 @@ function describeDelay({ duration, local_time, until, before, after }: Delay): s
 function summarize({ send, delay, batch, throttle }: StepDefinition): string {
   if (send) {
     const channels = send.channels ? ` by ${send.channels.join(", ")}` : "";
-    return `Send ${send.template}${channels}${send.class ? `, as ${send.class}` : ""}`;
+    const category = send.category ?? send.class;
+    return `Send ${send.template}${channels}${category ? `, as ${category}` : ""}`;
   }
   if (delay) return describeDelay(typeof delay === "string" ? { duration: delay } : delay);
-  if (batch) {
-    const window = isDuration(batch.window) ? `for ${batch.window}` : `until ${batch.window}, local time`;
-    return `Collect ${window}${batch.max_items ? `, up to ${plural(batch.max_items, "item")}` : ""}`;
-  }
+  if (batch) return describeBatch(batch);
   if (throttle) return `Let ${plural(throttle.limit ?? 1, "run")} pass in ${throttle.window}`;
   return "End the run";
 }

@@ -130,7 +130,7 @@ async function showsARecipient(stage) {
   assert.doesNotMatch(page.url(), /kim/);
   await checkScreen(stage, "recipient");
   for (const [tab, row] of [
-    ["Preferences", /News and offers Off for all channels/],
+    ["Preferences", /News and offers Email off Email: Manual in all workspaces/],
     ["Topics (1)", /doc-7 Muted/],
     ["Devices (1)", /tablet APNs .*7777 Active/],
   ]) {

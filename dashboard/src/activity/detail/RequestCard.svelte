@@ -16,7 +16,7 @@
   let { notification, names }: { notification: Notification; names?: Names } = $props();
   let isStopping = $state(false);
 
-  const { template, workflow, group, asked_by } = $derived(notification);
+  const { template, workflow, group, asked_by, brand, category } = $derived(notification);
   const canCancel = $derived(can("help") && (isWaiting(notification) || notification.state === "sending"));
 </script>
 
@@ -37,12 +37,17 @@
     <dd><Time at={notification.created_at} exact /></dd>
     {@render fact("Requested by", asked_by && nameOf(names, asked_by), linkWithQuery("activity", { asked_by }))}
     {@render fact("Class", notification.class)}
+    {#if category !== notification.class}{@render fact(
+        "Category",
+        category,
+        linkWithQuery("activity", { category }),
+      )}{/if}
     {@render fact(
       "Template",
       template && `${template.name} (${template.locale})`,
       linkWithQuery("activity", { template: template?.name }),
     )}
-    {@render fact("Brand", notification.brand)}
+    {@render fact("Brand", brand, linkWithQuery("activity", { brand }))}
     {@render fact("Recipient id", notification.recipient)}
     {@render fact("Reference", notification.reference)}
     {@render fact("Group", group && nameOf(names, group), linkWithQuery("activity", { group }))}

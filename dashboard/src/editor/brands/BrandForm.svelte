@@ -2,7 +2,7 @@
 <script lang="ts">
   import { onMount } from "svelte";
   import { deleteBrand } from "../../api/brands";
-  import { toApiError, type FieldError } from "../../api/client";
+  import { errorAt, toApiError, type FieldError } from "../../api/errors";
   import { listTemplates } from "../../api/templates";
   import { link, navigate, router } from "../../shell/router.svelte";
   import { can } from "../../shell/session.svelte";
@@ -15,13 +15,14 @@
   import { Previewer } from "../preview/previewer.svelte";
   import PreviewPane from "../preview/PreviewPane.svelte";
   import { FIELD_LABELS, type BrandDraft, type Field } from "./draft.svelte";
+  import WorkspaceFields from "./WorkspaceFields.svelte";
 
   let { draft }: { draft: BrandDraft } = $props();
 
   const MAX_LISTED_TEMPLATES = 500;
   /** The colour of the built-in layout without a brand. */
   const DEFAULT_COLOR = "#1f4fd8";
-  const HINTS: Record<Field, string> = {
+  const HINTS: Partial<Record<Field, string>> = {
     name: "Shown in messages and on the unsubscribe and preferences pages.",
     logo_url: "An https URL. Emails show the image 36 pixels high.",
     color: "For buttons and links, such as #0f766e.",
@@ -56,11 +57,12 @@
     );
   });
 
+  const saveErrorsOf = (field: Field) => (rejected?.form[field] === draft.form[field] ? rejected.errors : []);
+
   function errorOf(field: Field): string | undefined {
     if (field === "data" && draft.dataError) return draft.dataError;
-    const saveErrors = rejected?.form[field] === draft.form[field] ? rejected.errors : [];
-    const errors = [...saveErrors, ...(previewer.error?.errors ?? [])];
-    return errors.find(({ pointer }) => pointer === `/${field}` || pointer === `/brand/${field}`)?.detail;
+    return (errorAt(saveErrorsOf(field), `/${field}`) ?? errorAt(previewer.error?.errors ?? [], `/brand/${field}`))
+      ?.detail;
   }
 
   function save(event: SubmitEvent) {
@@ -76,7 +78,7 @@
           problem = `Not saved: someone else changed ${changed.join(", ")} while you were editing. The form now has their values in the fields that you did not edit. Check it and save again.`;
         } catch (thrown) {
           const { errors } = toApiError(thrown);
-          if (!errors?.some(({ pointer }) => pointer.slice(1) in FIELD_LABELS)) throw thrown;
+          if (!errors || !Object.keys(FIELD_LABELS).some((field) => errorAt(errors, `/${field}`))) throw thrown;
           [problem, rejected] = ["Not saved: correct the marked fields.", { errors, form: { ...draft.form } }];
         }
         return "";
@@ -161,6 +163,10 @@
     {#each ["name", "logo_url", "color", "footer"] as const as field (field)}{@render input(field)}{/each}
     <h2>Senders</h2>
     {#each ["from", "reply_to", "sms_from"] as const as field (field)}{@render input(field)}{/each}
+    {#if draft.id !== "default"}
+      <h2>Workspace</h2>
+      <WorkspaceFields {draft} errors={saveErrorsOf("defaults")} />
+    {/if}
     <h2>For your own templates</h2>
     {@render input("data")}
   </form>

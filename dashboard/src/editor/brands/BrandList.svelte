@@ -5,6 +5,7 @@
   import { pagesOf } from "../../api/client";
   import { link, navigate, router } from "../../shell/router.svelte";
   import { can } from "../../shell/session.svelte";
+  import Badge from "../../ui/Badge.svelte";
   import Button from "../../ui/Button.svelte";
   import { confirmAction } from "../../ui/confirm.svelte";
   import EmptyState from "../../ui/EmptyState.svelte";
@@ -40,6 +41,7 @@
   {#snippet row(brand: Brand)}
     <td>
       <i class="swatch" style:background-color={brand.color}></i><a href={link("brands", brand.id)}>{brand.name}</a>
+      {#if brand.workspace}<Badge tone="info" dot={false}>Workspace</Badge>{/if}
     </td>
     <td><code>{brand.id}</code></td>
     <td>{brand.from ?? "–"}</td>

@@ -9,9 +9,13 @@ import type { Extension } from "@codemirror/state";
 
 const withKeys = (keys: string) => Object.fromEntries(keys.split(" ").map((key) => [key, null]));
 
+const PERSON = withKeys("id name avatar_url attributes");
+
 /** The variables that Belfry gives to every template. */
 const BELFRY_VARIABLES = {
-  ...withKeys("locale time_zone unsubscribe_url preferences_url"),
+  ...withKeys("locale time_zone unsubscribe_url preferences_url actors actor_count actor_names actors_by_id"),
+  recipient: PERSON,
+  actor: PERSON,
   brand: withKeys("id name from reply_to sms_from logo_url color text_color link_color dark_link_color footer data"),
 };
 

@@ -5,9 +5,11 @@
   import { can } from "../../shell/session.svelte";
   import { confirmAction } from "../../ui/confirm.svelte";
   import { plural } from "../../ui/format";
+  import Segmented from "../../ui/Segmented.svelte";
   import StatusBadge from "../../ui/StatusBadge.svelte";
   import { toast } from "../../ui/toast.svelte";
   import CodeEditor from "../code/CodeEditor.svelte";
+  import { samplePeople } from "../preview/people.svelte";
   import type { TemplateDraft } from "./draft.svelte";
   import * as layout from "./files";
 
@@ -20,8 +22,12 @@
   }
   let { draft, findings, locales, locale = $bindable(), onselect }: Props = $props();
 
+  /** Highlighted as JSON. No file of a template can have this path. */
+  const PEOPLE_PATH = "/people/sample.json";
+
   const isReadOnly = !can("edit");
   let selected = $state("");
+  let sampleTab = $state("Data");
   let sourceEditor = $state<CodeEditor>();
   let sampleEditor = $state<CodeEditor>();
   let fileInput = $state<HTMLInputElement>();
@@ -29,6 +35,7 @@
   const paths = $derived(layout.pathsForLocale(draft.files, locale, locales));
   const samplePath = $derived(layout.samplePathIn(paths));
   const sample = $derived(draft.files[samplePath] ?? "{}\n");
+  const showsPeople = $derived(sampleTab === "People");
   const tabs = $derived(paths.filter((path) => path !== samplePath));
   // After a change of locale, the same part stays open.
   const path = $derived(
@@ -39,7 +46,8 @@
 
   function select(next: string) {
     if (!paths.includes(next)) locale = layout.localeOf(next, locales) ?? locales[0] ?? locale;
-    if (!layout.isSample(next)) selected = next;
+    if (layout.isSample(next)) sampleTab = "Data";
+    else selected = next;
     onselect(next);
   }
 
@@ -148,17 +156,18 @@
   </section>
   <section class="pane sample" aria-label="Sample">
     <div class="bar">
-      <h2>Sample data</h2>
-      <small>{samplePath}, used for previews and tests only</small>
+      <h2>Sample</h2>
+      <small>{showsPeople ? "Not saved" : samplePath}, used for previews and tests only</small>
+      <Segmented label="Part of the sample" options={["Data", "People"]} bind:value={sampleTab} />
     </div>
     <CodeEditor
       bind:this={sampleEditor}
-      path={samplePath}
-      label="Sample data"
-      text={sample}
+      path={showsPeople ? PEOPLE_PATH : samplePath}
+      label={showsPeople ? "Sample people" : "Sample data"}
+      text={showsPeople ? samplePeople.text : sample}
       {findings}
       {isReadOnly}
-      onchange={(text) => draft.write(samplePath, text)}
+      onchange={(text) => (showsPeople ? (samplePeople.text = text) : draft.write(samplePath, text))}
     />
   </section>
 </div>

@@ -17,6 +17,7 @@
   import { dismissToast } from "../../ui/toast.svelte";
   import Diff from "../code/Diff.svelte";
   import { tabForFile } from "../preview/messages";
+  import { parsePeople, samplePeople } from "../preview/people.svelte";
   import { Previewer } from "../preview/previewer.svelte";
   import PreviewPane from "../preview/PreviewPane.svelte";
   import { confirmPublish, confirmTest } from "./actions";
@@ -40,8 +41,9 @@
   let problem = $state("");
 
   const locales = $derived(previewer.preview?.locales ?? draft.locales);
-  const findings = $derived(findingsOf(previewer.preview, previewer.error));
-  const previewRequest = $derived({ files: draft.files, locale, brand: brand || undefined });
+  const sample = $derived(parsePeople(samplePeople.text));
+  const findings = $derived([...findingsOf(previewer.preview, previewer.error), ...sample.findings]);
+  const previewRequest = $derived({ ...sample.people, files: draft.files, locale, brand: brand || undefined });
   const hasEmail = $derived(previewer.preview?.messages.some(({ channel }) => channel === "email"));
   const canSave = $derived(can("edit") && !isBusy && !draft.conflict);
   const isUnsaved = $derived(draft.isDirty || (!draft.live && !draft.history.data.length));

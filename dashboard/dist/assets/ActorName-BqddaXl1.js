@@ -1,1 +1,0 @@
-import{$n as e,Fn as t,Jn as n,Kt as r,Qn as i,Sn as a,cn as o,dn as s,kn as c,pn as l}from"../app.js";import{cn as u,dn as d}from"./Overview-oK7HC6AY.js";var f=l(`<span> </span>`);function p(l,p){e(p,!0);let m=n(()=>p.id),h=new u(()=>d(a(m)));var g=f(),_=t(g,!0);c(()=>{r(g,`title`,p.id),o(_,h.value??p.id)}),s(l,g),i()}export{p as t};

@@ -1,1 +1,0 @@
-import{ct as e,it as t,ut as n}from"../app.js";import{_n as r}from"./Overview-oK7HC6AY.js";var i=new Map;function a(r){let a=t();i.set(a,r),n(e(`recipient`,a))}var o=async e=>e.startsWith(`ntf_`)?(await r(e))?.recipient:i.get(e);export{o as n,a as t};

@@ -1,0 +1,30 @@
+// The categories API.
+import { get, listUpTo, request, unlessMissing, type RequestOptions } from "./client";
+import type { Switches } from "./preferences";
+
+export interface CategoryValues {
+  class: string;
+  /** By language tag. */
+  titles: Record<string, string>;
+  defaults: Switches;
+  /** The first is the default. */
+  frequencies: string[];
+}
+
+export interface Category extends CategoryValues {
+  name: string;
+}
+
+const pathOf = (name: string) => `/v1/categories/${encodeURIComponent(name)}`;
+
+export const listCategories = () => listUpTo<Category>("/v1/categories", Infinity);
+
+export const listClasses = () => get<Record<"classes" | "required_classes", string[]>>("/admin/api/choices");
+
+export const readCategory = (name: string, options: RequestOptions) =>
+  unlessMissing(request<Category>("GET", pathOf(name), options));
+
+export const saveCategory = (name: string, body: CategoryValues, options: RequestOptions) =>
+  request<Category>("PUT", pathOf(name), { ...options, body });
+
+export const deleteCategory = (name: string, options: RequestOptions) => request<null>("DELETE", pathOf(name), options);

@@ -1,0 +1,250 @@
+// Categories, workspaces and people: an admin sets them up, and support staff help one person.
+const assert = require("node:assert/strict");
+const { checkScreen, signIn, switchToNewUser, watchForInjection } = require("./page-checks.cjs");
+
+const ID = "auth0|64f/x+y=";
+const IN_PATH = encodeURIComponent(ID);
+const MARKUP = "<i evil>Kommentare</i>";
+
+const rowOf = ({ page }, name) => page.getByRole("row", { name });
+const dialogOf = ({ page }) => page.locator("dialog[open]");
+const press = (scope, name) => scope.getByRole("button", { name, exact: true }).click();
+const field = (scope, label) => scope.getByLabel(label, { exact: true });
+
+async function editsCategories(stage) {
+  const { page, api, open, click, enter, confirm } = stage;
+  const dialog = dialogOf(stage);
+  const refuses = async (input) => {
+    await enter("Reason", "a launch");
+    await input.and(page.locator("[aria-invalid]:focus")).waitFor();
+  };
+  await api("PUT", "/v1/categories/mentions", {
+    class: "marketing",
+    titles: { en: "Mentions" },
+    defaults: { apns: false },
+  });
+  await open("categories");
+  await click("New category");
+  await field(dialog, "Name").fill("mentions");
+  await field(dialog, "Class").selectOption("marketing");
+  await field(dialog, "Title").fill("Comments");
+  await refuses(field(dialog, "Name"));
+  await field(dialog, "Name").fill("comments");
+  await press(dialog, "Add a language");
+  await field(dialog, "Language").last().fill("de");
+  await field(dialog, "Title").last().fill("a".repeat(101));
+  await field(dialog, "SMS").selectOption("off");
+  for (const frequency of ["Daily", "Weekly", "Instant"]) await field(dialog, frequency).check();
+  await field(dialog, "Default frequency").selectOption("instant");
+  await refuses(field(dialog, "Title").last());
+  await checkScreen(stage, "category-dialog");
+  await field(dialog, "Title").last().fill(MARKUP);
+  await field(dialog, "Name").fill("receipt");
+  await refuses(field(dialog, "Name"));
+  await field(dialog, "Name").fill("comments");
+  await confirm();
+  assert.deepEqual(await api("GET", "/v1/categories/comments"), {
+    name: "comments",
+    class: "marketing",
+    titles: { en: "Comments", de: MARKUP },
+    defaults: { sms: false },
+    frequencies: ["instant", "daily", "weekly"],
+  });
+
+  await press(rowOf(stage, /^Mentions/), "Edit");
+  await field(dialog, "Email").selectOption("on");
+  await confirm();
+  assert.deepEqual((await api("GET", "/v1/categories/mentions")).defaults, { apns: false, email: true });
+  await rowOf(stage, /^Mentions.* Email on Push mixed/).waitFor();
+  await stage.picture("category-list");
+  await press(rowOf(stage, /^Mentions/), "Edit");
+  await api("PUT", "/v1/categories/mentions", { class: "marketing", titles: { en: MARKUP } });
+  await enter("Reason", "too late");
+  await dialog.getByText("someone else changed").waitFor();
+  await press(dialog, "Cancel");
+  await press(rowOf(stage, MARKUP), "Delete");
+  await confirm();
+  await assert.rejects(api("GET", "/v1/categories/mentions"), /not_found/);
+}
+
+async function makesABrandAWorkspace(stage) {
+  const { page, api, open, act, choose } = stage;
+  const values = { name: "Acme", footer: "1 Main St", data: { plan: "pro" } };
+  await api("PUT", "/v1/brands/acme", values);
+  await open("brands/acme");
+  await field(page, "This brand is a workspace").check();
+  await field(page, "Chat").selectOption("off");
+  await choose("Add defaults", "comments");
+  const comments = page.getByRole("group", { name: "Defaults for comments" });
+  await field(comments, "Inbox").selectOption("on");
+  await field(comments, "Frequency").selectOption("daily");
+  await act("Save brand");
+  await checkScreen(stage, "workspace");
+  await field(page, "Name").fill("Acme Inc");
+  await act("Save brand");
+  const { name, footer, data, workspace, defaults } = await api("GET", "/v1/brands/acme");
+  assert.deepEqual({ name, footer, data, workspace }, { ...values, name: "Acme Inc", workspace: true });
+  assert.deepEqual(defaults, {
+    every: { chat: false },
+    categories: { comments: { inbox: true } },
+    frequency: { comments: "daily" },
+  });
+}
+
+async function previewsWithPeople({ page, api, open, sees, picture }) {
+  const files = {
+    "meta.toml": 'description = "A note"\nlocale = "en"\nchannels = ["sms"]',
+    "sample.json": "{}",
+    "sms.txt": "{{ belfry.actor.name }} wrote to {{ belfry.recipient.name }}",
+  };
+  await api("PUT", "/v1/templates/wrote", { files });
+  await open("editor/wrote");
+
+  await press(page, "People");
+  const { recipient, actors } = JSON.parse(await field(page, "Sample people").innerText());
+  await sees(`${actors.at(-1).name} wrote to ${recipient.name}`);
+  await field(page, "Sample people").fill(
+    JSON.stringify({ recipient: { id: ID, name: "Mia" }, actor: { id: "bo", name: "Bo" } }),
+  );
+  await sees("Bo wrote to Mia");
+  await picture("sample-people");
+  await field(page, "Sample people").fill("[1]");
+  await sees("The sample people are ignored");
+}
+
+async function followsTwoBatches(stage) {
+  const { page, api, open, click, sees, picture } = stage;
+  const steps = [
+    { name: "burst", batch: { window: "1h", max_items: 2 } },
+    { name: "in_app", send: { channels: ["inbox"], template: "digest" } },
+    { name: "chosen", batch: { windows: { daily: "1d", weekly: "0 8 * * mon" }, drop_muted: true } },
+    { name: "mail", send: { channels: ["email"], template: "digest" } },
+  ];
+  await api("PUT", "/v1/workflows/comment", { category: "comments", steps });
+  const recipients = [{ id: ID, name: "Mia Berg", email: "mia@example.com" }];
+  const trigger = (title) =>
+    api("POST", "/v1/workflows/comment/trigger", { to: { recipients }, brand: "acme", data: { title } });
+  const { id } = await trigger("Budget");
+  await trigger("Roadmap");
+  await open("workflows/comment");
+  for (const text of ["Category comments", "drop the items of muted topics", "Daily: for 1d"]) await sees(text);
+  await picture("two-batches");
+  await open(`trigger/${id}`);
+  await rowOf(stage, /Merged burst/)
+    .getByRole("link")
+    .click();
+  await click("Open the batch");
+  await sees("Continues a batch of 2 items");
+  await page.getByRole("link", { name: "Open the notification" }).waitFor();
+  await picture("two-batches-run");
+  await click("Follow item 2");
+  await sees("waits in a batch");
+}
+
+async function draftsABroadcastInACategory({ page, open }) {
+  await open("new-broadcast");
+  await field(page, "Name").fill("Digest");
+  await field(page, "Template").selectOption("welcome");
+  await field(page, "Class").selectOption("receipt");
+  await field(page, "Category").selectOption("comments");
+  const [response] = await Promise.all([page.waitForResponse("**/v1/broadcasts"), field(page, "Name").press("Enter")]);
+  assert.equal(response.request().postDataJSON().notification.category, "comments");
+  assert.equal((await response.json()).class, "marketing");
+}
+
+async function pagesThroughRecipients(stage) {
+  const { page, api, open, click } = stage;
+  const recipients = Array.from({ length: 60 }, (_, index) => ({
+    id: `okta|${100 + index}/+=`,
+    name: `${MARKUP} ${index}`,
+  }));
+  await api("POST", "/v1/recipients", { recipients });
+  await open("recipients");
+  await click("Load more");
+  await click(`${MARKUP} 59`);
+  await page.getByRole("heading", { name: `${MARKUP} 59` }).waitFor();
+}
+
+async function filtersActivity(stage) {
+  const { page, send, open, choose, click, picture } = stage;
+  const mail = { to: { email: "lu@example.com" }, content: { subject: "Hi", text: "Hi" } };
+  await send({ ...mail, category: "comments", reference: "no-brand" });
+  await send({ ...mail, class: "receipt", brand: "acme", reference: "no-category" });
+  await open("activity");
+  await rowOf(stage, "no-category").waitFor();
+  await choose("Category", "comments");
+  await rowOf(stage, "no-brand").waitFor();
+  assert.equal(await rowOf(stage, "no-category").count(), 0);
+  await choose("Brand", "acme");
+  await rowOf(stage, ID).waitFor();
+  assert.equal(await page.locator("tbody tr").count(), 1);
+  await picture("activity-filters");
+  await click(ID);
+  const request = page.getByRole("region", { name: "Request" });
+  for (const name of ["comments", "acme"]) await request.getByRole("link", { name }).waitFor();
+  await page.getByRole("dialog").getByRole("link", { name: ID }).click();
+  await page.getByRole("heading", { name: "Mia Berg" }).waitFor();
+}
+
+async function changesPreferences(stage) {
+  const { page, api, open, enter, click, choose, act, confirm, sees } = stage;
+  await api("POST", "/v1/suppressions", {
+    channel: "email",
+    address: "mia@example.com",
+    kind: "unsubscribe",
+    category: "marketing",
+    brand: "acme",
+  });
+  await api("PUT", "/v1/topics/issue-7", { title: MARKUP, brand: "acme" });
+  await api("POST", "/v1/topics/issue-7/subscribers", { add: [ID] });
+  await open("recipients");
+  await enter("Search recipients", "berg");
+  await click("Mia Berg");
+  await rowOf(stage, /Unsubscribe: marketing .* acme/).waitFor();
+  await click("Topics (1)");
+  await rowOf(stage, `${MARKUP} issue-7 in acme`).waitFor();
+  await click("Preferences");
+  await rowOf(stage, /^Comments.* Email on .*Instant/).waitFor();
+  await choose("Workspace", "Acme Inc");
+  await press(rowOf(stage, /^Comments.* Email off .* Unsubscribe in acme.* Daily/), "Resubscribe");
+  await confirm("ticket 1");
+  await rowOf(stage, /^Comments Email acme sam/).waitFor();
+  await press(rowOf(stage, /^Comments.* Email on/), "Change");
+  await field(dialogOf(stage), "Inbox").selectOption("off");
+  await field(dialogOf(stage), "Frequency").selectOption("weekly");
+  await confirm("ticket 2");
+  await act("Set quiet hours");
+  await sees("22:00 to 07:00");
+  await checkScreen(stage, "preferences");
+  await act("Remove quiet hours");
+  await sees("None of their own");
+  const { categories, frequency } = await api("GET", `/v1/preferences/${IN_PATH}?brand=acme`);
+  assert.deepEqual([categories, frequency], [{ comments: { inbox: false } }, { comments: "weekly" }]);
+  assert.deepEqual((await api("GET", `/v1/preferences/${IN_PATH}`)).categories, {});
+  assert.doesNotMatch(page.url(), /auth0/);
+}
+
+require("./stage.cjs")(async (stage) => {
+  let assertNoInjection = await watchForInjection(stage.page);
+  await editsCategories(stage);
+  await makesABrandAWorkspace(stage);
+  await previewsWithPeople(stage);
+  await followsTwoBatches(stage);
+  await draftsABroadcastInACategory(stage);
+  await assertNoInjection();
+  await switchToNewUser(stage, "sam", "support");
+  assertNoInjection = await watchForInjection(stage.page);
+  await filtersActivity(stage);
+  await pagesThroughRecipients(stage);
+  await changesPreferences(stage);
+  await assertNoInjection();
+  await stage.signOut();
+  await signIn(stage.page, "ada@shop.test", stage.PASSWORD);
+  await stage.open("audit");
+  await rowOf(stage, `sam Resubscribed ${ID} in workspace acme to comments`).waitFor();
+  await rowOf(
+    stage,
+    /sam Changed the preferences of auth0.* in workspace acme .*inbox\W+false.*weekly.* ticket 2 200/,
+  ).waitFor();
+  await stage.picture("preference-audit");
+}, 'channels.inbox.providers = ["bell"]\nproviders.bell.kind = "inbox"');
