@@ -1,6 +1,7 @@
 """A client of Belfry. Every send has one key, which stays the same through retries and on the way to another region."""
 
 from .async_client import AsyncBelfry, AsyncMailbox
+from .attachments import attachment
 from .client import Accepted, Belfry, Mailbox, Triggered
 from .errors import BelfryError, NoAnswer, NotFollowed, Refused
 from .results import CodeChecked, CodeSent
@@ -9,3 +10,4 @@ from .webhooks import InvalidWebhook, Webhook, WebhookVerifier
 
 __all__ = ["Accepted", "Belfry", "BelfryError", "Mailbox", "NoAnswer", "NotFollowed", "Refused", "Retry", "Triggered"]
 __all__ += ["AsyncBelfry", "AsyncMailbox", "CodeChecked", "CodeSent", "InvalidWebhook", "Webhook", "WebhookVerifier"]
+__all__ += ["attachment"]

@@ -41,6 +41,40 @@ def paginate(path: str, params: Mapping[str, Any] | None = None) -> Listing[dict
     return Listing(path, dict, params)
 
 
+def reset_test_environment() -> Call[None]:
+    """Deletes the messages, idempotency keys and recipients of the `test` environment. Needs one of its keys."""
+    return Call("POST", "/v1/test/reset", no_content)
+
+
+# Brands and categories
+
+
+def put_brand(id: str, **brand: Unpack[params.NewBrand]) -> Call[models.Brand]:
+    """Creates or replaces a brand. `workspace` and `defaults` stay as they are if omitted."""
+    return Call("PUT", path("/v1/brands/{id}", id=id), json_as(models.Brand.from_dict), json_body(brand))
+
+
+def put_category(name: str, **category: Unpack[params.NewCategory]) -> Call[models.Category]:
+    """Creates or replaces a category. Its class cannot change."""
+    url = path("/v1/categories/{name}", name=name)
+    return Call("PUT", url, json_as(models.Category.from_dict), json_body(category))
+
+
+def read_category(name: str) -> Call[models.Category]:
+    """Reads a category."""
+    return Call("GET", path("/v1/categories/{name}", name=name), json_as(models.Category.from_dict))
+
+
+def delete_category(name: str) -> Call[None]:
+    """Deletes a category. Recipients' opt-outs are kept."""
+    return Call("DELETE", path("/v1/categories/{name}", name=name), no_content)
+
+
+def categories() -> Listing[models.Category]:
+    """All categories, by name."""
+    return Listing("/v1/categories", models.Category.from_dict)
+
+
 # Workflows
 
 
@@ -108,6 +142,17 @@ def unsubscribe(topic: str, recipients: Sequence[str]) -> Call[int]:
     return Call("POST", url, json_as(lambda body: int(body["removed"])), {"remove": recipients})
 
 
+def put_topic(topic: str, *, title: str | None = None, brand: str | None = None) -> Call[models.Topic]:
+    """Replaces a topic's title and brand. Its subscribers are kept."""
+    url = path("/v1/topics/{topic}", topic=topic)
+    return Call("PUT", url, json_as(models.Topic.from_dict), json_body({"title": title, "brand": brand}))
+
+
+def read_topic(topic: str) -> Call[models.Topic]:
+    """Reads a topic's title, brand and number of subscribers."""
+    return Call("GET", path("/v1/topics/{topic}", topic=topic), json_as(models.Topic.from_dict))
+
+
 def topics() -> Listing[models.Topic]:
     """The topics that have subscribers, by name."""
     return Listing("/v1/topics", models.Topic.from_dict)
@@ -155,6 +200,23 @@ def put_recipient(id: str, **profile: Unpack[params.Profile]) -> Call[models.Sto
     return Call("PUT", url, json_as(models.StoredRecipient.from_dict), json_body(profile))
 
 
+def update_recipient(id: str, **changes: Unpack[params.ProfilePatch]) -> Call[models.StoredRecipient]:
+    """Changes the given fields and attributes, and creates the recipient if needed. `None` removes a value."""
+    url = path("/v1/recipients/{id}", id=id)
+    return Call("PATCH", url, json_as(models.StoredRecipient.from_dict), json_body({}, changes))
+
+
+def update_recipients(recipients: Sequence[params.InlineRecipient]) -> Call[models.MergedRecipients]:
+    """As `update_recipient`, for up to 1,000 recipients."""
+    body = json_body({"recipients": recipients})
+    return Call("POST", "/v1/recipients", json_as(models.MergedRecipients.from_dict), body)
+
+
+def recipients() -> Listing[models.StoredRecipient]:
+    """All stored recipients, with addresses masked."""
+    return Listing("/v1/recipients", models.StoredRecipient.from_dict)
+
+
 def read_recipient(id: str) -> Call[models.StoredRecipient]:
     """Returns the profile and the devices, with addresses masked. Raises `not_found` for an unknown recipient."""
     return Call("GET", path("/v1/recipients/{id}", id=id), json_as(models.StoredRecipient.from_dict))
@@ -178,35 +240,51 @@ def remove_device(recipient: str, device_id: str) -> Call[None]:
 
 
 def recipient_token(
-    recipient: str, can: Sequence[params.TokenScope], *, lasts: timedelta | str | None = None
+    recipient: str, can: Sequence[params.TokenScope], *, lasts: timedelta | str | None = None, brand: str | None = None
 ) -> Call[models.RecipientToken]:
-    """Creates a token for the recipient's browser or app. It lasts at most an hour, by default 15 minutes."""
+    """Creates a token for the recipient's browser or app. It lasts at most an hour, by default 15 minutes.
+
+    With `brand`, the token reaches nothing of other brands.
+    """
     url = path("/v1/recipients/{recipient}/token", recipient=recipient)
     duration = f"{int(lasts.total_seconds())}s" if isinstance(lasts, timedelta) else lasts
-    return Call("POST", url, json_as(models.RecipientToken.from_dict), json_body({"can": can, "lasts": duration}))
+    body = json_body({"can": can, "lasts": duration, "brand": brand})
+    return Call("POST", url, json_as(models.RecipientToken.from_dict), body)
 
 
 # Preferences
 
 
-def read_preferences(recipient: str) -> Call[models.StoredPreferences]:
-    """Returns the recipient's own choices and, in `effective`, the result for each class."""
-    return Call("GET", _preferences_path(recipient), json_as(models.StoredPreferences.from_dict))
+def read_preferences(recipient: str, *, brand: str | None = None) -> Call[models.StoredPreferences]:
+    """Returns the general choices or those in the workspace `brand` and, in `effective`, each category's result."""
+    return _preferences_call("GET", _preferences_path(recipient), brand)
 
 
-def put_preferences(recipient: str, **choices: Unpack[params.Preferences]) -> Call[models.StoredPreferences]:
-    """Replaces all of the recipient's choices."""
-    return Call("PUT", _preferences_path(recipient), json_as(models.StoredPreferences.from_dict), json_body(choices))
+def put_preferences(
+    recipient: str, *, brand: str | None = None, **choices: Unpack[params.Preferences]
+) -> Call[models.StoredPreferences]:
+    """Replaces the recipient's general choices, or those in one workspace."""
+    return _preferences_call("PUT", _preferences_path(recipient), brand, _preferences_body(choices))
 
 
-def update_preferences(recipient: str, **changes: Unpack[params.Preferences]) -> Call[models.StoredPreferences]:
-    """Changes the given choices and keeps the others."""
-    return Call("PATCH", _preferences_path(recipient), json_as(models.StoredPreferences.from_dict), json_body(changes))
+def update_preferences(
+    recipient: str, *, brand: str | None = None, **changes: Unpack[params.Preferences]
+) -> Call[models.StoredPreferences]:
+    """Changes the given choices and keeps the others. `None` removes a category's frequency or the quiet hours."""
+    return _preferences_call("PATCH", _preferences_path(recipient), brand, _preferences_body(changes))
 
 
-def reset_preferences(recipient: str) -> Call[None]:
+def reset_preferences(recipient: str, *, brand: str | None = None) -> Call[None]:
     """Deletes the recipient's choices, so that the defaults apply."""
-    return Call("DELETE", _preferences_path(recipient), no_content)
+    return Call("DELETE", _preferences_path(recipient), no_content, query=json_body({"brand": brand}))
+
+
+def resubscribe(
+    recipient: str, *, category: str, channel: str, brand: str | None = None
+) -> Call[models.StoredPreferences]:
+    """Undoes an unsubscribe from one category, and records the recipient's consent. Call it only at their request."""
+    url = f"{_preferences_path(recipient)}/resubscribe"
+    return _preferences_call("POST", url, brand, {"category": category, "channel": channel})
 
 
 def preferences_link(recipient: str, **options: Unpack[params.NewPreferencesLink]) -> Call[models.PreferencesLink]:
@@ -217,6 +295,16 @@ def preferences_link(recipient: str, **options: Unpack[params.NewPreferencesLink
 
 def _preferences_path(recipient: str) -> str:
     return path("/v1/preferences/{recipient}", recipient=recipient)
+
+
+def _preferences_body(choices: params.Preferences) -> dict[str, Any]:
+    return json_body(choices, {"quiet_hours": None} if "quiet_hours" in choices else None)
+
+
+def _preferences_call(
+    method: str, url: str, brand: str | None, body: dict[str, Any] | None = None
+) -> Call[models.StoredPreferences]:
+    return Call(method, url, json_as(models.StoredPreferences.from_dict), body, query=json_body({"brand": brand}))
 
 
 # One-time codes

@@ -6,6 +6,7 @@ from typing import Any, Literal, Required, TypedDict
 
 Json = Mapping[str, Any]
 Channel = Literal["email", "sms", "push", "apns", "fcm", "web_push", "expo", "webhook", "chat", "inbox"]
+Frequency = Literal["instant", "daily", "weekly"]
 TokenScope = Literal["inbox", "preferences", "topics"]
 
 
@@ -53,8 +54,39 @@ Content = TypedDict(
 )
 
 
+class Attachment(TypedDict, total=False):
+    filename: Required[str]
+    content_type: Required[str]
+    base64: Required[str]
+    cid: str
+
+
+class _ProfileFields(TypedDict, total=False):
+    name: str | None
+    avatar_url: str | None
+    email: str | None
+    phone: str | None
+    locale: str | None
+    time_zone: str | None
+
+
+class Profile(_ProfileFields, total=False):
+    attributes: Mapping[str, str] | None
+
+
+class ProfilePatch(_ProfileFields, total=False):
+    """`None` removes a field or an attribute."""
+
+    attributes: Mapping[str, str | None] | None
+
+
+class InlineRecipient(ProfilePatch):
+    id: str
+
+
 class _Message(TypedDict, total=False):
     class_: str
+    category: str | None
     template: str | None
     version: int | None
     data: Json | None
@@ -78,21 +110,22 @@ class NewNotification(_Message, total=False):
 
 
 class NewTopicNotification(_Message, total=False):
-    actor: str | None
+    actor: str | InlineRecipient | None
     exclude: Sequence[str] | None
 
 
 class TriggerAudience(TypedDict, total=False):
-    recipients: Sequence[str]
+    recipients: Sequence[str | InlineRecipient]
     topics: Sequence[str]
 
 
 class NewTrigger(TypedDict, total=False):
     to: TriggerAudience
     data: Json | None
-    actor: str | None
+    actor: str | InlineRecipient | None
     exclude: Sequence[str] | None
     cancel_key: str | None
+    attachments: Sequence[Attachment] | None
     brand: str | None
 
 
@@ -105,14 +138,6 @@ class NewCode(TypedDict, total=False):
     data: Json | None
     brand: str | None
     reference: str | None
-
-
-class Profile(TypedDict, total=False):
-    email: str | None
-    phone: str | None
-    locale: str | None
-    time_zone: str | None
-    attributes: Mapping[str, str] | None
 
 
 class Switches(TypedDict, total=False):
@@ -129,14 +154,49 @@ class Switches(TypedDict, total=False):
     webhook: bool
 
 
-class Preferences(TypedDict, total=False):
+class WorkspaceDefaults(TypedDict, total=False):
     #: Applies to every class, such as `{"sms": False}`.
     every: Switches | None
     #: By class or category.
     categories: Mapping[str, Switches] | None
+    #: By class or category. `None` for one of them removes its frequency.
+    frequency: Mapping[str, Frequency | None] | None
+
+
+class QuietHours(TypedDict, total=False):
+    start: Required[str]
+    end: Required[str]
+    time_zone: str
+
+
+class Preferences(WorkspaceDefaults, total=False):
+    #: `None` removes them.
+    quiet_hours: QuietHours | None
 
 
 class NewPreferencesLink(TypedDict, total=False):
     locale: str | None
     brand: str | None
     until: datetime | str | None
+
+
+class NewBrand(TypedDict, total=False):
+    name: Required[str]
+    from_: str | None
+    reply_to: str | None
+    sms_from: str | None
+    logo_url: str | None
+    color: str | None
+    footer: str | None
+    data: Json | None
+    workspace: bool | None
+    defaults: WorkspaceDefaults | None
+
+
+class NewCategory(TypedDict, total=False):
+    class_: Required[str]
+    #: By language tag.
+    titles: Mapping[str, str] | None
+    defaults: Switches | None
+    #: The first is the default.
+    frequencies: Sequence[Frequency] | None

@@ -14,7 +14,7 @@ from .errors import NoAnswer, NotFollowed, Refused
 
 MOST_HOPS = 3
 # POSTs that take no key, and of which twice is once.
-REPEATABLE = re.compile(r"/v1/(notifications/(batch|search|[^/]+/cancel)|workflows/[^/]+/cancel|topics/[^/]+/subscribers|recipients/[^/]+/token|preferences/[^/]+/link|withdrawals|inbox/[^/]+/(delete|snooze|complete))")
+REPEATABLE = re.compile(r"/v1/(notifications/(batch|search|[^/]+/cancel)|workflows/[^/]+/cancel|topics/[^/]+/subscribers|recipients(/[^/]+/token)?|preferences/[^/]+/(link|resubscribe)|test/reset|withdrawals|inbox/[^/]+/(delete|snooze|complete))")
 
 
 @dataclass(frozen=True)
@@ -89,7 +89,7 @@ class Course:
         self.homes, self.retry, self.home, self.asked = homes, retry, home, asked
         self.path = str(asked.url).removeprefix(home)
         keyed = "idempotency-key" in asked.headers
-        self.repeatable = asked.method != "POST" or keyed or bool(REPEATABLE.fullmatch(self.path))
+        self.repeatable = asked.method != "POST" or keyed or bool(REPEATABLE.fullmatch(self.path.partition("?")[0]))
         self.hops = self.failures = 0
 
     def request(self) -> httpx.Request:

@@ -11,6 +11,7 @@ from datetime import UTC, datetime, timedelta
 
 import httpx
 from belfry_client import AsyncBelfry, Belfry, NoAnswer, Refused, Retry
+from workspaces import WorkspaceTests
 
 URL, API_KEY = (os.environ[f"BELFRY_TEST_STANDALONE_{name}"] for name in ("URL", "API_KEY"))
 TAKEN = {"id": "ntf_1", "state": "queued", "remembered_until": "2030-01-01T00:00:00.000Z"}
@@ -167,7 +168,7 @@ class HelperTests:
         self.assertIn("not https", str(c))
 
 
-class Sync(HelperTests, unittest.TestCase):
+class Sync(HelperTests, WorkspaceTests, unittest.TestCase):
     def connect(self, *arguments, **options):
         return self.enterContext(Belfry(*arguments, **options))
 
@@ -176,7 +177,7 @@ class Sync(HelperTests, unittest.TestCase):
         return list(value) if isinstance(value, Iterator) else value
 
 
-class Async(HelperTests, unittest.TestCase):
+class Async(HelperTests, WorkspaceTests, unittest.TestCase):
     def setUp(self):
         self.runner = self.enterContext(asyncio.Runner())
         super().setUp()

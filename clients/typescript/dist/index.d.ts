@@ -2,12 +2,14 @@ import { type Client } from "openapi-fetch";
 import { type CallOptions } from "./calls.js";
 import { BelfryError } from "./errors.js";
 import type { components, paths } from "../generated/schema.js";
-import { RecipientMethods } from "./recipients.js";
+import { CatalogMethods } from "./catalog.js";
 import { type Options } from "./transport.js";
 export { BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
 export type { components, paths } from "../generated/schema.js";
 export type { Options, Retry } from "./transport.js";
 export { type CallOptions, paginate, unwrap } from "./calls.js";
+export { type Attachment, attachment } from "./attachments.js";
+export type { Category, NewBrand, NewCategory } from "./catalog.js";
 export type * from "./recipients.js";
 export { InvalidWebhook, type Webhook, type WebhookHeaders, WebhookVerifier } from "./webhooks.js";
 type Schemas = components["schemas"];
@@ -30,7 +32,7 @@ export type Accepted = Schemas["Taken"] & {
     /** The address of the region that has it, for `at`. */
     home: string;
 };
-export declare class Belfry extends RecipientMethods {
+export declare class Belfry extends CatalogMethods {
     #private;
     /** Every call of the API, typed by its path, with the same retries and the same way to other regions. */
     readonly api: Client<paths>;
@@ -74,6 +76,8 @@ export declare class Belfry extends RecipientMethods {
     /** A trigger's runs. */
     runs(id: string, { signal }?: CallOptions): AsyncGenerator<WorkflowRun>;
     readRun(id: string, { signal }?: CallOptions): Promise<WorkflowRun>;
+    /** Deletes the messages, idempotency keys and recipients of the `test` environment. Needs a key of that environment. */
+    resetTestEnvironment({ signal }?: CallOptions): Promise<void>;
     /** For your own tests: what would have been sent to one address. */
     mailbox(to: string): Mailbox;
 }

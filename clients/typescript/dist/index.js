@@ -2,12 +2,13 @@
 import createClient from "openapi-fetch";
 import { checked, paginate, unwrap } from "./calls.js";
 import { BelfryError, NoAnswer, Refused } from "./errors.js";
-import { RecipientMethods } from "./recipients.js";
+import { CatalogMethods } from "./catalog.js";
 import { Transport, pause } from "./transport.js";
 export { BelfryError, NoAnswer, NotFollowed, Refused } from "./errors.js";
 export { paginate, unwrap } from "./calls.js";
+export { attachment } from "./attachments.js";
 export { InvalidWebhook, WebhookVerifier } from "./webhooks.js";
-export class Belfry extends RecipientMethods {
+export class Belfry extends CatalogMethods {
     /** Every call of the API, typed by its path, with the same retries and the same way to other regions. */
     api;
     #options;
@@ -151,6 +152,10 @@ export class Belfry extends RecipientMethods {
     }
     async readRun(id, { signal } = {}) {
         return unwrap(await this.api.GET("/v1/runs/{id}", { params: { path: { id } }, signal }));
+    }
+    /** Deletes the messages, idempotency keys and recipients of the `test` environment. Needs a key of that environment. */
+    async resetTestEnvironment({ signal } = {}) {
+        unwrap(await this.api.POST("/v1/test/reset", { signal }));
     }
     /** For your own tests: what would have been sent to one address. */
     mailbox(to) {

@@ -3,6 +3,8 @@ import type { components, paths } from "../generated/schema.js";
 import { type CallOptions } from "./calls.js";
 type Schemas = components["schemas"];
 export type Profile = Schemas["Profile"];
+export type ProfilePatch = Schemas["ProfilePatch"];
+export type InlineRecipient = Schemas["InlineRecipient"];
 export type StoredRecipient = Schemas["StoredRecipient"];
 export type Device = Schemas["Device"];
 export type StoredDevice = Schemas["StoredDevice"];
@@ -19,12 +21,22 @@ export type CodeSent = Schemas["CodeSent"] & {
     replayed: boolean;
     home: string;
 };
+export interface WorkspaceOptions extends CallOptions {
+    /** A brand that is a workspace. Without it, the call concerns the general preferences. */
+    brand?: string;
+}
 export declare abstract class RecipientMethods {
     abstract readonly api: Client<paths>;
     /** The URL of the region that sent `response`. */
     protected abstract homeOf(response: Response): string;
     /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
     putRecipient(id: string, profile: Profile, { signal }?: CallOptions): Promise<StoredRecipient>;
+    /** Changes the given fields and attributes, and creates the recipient if needed. `null` removes a value. */
+    updateRecipient(id: string, changes: ProfilePatch, { signal }?: CallOptions): Promise<StoredRecipient>;
+    /** As `updateRecipient`, for up to 1,000 recipients. */
+    updateRecipients(recipients: InlineRecipient[], { signal }?: CallOptions): Promise<Schemas["MergedRecipients"]>;
+    /** All stored recipients, with addresses masked. */
+    recipients({ signal }?: CallOptions): AsyncGenerator<StoredRecipient>;
     /** Returns the profile and the devices, with addresses masked. Throws `not_found` for an unknown recipient. */
     readRecipient(id: string, { signal }?: CallOptions): Promise<StoredRecipient>;
     /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
@@ -32,14 +44,16 @@ export declare abstract class RecipientMethods {
     /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
     registerDevice(recipient: string, deviceId: string, device: Device, { signal }?: CallOptions): Promise<StoredDevice>;
     removeDevice(recipient: string, deviceId: string, { signal }?: CallOptions): Promise<void>;
-    /** Returns the recipient's own choices and, in `effective`, the result for each class. */
-    readPreferences(recipient: string, { signal }?: CallOptions): Promise<StoredPreferences>;
-    /** Replaces all of the recipient's choices. */
-    putPreferences(recipient: string, preferences: Preferences, { signal }?: CallOptions): Promise<StoredPreferences>;
-    /** Changes the given choices and keeps the others. */
-    updatePreferences(recipient: string, changes: Preferences, { signal }?: CallOptions): Promise<StoredPreferences>;
+    /** Returns the recipient's own choices and, in `effective`, the result for each class and category. */
+    readPreferences(recipient: string, options?: WorkspaceOptions): Promise<StoredPreferences>;
+    /** Replaces the recipient's general choices, or those in one workspace. */
+    putPreferences(recipient: string, preferences: Preferences, options?: WorkspaceOptions): Promise<StoredPreferences>;
+    /** Changes the given choices and keeps the others. `null` removes a frequency or the quiet hours. */
+    updatePreferences(recipient: string, changes: Preferences, options?: WorkspaceOptions): Promise<StoredPreferences>;
     /** Deletes the recipient's choices, so that the defaults apply. */
-    resetPreferences(recipient: string, { signal }?: CallOptions): Promise<void>;
+    resetPreferences(recipient: string, options?: WorkspaceOptions): Promise<void>;
+    /** Undoes the recipient's unsubscribe from one category, and records their consent. Call it only at their request. */
+    resubscribe(recipient: string, consent: Schemas["NewConsent"], options?: WorkspaceOptions): Promise<StoredPreferences>;
     /** Creates a link to the hosted preferences page. */
     preferencesLink(recipient: string, { signal, ...body }?: Schemas["NewPreferencesLink"] & CallOptions): Promise<Schemas["PreferencesLink"]>;
     /** The topics that the recipient subscribes to or has muted. */
@@ -47,9 +61,13 @@ export declare abstract class RecipientMethods {
     /** Stops a topic's notifications to the recipient, even if they are subscribed again. */
     muteTopic(recipient: string, topic: string, { signal }?: CallOptions): Promise<void>;
     unmuteTopic(recipient: string, topic: string, { signal }?: CallOptions): Promise<void>;
-    /** Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`. */
-    recipientToken(recipient: string, can: readonly TokenScope[], { lasts, signal }?: CallOptions & {
+    /**
+     * Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`.
+     * With `brand`, the token reaches nothing of other brands.
+     */
+    recipientToken(recipient: string, can: readonly TokenScope[], { lasts, brand, signal }?: CallOptions & {
         lasts?: string;
+        brand?: string;
     }): Promise<RecipientToken>;
     /** Sends a one-time code. Use a new `key` each time the user asks for a code: a repeated key sends nothing. */
     sendCode(key: string, code: NewCode, { signal }?: CallOptions): Promise<CodeSent>;

@@ -1,9 +1,22 @@
 // The methods of `Belfry` that concern one recipient: profile, devices, preferences, topics, tokens and one-time codes.
 import { checked, inPath, paginate, unwrap } from "./calls.js";
+const inWorkspace = (id, { brand, signal }) => ({ params: { ...inPath({ id }), query: { brand } }, signal });
 export class RecipientMethods {
     /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
     async putRecipient(id, profile, { signal } = {}) {
         return unwrap(await this.api.PUT("/v1/recipients/{id}", { params: inPath({ id }), body: profile, signal }));
+    }
+    /** Changes the given fields and attributes, and creates the recipient if needed. `null` removes a value. */
+    async updateRecipient(id, changes, { signal } = {}) {
+        return unwrap(await this.api.PATCH("/v1/recipients/{id}", { params: inPath({ id }), body: changes, signal }));
+    }
+    /** As `updateRecipient`, for up to 1,000 recipients. */
+    async updateRecipients(recipients, { signal } = {}) {
+        return unwrap(await this.api.POST("/v1/recipients", { body: { recipients }, signal }));
+    }
+    /** All stored recipients, with addresses masked. */
+    recipients({ signal } = {}) {
+        return paginate(async (cursor) => unwrap(await this.api.GET("/v1/recipients", { params: { query: { cursor } }, signal })));
     }
     /** Returns the profile and the devices, with addresses masked. Throws `not_found` for an unknown recipient. */
     async readRecipient(id, { signal } = {}) {
@@ -22,21 +35,25 @@ export class RecipientMethods {
         const params = inPath({ id: recipient, device: deviceId });
         unwrap(await this.api.DELETE("/v1/recipients/{id}/devices/{device}", { params, signal }));
     }
-    /** Returns the recipient's own choices and, in `effective`, the result for each class. */
-    async readPreferences(recipient, { signal } = {}) {
-        return unwrap(await this.api.GET("/v1/preferences/{id}", { params: inPath({ id: recipient }), signal }));
+    /** Returns the recipient's own choices and, in `effective`, the result for each class and category. */
+    async readPreferences(recipient, options = {}) {
+        return unwrap(await this.api.GET("/v1/preferences/{id}", inWorkspace(recipient, options)));
     }
-    /** Replaces all of the recipient's choices. */
-    async putPreferences(recipient, preferences, { signal } = {}) {
-        return unwrap(await this.api.PUT("/v1/preferences/{id}", { params: inPath({ id: recipient }), body: preferences, signal }));
+    /** Replaces the recipient's general choices, or those in one workspace. */
+    async putPreferences(recipient, preferences, options = {}) {
+        return unwrap(await this.api.PUT("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: preferences }));
     }
-    /** Changes the given choices and keeps the others. */
-    async updatePreferences(recipient, changes, { signal } = {}) {
-        return unwrap(await this.api.PATCH("/v1/preferences/{id}", { params: inPath({ id: recipient }), body: changes, signal }));
+    /** Changes the given choices and keeps the others. `null` removes a frequency or the quiet hours. */
+    async updatePreferences(recipient, changes, options = {}) {
+        return unwrap(await this.api.PATCH("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: changes }));
     }
     /** Deletes the recipient's choices, so that the defaults apply. */
-    async resetPreferences(recipient, { signal } = {}) {
-        unwrap(await this.api.DELETE("/v1/preferences/{id}", { params: inPath({ id: recipient }), signal }));
+    async resetPreferences(recipient, options = {}) {
+        unwrap(await this.api.DELETE("/v1/preferences/{id}", inWorkspace(recipient, options)));
+    }
+    /** Undoes the recipient's unsubscribe from one category, and records their consent. Call it only at their request. */
+    async resubscribe(recipient, consent, options = {}) {
+        return unwrap(await this.api.POST("/v1/preferences/{id}/resubscribe", { ...inWorkspace(recipient, options), body: consent }));
     }
     /** Creates a link to the hosted preferences page. */
     async preferencesLink(recipient, { signal, ...body } = {}) {
@@ -54,10 +71,13 @@ export class RecipientMethods {
     async unmuteTopic(recipient, topic, { signal } = {}) {
         unwrap(await this.api.DELETE("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), signal }));
     }
-    /** Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`. */
-    async recipientToken(recipient, can, { lasts, signal } = {}) {
+    /**
+     * Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`.
+     * With `brand`, the token reaches nothing of other brands.
+     */
+    async recipientToken(recipient, can, { lasts, brand, signal } = {}) {
         const params = inPath({ id: recipient });
-        return unwrap(await this.api.POST("/v1/recipients/{id}/token", { params, body: { can: [...can], lasts }, signal }));
+        return unwrap(await this.api.POST("/v1/recipients/{id}/token", { params, body: { can: [...can], lasts, brand }, signal }));
     }
     /** Sends a one-time code. Use a new `key` each time the user asks for a code: a repeated key sends nothing. */
     async sendCode(key, code, { signal } = {}) {

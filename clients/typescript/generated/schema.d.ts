@@ -450,6 +450,53 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/categories": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List categories
+         * @description Returns all of them in one page. Classes are not listed.
+         */
+        get: operations["categories"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/categories/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get a category */
+        get: operations["category"];
+        /**
+         * Create or replace a category
+         * @description Send with it by setting `"category": "<name>"`. A change takes effect on this node at once and on the others within
+         *     two seconds, also for messages that are waiting. Safe to repeat.
+         */
+        put: operations["put_category"];
+        post?: never;
+        /**
+         * Delete a category
+         * @description New requests that name it are rejected, including those of schedules. Accepted notifications, triggers and
+         *     broadcasts are still sent. Opt-outs are kept, and apply if the category is created again. Safe to repeat.
+         */
+        delete: operations["remove_category"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/codes": {
         parameters: {
             query?: never;
@@ -1376,12 +1423,15 @@ export interface paths {
          * @description Replaces the stored preferences. Deliveries that are turned off end as `suppressed`: immediately if they are
          *     accepted from now on, or when they are next due if they were accepted earlier. The recipient does not have to be
          *     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
+         *
+         *     An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also keeps the settings
+         *     of the stored categories that it omits.
          */
         put: operations["put_preferences"];
         post?: never;
         /**
          * Delete a recipient's preferences
-         * @description The defaults apply to the recipient from now on. Suppressions of addresses remain. Safe to repeat.
+         * @description Deletes the general settings, or those in one workspace. Suppressions and consents remain. Safe to repeat.
          */
         delete: operations["forget_preferences"];
         options?: never;
@@ -1415,6 +1465,28 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/preferences/{id}/resubscribe": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Undo an unsubscribe
+         * @description Lifts the unsubscribe of the recipient's stored address for this category alone, turns its switch on, and records
+         *     the consent. Bounces, complaints and STOP remain. Safe to repeat. Also accepts the recipient's token with
+         *     `preferences`; one with a brand gets 403 for an unsubscribe from all workspaces.
+         */
+        post: operations["resubscribe"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/receipts/{provider}": {
         parameters: {
             query?: never;
@@ -1433,6 +1505,30 @@ export interface paths {
          *     original email serves as the signature.
          */
         post: operations["receipt"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/recipients": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List recipients
+         * @description In no particular order. Addresses and tokens are masked. Requires a key with `read`.
+         */
+        get: operations["list_recipients"];
+        put?: never;
+        /**
+         * Create or change many recipients
+         * @description Merges each item into its recipient's profile. If any item is invalid, nothing changes. Idempotent.
+         */
+        post: operations["merge_recipients"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1465,7 +1561,11 @@ export interface paths {
         delete: operations["remove_recipient"];
         options?: never;
         head?: never;
-        patch?: never;
+        /**
+         * Change part of a recipient
+         * @description Applies a JSON merge patch (RFC 7396) atomically, and creates the recipient if needed. Idempotent.
+         */
+        patch: operations["patch_recipient"];
         trace?: never;
     };
     "/v1/recipients/{id}/devices/{device}": {
@@ -2023,8 +2123,8 @@ export interface paths {
         /**
          * Suppress an address
          * @description Deliveries to the address that are accepted from now on end as `suppressed` immediately; those accepted earlier end
-         *     when they are next due. Idempotent: there is one suppression per address, kind and category, and its `until` and
-         *     `note` come from the latest request, unless that sets `keep_longer` and would shorten it.
+         *     when they are next due. Idempotent: there is one suppression per address, kind, category and brand, and its
+         *     `until` and `note` come from the latest request, unless that sets `keep_longer` and would shorten it.
          */
         post: operations["suppress"];
         delete?: never;
@@ -2209,6 +2309,28 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/test/reset": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Reset the test environment
+         * @description Forgets the tenant's test messages, idempotency keys, triggers, schedules, limits and recipients, so that the same
+         *     requests send again. Templates, workflows, brands, categories, endpoints and API keys stay. Safe to repeat. Requires
+         *     a key of the environment `test` with `send`.
+         */
+        post: operations["reset_test_environment"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/topics": {
         parameters: {
             query?: never;
@@ -2238,14 +2360,20 @@ export interface paths {
         };
         /**
          * Get a topic
-         * @description Returns the number of subscribers. A topic without subscribers does not exist. Requires a key with `read` or `send`.
+         * @description Returns the number of subscribers. A topic without subscribers, title and brand does not exist.
+         *     Requires a key with `read` or `send`.
          */
         get: operations["get_topic"];
-        put?: never;
+        /**
+         * Set a topic's title and brand
+         * @description Replaces both, and leaves the subscribers as they are. Idempotent.
+         */
+        put: operations["put_topic"];
         post?: never;
         /**
          * Delete a topic
-         * @description Unsubscribes everybody at once, whatever the topic's size. Recipients' mutes are kept. Idempotent.
+         * @description Unsubscribes everybody at once, whatever the topic's size, and removes its title and brand. Recipients' mutes are
+         *     kept. Idempotent.
          */
         delete: operations["delete_topic"];
         options?: never;
@@ -2621,13 +2749,16 @@ export interface components {
         BatchItem: {
             /** @description The id of the brand to send with. Defaults to the brand named `default`, if there is one. */
             brand?: string;
+            /** @description The category that the recipient can opt out of, such as `mentions`. It implies its class. */
+            category?: string;
             /** @description The channels to send on. Defaults to the first of the class's channels for which the recipient has an address. */
             channels?: components["schemas"]["ChannelAsked"][];
             /**
              * @description A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one of your own.
+             *     Required unless `category` is set.
              * @example receipt
              */
-            class: string;
+            class?: string;
             /**
              * @description A collapse key: a later notification with the same key replaces an earlier one on the device. It supersedes
              *     unsent notifications only together with `version`.
@@ -2696,11 +2827,23 @@ export interface components {
             /** @description One result per item, in request order. */
             data: components["schemas"]["BatchResult"][];
         };
+        /** @description A suppression of the recipient's stored address that blocks a category. */
+        BlockingSuppression: {
+            brand?: string;
+            /** @description Whether this caller can undo it by resubscribing. */
+            can_lift: boolean;
+            category?: string;
+            channel: components["schemas"]["Channel"];
+            kind: components["schemas"]["SuppressionKind"];
+            /** Format: date-time */
+            since: string;
+        };
         /** @description A stored brand. */
         Brand: {
             /** @description Always in the form `#rrggbb`. */
             color?: string;
             data?: Record<string, any>;
+            defaults?: components["schemas"]["WorkspaceDefaults"];
             footer?: string;
             from?: string;
             id: string;
@@ -2708,6 +2851,8 @@ export interface components {
             name: string;
             reply_to?: string;
             sms_from?: string;
+            /** @description Absent for a brand that is not a workspace and has no defaults. */
+            workspace?: boolean;
         };
         /** @description One page of brands. */
         BrandPage: {
@@ -2780,8 +2925,9 @@ export interface components {
         BroadcastNotification: {
             /** @description The id of the brand to send with. Defaults to the brand named `default`, if there is one. */
             brand?: string;
+            category?: string;
             channels?: string[];
-            class: string;
+            class?: string;
             collapse?: string;
             content?: Record<string, any>;
             data?: Record<string, any>;
@@ -2938,6 +3084,25 @@ export interface components {
             /** @description Broadcasts that were paused because they would have created more matching notifications. Only on the first page. */
             paused_broadcasts?: string[];
         };
+        /** @description A stored category. */
+        Category: {
+            class: string;
+            defaults: components["schemas"]["Switches"];
+            /** @description The first is the default. */
+            frequencies: components["schemas"]["Frequency"][];
+            name: string;
+            /** @description By lowercase language tag. */
+            titles: {
+                [key: string]: string;
+            };
+        };
+        /** @description All categories, by name. */
+        CategoryPage: {
+            data: components["schemas"]["Category"][];
+            has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
+            next_cursor?: string;
+        };
         /** @enum {string} */
         Channel: "email" | "apns" | "fcm" | "web_push" | "expo" | "sms" | "webhook" | "chat" | "inbox";
         /** @enum {string} */
@@ -3019,6 +3184,17 @@ export interface components {
              * @description When the newest code expires. Absent if there is no valid code.
              */
             valid_until?: string;
+        };
+        /** @description The record that an unsubscribe was undone. */
+        Consent: {
+            /** Format: date-time */
+            at: string;
+            brand?: string;
+            /** @description As `changed_by`. The holder of a token sees `sender` in place of a key's name. */
+            by: string;
+            /** @description `*` stands for all categories. */
+            category: string;
+            channel: components["schemas"]["Channel"];
         };
         /**
          * @description Message content given directly in the request. Each channel needs its own fields: email needs `subject` and `text`
@@ -3222,7 +3398,7 @@ export interface components {
         DeviceStanding: "live" | "dead" | "quarantined";
         /** @enum {string} */
         Disabled: "gone" | "failing" | "by_hand";
-        /** @description The combined result of a recipient's preferences and a class's defaults. */
+        /** @description The combined result of a recipient's preferences and the defaults, for one class or category. */
         EffectivePreference: {
             category: string;
             channels: {
@@ -3242,9 +3418,27 @@ export interface components {
              *     provider.
              */
             channels_in_use: components["schemas"]["Channel"][];
+            /** @description Equal to `category` for a class. */
+            class: string;
+            /** @description The frequencies to offer, if any. */
+            frequencies: components["schemas"]["Frequency"][];
+            frequency: components["schemas"]["Frequency"];
+            receives: {
+                apns?: boolean;
+                chat?: boolean;
+                email?: boolean;
+                /** @description If unset, Expo follows `apns` and `fcm`: it is off if either of them is. */
+                expo?: boolean;
+                fcm?: boolean;
+                inbox?: boolean;
+                sms?: boolean;
+                web_push?: boolean;
+                webhook?: boolean;
+            } & Record<string, unknown>;
             /** @description Whether the class cannot be turned off. */
             required: boolean;
-            /** @description The class's entry in `titles` for the request's `Accept-Language`, or else its name with spaces for `_` and `-`. */
+            suppressions: components["schemas"]["BlockingSuppression"][];
+            /** @description The entry in `titles` for the request's `Accept-Language`, or else its name with spaces for `_` and `-`. */
             title: string;
         };
         Email: {
@@ -3495,6 +3689,10 @@ export interface components {
             address?: string;
             /** @description Public name of the API key that made the request, or the name of an event source. */
             asked_by?: string;
+            /** @description A brand's id. `default` also matches notifications without a brand. */
+            brand?: string;
+            /** @description A class's name matches its notifications without a category. */
+            category?: string;
             /** @description Matches notifications that have a delivery on this channel. */
             channel?: components["schemas"]["Channel"];
             class?: string;
@@ -3526,6 +3724,8 @@ export interface components {
              */
             workflow?: string;
         };
+        /** @enum {string} */
+        Frequency: "instant" | "daily" | "weekly";
         /** @description The deliveries held after a restore: the total, and details of those that this call examined. */
         Held: {
             /** @description The deliveries counted by this call, by class and channel. Continue with `next_cursor` for the rest. */
@@ -3611,6 +3811,11 @@ export interface components {
              */
             held_at_least: boolean;
         };
+        InboxActor: {
+            avatar_url?: string;
+            id: string;
+            name?: string;
+        };
         InboxCompletion: {
             /** @description The `id` of one of the message's `content.actions`. */
             action: string;
@@ -3650,6 +3855,7 @@ export interface components {
             state: components["schemas"]["InboxState"];
         };
         InboxMarkAll: {
+            /** @description Comma-separated, like `class` and `category`. */
             brand?: string;
             category?: string;
             class?: string;
@@ -3663,14 +3869,16 @@ export interface components {
             done: boolean;
             /**
              * Format: int32
-             * @description Number of unread messages in the whole inbox.
+             * @description Number of unread messages in all of the inbox that the caller can reach.
              */
             unread: number;
         };
         InboxMessage: {
+            /** @description The trigger's actor, if they had a name or an avatar. After a batch, that of the last item. */
+            actor?: components["schemas"]["InboxActor"];
             /** @description `default` for a message without a brand. Absent if the brand is unknown, as for messages from version 0.2. */
             brand?: string;
-            /** @description The same as `class`. */
+            /** @description The message's category, or else its class. */
             category?: string;
             class: string;
             /** @description The ids of the completed `content.actions`. Absent if there are none. */
@@ -3711,11 +3919,42 @@ export interface components {
         /** @enum {string} */
         InboxState: "unread" | "read" | "archived";
         InboxToken: {
+            brand?: string;
             /** Format: date-time */
             expires_at: string;
             recipient: string;
             /** @description Send it as `Authorization: Bearer`, never in a URL. */
             token: string;
+        };
+        /** @description Changes to a profile. Omitted fields and attributes stay, and `null` removes one. */
+        InlineRecipient: {
+            /** @description Custom string attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters. */
+            attributes?: {
+                [key: string]: string | null;
+            } | null;
+            /** @description The URL of the recipient's picture. */
+            avatar_url?: string | null;
+            /**
+             * @description `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
+             * @example ann@example.com
+             */
+            email?: string | null;
+            /** @description Your ID for the recipient. */
+            id: string;
+            /** @description A language tag. */
+            locale?: string | null;
+            /**
+             * @description The display name, for templates and an email's To header.
+             * @example Ann Lee
+             */
+            name?: string | null;
+            /** @description A phone number in E.164 format. */
+            phone?: string | null;
+            /**
+             * @description An IANA time zone.
+             * @example Europe/Stockholm
+             */
+            time_zone?: string | null;
         };
         LastRun: {
             /**
@@ -3757,7 +3996,10 @@ export interface components {
         LinkForm: {
             /** @description `One-Click` (RFC 8058) unsubscribes, as does an empty body. */
             "List-Unsubscribe"?: string;
-            /** @description `unsubscribe` or `resubscribe`, from the page's buttons. */
+            /**
+             * @description `unsubscribe` or `resubscribe`, from the page's buttons. With the suffix `_workspace` or `_all`, it covers every
+             *     category in the link's workspace, or everywhere.
+             */
             action?: string;
         };
         LintFinding: {
@@ -3786,6 +4028,12 @@ export interface components {
         Mailbox: {
             email: string;
             name?: string;
+        };
+        /** @description The numbers of distinct recipients, by what happened to them. */
+        MergedRecipients: {
+            created: number;
+            unchanged: number;
+            updated: number;
         };
         /** @description A rendered message. */
         Message: (components["schemas"]["Email"] & {
@@ -3872,6 +4120,8 @@ export interface components {
             color?: string;
             /** @description Your own values, which templates read as `belfry.brand.data`. At most 4 KiB. */
             data?: Record<string, any>;
+            /** @description They apply while the brand is a workspace. If omitted, they stay as they are. */
+            defaults?: components["schemas"]["WorkspaceDefaults"];
             /** @description Text below every email and page, such as a postal address. It may have several lines. */
             footer?: string;
             /**
@@ -3897,6 +4147,8 @@ export interface components {
             reply_to?: string;
             /** @description The sender of SMS: a number or name that the operator allows for the tenant. */
             sms_from?: string;
+            /** @description Whether the brand's messages have their own preferences and unsubscribes. If omitted, it stays as it is. */
+            workspace?: boolean;
         };
         /** @description The content and settings of a new broadcast. */
         NewBroadcast: {
@@ -3934,6 +4186,22 @@ export interface components {
             /** @description The reason, recorded in the timelines. Required unless `dry_run` is set. */
             why?: string;
         };
+        /** @description Something that recipients can opt out of, such as "Mentions". */
+        NewCategory: {
+            /**
+             * @description The class that decides guarantee, priority and caps. It cannot change, even after the category is deleted.
+             * @example transactional
+             */
+            class: string;
+            /** @description Applies unless the recipient or their workspace has a setting. */
+            defaults?: components["schemas"]["Switches"];
+            /** @description What recipients can choose from. The first is the default. */
+            frequencies?: components["schemas"]["Frequency"][];
+            /** @description What recipients see, by language tag. At most 100 characters each, and 4 KiB in all. */
+            titles?: {
+                [key: string]: string;
+            };
+        };
         NewCode: {
             /** @description The id of the brand to send with. Defaults to the brand named `default`, if there is one. */
             brand?: string;
@@ -3957,6 +4225,15 @@ export interface components {
             /** @description Defaults to `login_code`. The template receives `code` and `valid_until` in addition to `data`. */
             template?: string;
             to?: components["schemas"]["CodeAddresses"];
+        };
+        /** @description What a recipient agrees to receive again. */
+        NewConsent: {
+            /**
+             * @description A category or class.
+             * @example marketing
+             */
+            category: string;
+            channel: components["schemas"]["Channel"];
         };
         NewEndpoint: {
             auth?: components["schemas"]["NewEndpointAuth"];
@@ -4006,6 +4283,8 @@ export interface components {
             recipient?: string;
         };
         NewInboxToken: {
+            /** @description Limits the token to this brand's data, and to inbox messages without a brand. */
+            brand?: string;
             /**
              * @description The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
              * @example 15m
@@ -4033,13 +4312,16 @@ export interface components {
         NewNotification: {
             /** @description The id of the brand to send with. Defaults to the brand named `default`, if there is one. */
             brand?: string;
+            /** @description The category that the recipient can opt out of, such as `mentions`. It implies its class. */
+            category?: string;
             /** @description The channels to send on. Defaults to the first of the class's channels for which the recipient has an address. */
             channels?: components["schemas"]["ChannelAsked"][];
             /**
              * @description A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one of your own.
+             *     Required unless `category` is set.
              * @example receipt
              */
-            class: string;
+            class?: string;
             /**
              * @description A collapse key: a later notification with the same key replaces an earlier one on the device. It supersedes
              *     unsent notifications only together with `version`.
@@ -4115,7 +4397,10 @@ export interface components {
         };
         /** @description Options for a new preferences link. */
         NewPreferencesLink: {
-            /** @description The id of the brand that the page shows. Defaults to the brand named `default`, if there is one. */
+            /**
+             * @description The id of the brand that the page shows. Defaults to the brand named `default`, if there is one.
+             *     For a workspace, the page changes the settings in it.
+             */
             brand?: string;
             /**
              * @description The page's language, as a language tag. Defaults to the browser's preferred language.
@@ -4142,6 +4427,8 @@ export interface components {
             version: string;
         };
         NewRecipientToken: {
+            /** @description Limits the token to this brand's data, and to inbox messages without a brand. */
+            brand?: string;
             /** @description What the token may read and change. */
             can: components["schemas"]["TokenScope"][];
             /**
@@ -4218,8 +4505,10 @@ export interface components {
              * @example ann@example.com
              */
             address: string;
+            /** @description Blocks only the messages of this workspace. Allowed with `unsubscribe` and `manual`. */
+            brand?: string;
             /**
-             * @description A class name: only messages of this class are blocked. Not allowed with `hard_bounce`.
+             * @description Blocks only this category, or this class and its categories. Not allowed with `hard_bounce`.
              * @example marketing
              */
             category?: string;
@@ -4253,6 +4542,10 @@ export interface components {
         };
         /** @description What to preview. Without `version` and `files`, the template as it is sent now. */
         NewTemplatePreview: {
+            /** @description `belfry.actor`. Defaults to the last of `actors`. */
+            actor?: components["schemas"]["PreviewPerson"];
+            /** @description `belfry.actors`. Without `actor` and `actors`, there are two sample actors. */
+            actors?: components["schemas"]["PreviewPerson"][];
             /** @description A brand's id, or the fields of an unsaved brand. Defaults to the `default` brand. */
             brand?: unknown;
             /** @description Defaults to all of the template's channels. */
@@ -4264,12 +4557,18 @@ export interface components {
                 [key: string]: string;
             };
             locale?: string;
+            /** @description `belfry.recipient`. Defaults to a sample person. */
+            recipient?: components["schemas"]["PreviewPerson"];
             time_zone?: string;
             /** @description `live`, `latest`, `base` or a version id. */
             version?: string;
         };
         /** @description A test email. */
         NewTemplateTest: {
+            /** @description `belfry.actor`. Defaults to the last of `actors`. */
+            actor?: components["schemas"]["PreviewPerson"];
+            /** @description `belfry.actors`. Without `actor` and `actors`, there are two sample actors. */
+            actors?: components["schemas"]["PreviewPerson"][];
             /** @description A brand's id. */
             brand?: string;
             /** @description Defaults to the template's `sample.json`. */
@@ -4279,24 +4578,35 @@ export interface components {
                 [key: string]: string;
             };
             locale?: string;
+            /** @description `belfry.recipient`. Defaults to a sample person. */
+            recipient?: components["schemas"]["PreviewPerson"];
             /** @description The email address. A dashboard user omits it, and gets the email at their user name. */
             to?: string;
             /** @description `live`, `latest`, `base` or a version id. */
             version?: string;
         };
+        NewTopicDetails: {
+            /** @description Tokens and hosted pages that are limited to a brand reach only that brand's topics. */
+            brand?: string;
+            /** @description What recipients see in place of the topic's name. */
+            title?: string;
+        };
         /** @description The body of `POST /v1/notifications` without `to`, `unique` and `intent_at`, and with `actor` and `exclude`. `data` and `content` can have at most 128 KiB. */
         NewTopicNotification: {
-            /** @description The recipient who caused the event. They get no run. */
-            actor?: string;
+            /** @description The recipient who caused the event. They get no run. An object is merged into their profile. */
+            actor?: string | components["schemas"]["InlineRecipient"];
             /** @description The id of the brand to send with. Defaults to the brand named `default`, if there is one. */
             brand?: string;
+            /** @description The category that the recipient can opt out of, such as `mentions`. It implies its class. */
+            category?: string;
             /** @description The channels to send on. Defaults to the first of the class's channels for which the recipient has an address. */
             channels?: components["schemas"]["ChannelAsked"][];
             /**
              * @description A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one of your own.
+             *     Required unless `category` is set.
              * @example receipt
              */
-            class: string;
+            class?: string;
             /**
              * @description A collapse key: a later notification with the same key replaces an earlier one on the device. It supersedes
              *     unsent notifications only together with `version`.
@@ -4341,8 +4651,13 @@ export interface components {
         };
         /** @description A request to run a workflow once for each person in an audience. */
         NewTrigger: {
-            /** @description The recipient who caused the event. They get no run. */
-            actor?: string;
+            /** @description The recipient who caused the event. They get no run. An object is merged into their profile. */
+            actor?: string | components["schemas"]["InlineRecipient"];
+            /**
+             * @description Files for every email of the trigger, at most 10 MiB in total after decoding. A batch merges only triggers
+             *     with the same attachments.
+             */
+            attachments?: components["schemas"]["Attachment"][];
             /** @description The id of a stored brand. Every message of the trigger uses the brand as it is now. */
             brand?: string;
             /** @description Your name for cancelling the trigger's runs later. Several triggers can share one. */
@@ -4388,6 +4703,8 @@ export interface components {
             asked_by?: string;
             /** @description The id of its brand. */
             brand?: string;
+            /** @description Absent if the notification has only a class. */
+            category?: string;
             class: string;
             collapse?: string;
             /** Format: date-time */
@@ -4511,9 +4828,9 @@ export interface components {
          * @enum {string}
          */
         Permission: "send" | "read" | "admin" | "templates";
-        /** @description A recipient's preferences. */
+        /** @description A recipient's preferences: the general ones, or those in one workspace. */
         Preferences: {
-            /** @description Settings by class. Classes that are `required` cannot be turned off. */
+            /** @description Settings by category or class. A class's cover its categories. Required classes cannot be turned off. */
             categories?: {
                 [key: string]: components["schemas"]["Switches"];
             };
@@ -4522,15 +4839,27 @@ export interface components {
              *     `all` and the channel's setting here disagree, the channel is off.
              */
             every?: components["schemas"]["Switches"];
+            /** @description How often to send, by category or class. `null` removes a choice. */
+            frequency?: {
+                [key: string]: components["schemas"]["Frequency"] | null;
+            };
+            /** @description A daily period in which messages wait, except those of required classes and the inbox. `null` removes it. */
+            quiet_hours?: components["schemas"]["QuietHours"] | null;
         };
         /** @description The form sent by the preferences page. */
         PreferencesForm: {
+            /** @description Choices such as `comments/daily`. */
+            frequency?: string[];
             /** @description A topic to mute. The fields for topics are sent without `shown` and `on`. */
             mute?: string;
             /** @description The shown options that are turned on. */
             on?: string[];
+            quiet_end?: string;
+            /** @description A time such as `22:00`. With an empty start and end, the quiet hours are removed. */
+            quiet_start?: string;
             /** @description The options that the page showed, such as `marketing/email`. */
             shown?: string[];
+            time_zone?: string;
             /** @description The list of topics starts after this one. */
             topics_after?: string;
             /** @description A topic to unmute. */
@@ -4545,6 +4874,15 @@ export interface components {
             until: string;
             /** @description Anyone with this URL can change what the recipient receives, without signing in. Give it only to the recipient. */
             url: string;
+        };
+        /** @description A person as templates see them. Nothing is read from stored profiles. */
+        PreviewPerson: {
+            attributes?: {
+                [key: string]: string;
+            };
+            avatar_url?: string;
+            id?: string;
+            name?: string;
         };
         /** @description One channel's message, or why it cannot be rendered with this data. */
         PreviewedMessage: {
@@ -4579,6 +4917,8 @@ export interface components {
             attributes?: {
                 [key: string]: string;
             };
+            /** @description The URL of the recipient's picture. */
+            avatar_url?: string;
             /**
              * @description `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
              * @example ann@example.com
@@ -4586,6 +4926,11 @@ export interface components {
             email?: string;
             /** @description A language tag. */
             locale?: string;
+            /**
+             * @description The display name, for templates and an email's To header.
+             * @example Ann Lee
+             */
+            name?: string;
             /** @description A phone number in E.164 format. */
             phone?: string;
             /**
@@ -4593,6 +4938,34 @@ export interface components {
              * @example Europe/Stockholm
              */
             time_zone?: string;
+        };
+        /** @description Changes to a profile. Omitted fields and attributes stay, and `null` removes one. */
+        ProfilePatch: {
+            /** @description Custom string attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters. */
+            attributes?: {
+                [key: string]: string | null;
+            } | null;
+            /** @description The URL of the recipient's picture. */
+            avatar_url?: string | null;
+            /**
+             * @description `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
+             * @example ann@example.com
+             */
+            email?: string | null;
+            /** @description A language tag. */
+            locale?: string | null;
+            /**
+             * @description The display name, for templates and an email's To header.
+             * @example Ann Lee
+             */
+            name?: string | null;
+            /** @description A phone number in E.164 format. */
+            phone?: string | null;
+            /**
+             * @description An IANA time zone.
+             * @example Europe/Stockholm
+             */
+            time_zone?: string | null;
         };
         /**
          * @description Progress through the audience. `walked` rows have been processed and `left` rows remain. Each processed row is
@@ -4709,6 +5082,18 @@ export interface components {
          * @enum {string}
          */
         PushUrgency: "high" | "normal" | "low";
+        /** @description A daily period, which may span midnight. */
+        QuietHours: {
+            /** @example 07:00 */
+            end: string;
+            /** @example 22:00 */
+            start: string;
+            /**
+             * @description Defaults to the recipient's time zone, or else UTC.
+             * @example Europe/Stockholm
+             */
+            time_zone?: string;
+        };
         RawHeader: {
             /**
              * @description Headers that Belfry sets itself are not allowed.
@@ -4776,7 +5161,11 @@ export interface components {
             /** @description A URL, or `endpoint:` followed by the name of a registered endpoint. */
             webhook?: string;
         };
+        RecipientChanges: {
+            recipients: components["schemas"]["InlineRecipient"][];
+        };
         RecipientToken: {
+            brand?: string;
             can: components["schemas"]["TokenScope"][];
             /** Format: date-time */
             expires_at: string;
@@ -4786,8 +5175,10 @@ export interface components {
         };
         /** @description A topic that a recipient subscribes to, has muted, or both. */
         RecipientTopic: {
+            brand?: string;
             muted: boolean;
             subscribed: boolean;
+            title?: string;
             topic: string;
         };
         /** @description A recipient's topics, ordered by name. */
@@ -4903,6 +5294,12 @@ export interface components {
         };
         /** @enum {string} */
         ResolvedTo: "delivered" | "failed";
+        /** @description An exception to a wider unsubscribe: one category, in one workspace or in all. */
+        Resubscription: {
+            brand?: string;
+            /** @description A class's name stands for its messages without a category. */
+            category: string;
+        };
         Rotation: {
             /**
              * @description How long the previous keys also sign: `0s` to `30d`. Defaults to `24h`.
@@ -5020,13 +5417,16 @@ export interface components {
         ScheduledNotification: {
             /** @description The id of the brand to send with. Defaults to the brand named `default`, if there is one. */
             brand?: string;
+            /** @description The category that the recipient can opt out of, such as `mentions`. It implies its class. */
+            category?: string;
             /** @description The channels to send on. Defaults to the first of the class's channels for which the recipient has an address. */
             channels?: components["schemas"]["ChannelAsked"][];
             /**
              * @description A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one of your own.
+             *     Required unless `category` is set.
              * @example receipt
              */
-            class: string;
+            class?: string;
             /**
              * @description A collapse key: a later notification with the same key replaces an earlier one on the device. It supersedes
              *     unsent notifications only together with `version`.
@@ -5062,7 +5462,8 @@ export interface components {
         ScheduledSummary: {
             /** @description The id of its brand. */
             brand?: string;
-            /** @description Empty if the schedule triggers a workflow. */
+            category?: string;
+            /** @description Empty if the schedule triggers a workflow, or names only a category. */
             class: string;
             group?: string;
             /** @description Your own id for the recipient. */
@@ -5091,6 +5492,10 @@ export interface components {
             address?: string;
             /** @description Public name of the API key that made the request, or the name of an event source. */
             asked_by?: string;
+            /** @description A brand's id. `default` also matches notifications without a brand. */
+            brand?: string;
+            /** @description A class's name matches its notifications without a category. */
+            category?: string;
             /** @description Matches notifications that have a delivery on this channel. */
             channel?: components["schemas"]["Channel"];
             class?: string;
@@ -5225,6 +5630,8 @@ export interface components {
         };
         /** @description A recipient's stored preferences and their effective result. */
         StoredPreferences: {
+            /** @description The workspace whose settings these are. Absent for the general ones. */
+            brand?: string;
             categories: {
                 [key: string]: components["schemas"]["Switches"];
             };
@@ -5238,29 +5645,43 @@ export interface components {
              *     `recipient` if they made it with their token. Not shown to the holder of a token.
              */
             changed_by?: string;
-            /**
-             * @description The result for every configured class, from the preferences and the class's defaults. A suppressed address
-             *     receives nothing regardless: a recipient who unsubscribed through a link resubscribes through that link, or when
-             *     that suppression is lifted.
-             */
+            /** @description The latest 50, oldest first. */
+            consents: components["schemas"]["Consent"][];
+            /** @description The result for every class and category. */
             effective: components["schemas"]["EffectivePreference"][];
+            /** @description The workspace's quiet hours, or else the general ones, with the time zone that applies. */
+            effective_quiet_hours?: components["schemas"]["QuietHours"];
             every: components["schemas"]["Switches"];
+            frequency: {
+                [key: string]: components["schemas"]["Frequency"];
+            };
+            quiet_hours?: components["schemas"]["QuietHours"];
             recipient: string;
+            /** @description The workspaces in which the recipient has settings. Not shown to a token with a brand. */
+            workspaces?: string[];
         };
         /** @description A stored recipient. */
         StoredRecipient: {
             attributes?: {
                 [key: string]: string;
             };
+            avatar_url?: string;
             /** @description The recipient's devices, ordered by id. */
             devices: components["schemas"]["StoredDevice"][];
             /** @description The email address, masked. */
             email?: string;
             id: string;
             locale?: string;
+            name?: string;
             /** @description The phone number, masked. */
             phone?: string;
             time_zone?: string;
+        };
+        StoredRecipientList: {
+            data: components["schemas"]["StoredRecipient"][];
+            has_more: boolean;
+            /** @description Send as `cursor` to continue. Present when `has_more` is true. */
+            next_cursor?: string;
         };
         Subscriber: {
             /** @description Whether the recipient has muted this topic. */
@@ -5304,9 +5725,13 @@ export interface components {
         Suppression: {
             /** @description The address, masked. */
             address: string;
+            /** @description If present, only the messages of this workspace are blocked. */
+            brand?: string;
             category?: string;
             channel: components["schemas"]["Channel"];
-            /** @description Derived from the address, kind and category, so the same suppression always has the same id. */
+            /** @description What the recipient has subscribed to again. */
+            except?: components["schemas"]["Resubscription"][];
+            /** @description Derived from the address, kind, category and brand, so the same suppression always has the same id. */
             id: string;
             kind: components["schemas"]["SuppressionKind"];
             note?: string;
@@ -5521,12 +5946,14 @@ export interface components {
         /** @enum {string} */
         TokenScope: "inbox" | "preferences" | "topics";
         Topic: {
+            brand?: string;
             name: string;
             /**
              * Format: int64
              * @description The number of subscribers, including those who have muted the topic.
              */
             subscribers: number;
+            title?: string;
         };
         /** @description Topics, ordered by name. */
         TopicList: {
@@ -5576,8 +6003,11 @@ export interface components {
         };
         /** @description At least one topic or recipient. A person who is reached in several ways gets one run. */
         TriggerAudience: {
-            /** @description Recipient ids. An invalid one is reported in the trigger's status and does not affect the others. */
-            recipients?: string[];
+            /**
+             * @description Recipient ids, or objects that are merged into the recipients' profiles.
+             *     An invalid bare id is reported in the trigger's status and does not affect the others.
+             */
+            recipients?: (string | components["schemas"]["InlineRecipient"])[];
             topics?: string[];
         };
         TriggerData: {
@@ -5612,6 +6042,8 @@ export interface components {
         WorkflowBatch: {
             /** @description Items for which this condition holds when the batch closes are left out. */
             drop_if?: string;
+            /** @description Leaves out the items whose topics the recipient has all muted or left, unless the trigger named the recipient. */
+            drop_muted?: boolean;
             /** @description A template such as `{{ data.document }}`. */
             key?: string;
             /**
@@ -5619,12 +6051,25 @@ export interface components {
              * @description The batch closes as soon as it has this many items. Defaults to 100.
              */
             max_items?: number;
+            /** @description Also batches the items of an earlier batch step that has an `if`. Implied by `windows`. */
+            rebatch?: boolean;
             /**
-             * @description A duration, or a time of day or cron expression in the recipient's time zone.
+             * @description A duration, or a time of day or cron expression in the recipient's time zone. Required without `windows`.
              * @example 10m
              * @example 0 8 * * mon
              */
-            window: string;
+            window?: string;
+            windows?: components["schemas"]["WorkflowBatchWindows"];
+        };
+        /**
+         * @description A window for each frequency. The recipient's frequency for the category of the next `send` step selects one, and
+         *     `instant` skips the batch. A missing window defaults to the other.
+         */
+        WorkflowBatchWindows: {
+            /** @example 08:00 */
+            daily?: string;
+            /** @example 0 8 * * mon */
+            weekly?: string;
         };
         /** @description What a cancellation did. */
         WorkflowCancellation: {
@@ -5661,11 +6106,13 @@ export interface components {
         };
         /** @description A list of steps that runs once for each recipient of a trigger. */
         WorkflowDefinition: {
+            /** @description The category of every `send` step that names none. It implies its class. */
+            category?: string;
             /**
-             * @description The class of every `send` step that names none.
+             * @description The class of every `send` step that names neither a class nor a category. Required without `category`.
              * @example transactional
              */
-            class: string;
+            class?: string;
             description?: string;
             steps: components["schemas"]["WorkflowStep"][];
             /** @description The IANA time zone of recipients whose own is unknown. Defaults to UTC. */
@@ -5694,6 +6141,8 @@ export interface components {
         WorkflowOrigin: "stored" | "folder" | "history" | "dry_run";
         /** @description One recipient's run of a workflow, step by step. */
         WorkflowRun: {
+            /** @description If it has reached another batch step, the run in which each of its `items` continues. */
+            continued_in?: string[];
             /** @description The step at which the run waits, which it runs next, or which failed. */
             current_step?: string;
             /** Format: date-time */
@@ -5737,6 +6186,8 @@ export interface components {
         };
         /** @description Sends a notification. The template gets the trigger's data or, after a batch, `items` and `count`. */
         WorkflowSend: {
+            /** @description A stored category, or the name of a class. */
+            category?: string;
             /** @description As in a notification. Defaults to the first of the class's channels for which the recipient has an address. */
             channels?: string[];
             class?: string;
@@ -5786,6 +6237,22 @@ export interface components {
             updated_by?: string;
             /** @description A hash of the definition. */
             version: string;
+        };
+        /** @description What applies in a workspace to recipients without a setting of their own. */
+        WorkspaceDefaults: {
+            /** @description Settings by category or class. A class's cover its categories. Required classes cannot be turned off. */
+            categories?: {
+                [key: string]: components["schemas"]["Switches"];
+            };
+            /**
+             * @description Settings for all categories. A setting for a specific category and channel takes precedence. If a category's own
+             *     `all` and the channel's setting here disagree, the channel is off.
+             */
+            every?: components["schemas"]["Switches"];
+            /** @description How often to send, by category or class. `null` removes a choice. */
+            frequency?: {
+                [key: string]: components["schemas"]["Frequency"] | null;
+            };
         };
     };
     responses: never;
@@ -7403,6 +7870,17 @@ export interface operations {
             };
             /** @description `request_timeout`: Timed out reading the body. */
             408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
@@ -9306,6 +9784,586 @@ export interface operations {
                 };
             };
             /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    categories: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The categories. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CategoryPage"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    category: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The category. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Category"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`: Not found. */
+            404: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_category: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewCategory"];
+            };
+        };
+        responses: {
+            /** @description The category was replaced. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Category"];
+                };
+            };
+            /** @description The category was created. */
+            201: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Category"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. `invalid_json`: The body is not valid JSON. `bad_body`: The body could not be read. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_timeout`: Timed out reading the body. */
+            408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`: The body is too large. */
+            413: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type`: The body must be JSON. `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_category: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The category was deleted or did not exist. */
+            204: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. */
             503: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
@@ -13414,9 +14472,11 @@ export interface operations {
                 cursor?: string;
                 /** @description Lists the snoozed messages instead. Not with `state`. */
                 snoozed?: boolean;
-                /** @description A brand's id, or `default` for messages without a brand. */
+                /** @description Comma-separated ids; `default` for messages without one. */
                 brand?: string;
+                /** @description Comma-separated names. */
                 class?: string;
+                /** @description Comma-separated names. */
                 category?: string;
             };
             header?: never;
@@ -13997,9 +15057,11 @@ export interface operations {
     count_inbox: {
         parameters: {
             query?: {
-                /** @description A brand's id, or `default` for messages without a brand. */
+                /** @description Comma-separated ids; `default` for messages without one. */
                 brand?: string;
+                /** @description Comma-separated names. */
                 class?: string;
+                /** @description Comma-separated names. */
                 category?: string;
             };
             header?: never;
@@ -14977,7 +16039,10 @@ export interface operations {
     };
     follow_inbox: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Comma-separated ids; `default` for messages without one. */
+                brand?: string;
+            };
             header?: {
                 /** @description Where to resume: the ID of an event, or the `last_event_id` of a list response. */
                 "Last-Event-ID"?: string | null;
@@ -15794,6 +16859,8 @@ export interface operations {
                 /** @description Only return notifications in this state. */
                 state?: components["schemas"]["State"];
                 class?: string;
+                category?: string;
+                brand?: string;
                 /** @description Only return notifications that have a delivery on this channel. */
                 channel?: components["schemas"]["Channel"];
                 group?: string;
@@ -17819,7 +18886,10 @@ export interface operations {
     };
     preferences: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description A workspace. Omit it for the general settings. */
+                brand?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -17966,7 +19036,10 @@ export interface operations {
     };
     put_preferences: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description A workspace. Omit it for the general settings. */
+                brand?: string;
+            };
             header?: never;
             path: {
                 /** @description Your ID for the recipient. */
@@ -18064,6 +19137,17 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             /** @description `body_too_large`: The body is too large. */
             413: {
                 headers: {
@@ -18151,7 +19235,10 @@ export interface operations {
     };
     forget_preferences: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description A workspace. Omit it for the general settings. */
+                brand?: string;
+            };
             header?: never;
             path: {
                 id: string;
@@ -18296,7 +19383,10 @@ export interface operations {
     };
     update_preferences: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description A workspace. Omit it for the general settings. */
+                brand?: string;
+            };
             header?: never;
             path: {
                 /** @description Your ID for the recipient. */
@@ -18310,7 +19400,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description The preferences after the change. */
+            /** @description The new preferences. */
             200: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
@@ -18374,6 +19464,17 @@ export interface operations {
             };
             /** @description `request_timeout`: Timed out reading the body. */
             408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
@@ -18641,6 +19742,193 @@ export interface operations {
             };
         };
     };
+    resubscribe: {
+        parameters: {
+            query?: {
+                /** @description A workspace. Omit it for the general settings. */
+                brand?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewConsent"];
+            };
+        };
+        responses: {
+            /** @description The new preferences. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StoredPreferences"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. `invalid_json`: The body is not valid JSON. `bad_body`: The body could not be read. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_timeout`: Timed out reading the body. */
+            408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`: The body is too large. */
+            413: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type`: The body must be JSON. `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `misdirected`: The request belongs to another region. */
+            421: {
+                headers: {
+                    /** @description The URL of the same path in the correct region. */
+                    Location?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     receipt: {
         parameters: {
             query?: never;
@@ -18751,6 +20039,327 @@ export interface operations {
             /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
             503: {
                 headers: {
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_recipients: {
+        parameters: {
+            query?: {
+                /** @description The `next_cursor` of the previous page. */
+                cursor?: string;
+                /** @description Page size. Defaults to 100. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description A page of recipients. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StoredRecipientList"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `misdirected`: The request belongs to another region. */
+            421: {
+                headers: {
+                    /** @description The URL of the same path in the correct region. */
+                    Location?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    merge_recipients: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RecipientChanges"];
+            };
+        };
+        responses: {
+            /** @description The changes were stored. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MergedRecipients"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. `invalid_json`: The body is not valid JSON. `bad_body`: The body could not be read. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_timeout`: Timed out reading the body. */
+            408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`: The body is too large. */
+            413: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type`: The body must be JSON. `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `misdirected`: The request belongs to another region. */
+            421: {
+                headers: {
+                    /** @description The URL of the same path in the correct region. */
+                    Location?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     /** @description Seconds to wait before retrying the request. */
                     "Retry-After"?: string;
                     [name: string]: unknown;
@@ -19029,6 +20638,17 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             /** @description `body_too_large`: The body is too large. */
             413: {
                 headers: {
@@ -19245,6 +20865,202 @@ export interface operations {
                 };
             };
             /** @description `store_unavailable`: The store is unavailable. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    patch_recipient: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description Your ID for the recipient. */
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ProfilePatch"];
+            };
+        };
+        responses: {
+            /** @description The recipient was updated. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StoredRecipient"];
+                };
+            };
+            /** @description The recipient was created. */
+            201: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StoredRecipient"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. `invalid_json`: The body is not valid JSON. `bad_body`: The body could not be read. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_timeout`: Timed out reading the body. */
+            408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`: The body is too large. */
+            413: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type`: The body must be JSON. `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `misdirected`: The request belongs to another region. */
+            421: {
+                headers: {
+                    /** @description The URL of the same path in the correct region. */
+                    Location?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
             503: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
@@ -20009,6 +21825,17 @@ export interface operations {
             };
             /** @description `request_timeout`: Timed out reading the body. */
             408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
@@ -24253,7 +26080,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `too_many_suppressions`: Too many suppressions. */
+            /** @description `too_many_suppressions`: Too many suppressions. `not_in_this_state`: Not allowed in the current state. */
             409: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
@@ -25942,6 +27769,136 @@ export interface operations {
             };
         };
     };
+    reset_test_environment: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The environment is empty on every node. */
+            204: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_topics: {
         parameters: {
             query?: {
@@ -26240,6 +28197,191 @@ export interface operations {
             };
         };
     };
+    put_topic: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                /** @description The topic's name. */
+                topic: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewTopicDetails"];
+            };
+        };
+        responses: {
+            /** @description The topic. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Topic"];
+                };
+            };
+            /** @description `bad_parameter`: A query parameter is invalid. `invalid_json`: The body is not valid JSON. `bad_body`: The body could not be read. */
+            400: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unauthenticated`: A valid API key is required. */
+            401: {
+                headers: {
+                    /** @description Always `Bearer`. */
+                    "WWW-Authenticate"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden`: Permission denied. */
+            403: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `method_not_allowed`: Method not allowed. */
+            405: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_acceptable`: Only JSON responses are available. */
+            406: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_timeout`: Timed out reading the body. */
+            408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`: The body is too large. */
+            413: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type`: The body must be JSON. `unsupported_encoding`: The body's encoding is not supported. */
+            415: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `misdirected`: The request belongs to another region. */
+            421: {
+                headers: {
+                    /** @description The URL of the same path in the correct region. */
+                    Location?: string;
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid`: The request is not valid. */
+            422: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `rate_limited`: Too many requests. */
+            429: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal`: Internal error. */
+            500: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_unavailable`: The store is unavailable. `busy`: The server is busy. */
+            503: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description Seconds to wait before retrying the request. */
+                    "Retry-After"?: string;
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     delete_topic: {
         parameters: {
             query?: never;
@@ -26490,6 +28632,17 @@ export interface operations {
             };
             /** @description `request_timeout`: Timed out reading the body. */
             408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
@@ -27967,7 +30120,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `too_many_workflows`: Too many workflows. */
+            /** @description `too_many_workflows`: Too many workflows. `not_in_this_state`: Not allowed in the current state. */
             409: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
@@ -28633,6 +30786,17 @@ export interface operations {
             };
             /** @description `request_timeout`: Timed out reading the body. */
             408: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_in_this_state`: Not allowed in the current state. */
+            409: {
                 headers: {
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];

@@ -5,13 +5,15 @@ import createClient, { type Client } from "openapi-fetch";
 import { type CallOptions, checked, paginate, unwrap } from "./calls.js";
 import { BelfryError, NoAnswer, Refused } from "./errors.js";
 import type { components, paths } from "../generated/schema.js";
-import { RecipientMethods } from "./recipients.js";
+import { CatalogMethods } from "./catalog.js";
 import { type Options, Transport, pause } from "./transport.js";
 
 export { BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
 export type { components, paths } from "../generated/schema.js";
 export type { Options, Retry } from "./transport.js";
 export { type CallOptions, paginate, unwrap } from "./calls.js";
+export { type Attachment, attachment } from "./attachments.js";
+export type { Category, NewBrand, NewCategory } from "./catalog.js";
 export type * from "./recipients.js";
 export { InvalidWebhook, type Webhook, type WebhookHeaders, WebhookVerifier } from "./webhooks.js";
 
@@ -43,7 +45,7 @@ interface Open {
   failures: number;
 }
 
-export class Belfry extends RecipientMethods {
+export class Belfry extends CatalogMethods {
   /** Every call of the API, typed by its path, with the same retries and the same way to other regions. */
   readonly api: Client<paths>;
   readonly #options: Options;
@@ -216,6 +218,11 @@ export class Belfry extends RecipientMethods {
 
   async readRun(id: string, { signal }: CallOptions = {}): Promise<WorkflowRun> {
     return unwrap(await this.api.GET("/v1/runs/{id}", { params: { path: { id } }, signal }));
+  }
+
+  /** Deletes the messages, idempotency keys and recipients of the `test` environment. Needs a key of that environment. */
+  async resetTestEnvironment({ signal }: CallOptions = {}): Promise<void> {
+    unwrap(await this.api.POST("/v1/test/reset", { signal }));
   }
 
   /** For your own tests: what would have been sent to one address. */

@@ -7,6 +7,8 @@ import { type CallOptions, checked, inPath, paginate, unwrap } from "./calls.js"
 
 type Schemas = components["schemas"];
 export type Profile = Schemas["Profile"];
+export type ProfilePatch = Schemas["ProfilePatch"];
+export type InlineRecipient = Schemas["InlineRecipient"];
 export type StoredRecipient = Schemas["StoredRecipient"];
 export type Device = Schemas["Device"];
 export type StoredDevice = Schemas["StoredDevice"];
@@ -22,6 +24,13 @@ export type CodeChecked = Schemas["CodeChecked"];
 /** A one-time code that is on its way. `replayed` and `home` are as in `Accepted`. */
 export type CodeSent = Schemas["CodeSent"] & { replayed: boolean; home: string };
 
+export interface WorkspaceOptions extends CallOptions {
+  /** A brand that is a workspace. Without it, the call concerns the general preferences. */
+  brand?: string;
+}
+
+const inWorkspace = (id: string, { brand, signal }: WorkspaceOptions) => ({ params: { ...inPath({ id }), query: { brand } }, signal });
+
 export abstract class RecipientMethods {
   abstract readonly api: Client<paths>;
 
@@ -31,6 +40,21 @@ export abstract class RecipientMethods {
   /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
   async putRecipient(id: string, profile: Profile, { signal }: CallOptions = {}): Promise<StoredRecipient> {
     return unwrap(await this.api.PUT("/v1/recipients/{id}", { params: inPath({ id }), body: profile, signal }));
+  }
+
+  /** Changes the given fields and attributes, and creates the recipient if needed. `null` removes a value. */
+  async updateRecipient(id: string, changes: ProfilePatch, { signal }: CallOptions = {}): Promise<StoredRecipient> {
+    return unwrap(await this.api.PATCH("/v1/recipients/{id}", { params: inPath({ id }), body: changes, signal }));
+  }
+
+  /** As `updateRecipient`, for up to 1,000 recipients. */
+  async updateRecipients(recipients: InlineRecipient[], { signal }: CallOptions = {}): Promise<Schemas["MergedRecipients"]> {
+    return unwrap(await this.api.POST("/v1/recipients", { body: { recipients }, signal }));
+  }
+
+  /** All stored recipients, with addresses masked. */
+  recipients({ signal }: CallOptions = {}): AsyncGenerator<StoredRecipient> {
+    return paginate(async (cursor) => unwrap(await this.api.GET("/v1/recipients", { params: { query: { cursor } }, signal })));
   }
 
   /** Returns the profile and the devices, with addresses masked. Throws `not_found` for an unknown recipient. */
@@ -54,24 +78,29 @@ export abstract class RecipientMethods {
     unwrap(await this.api.DELETE("/v1/recipients/{id}/devices/{device}", { params, signal }));
   }
 
-  /** Returns the recipient's own choices and, in `effective`, the result for each class. */
-  async readPreferences(recipient: string, { signal }: CallOptions = {}): Promise<StoredPreferences> {
-    return unwrap(await this.api.GET("/v1/preferences/{id}", { params: inPath({ id: recipient }), signal }));
+  /** Returns the recipient's own choices and, in `effective`, the result for each class and category. */
+  async readPreferences(recipient: string, options: WorkspaceOptions = {}): Promise<StoredPreferences> {
+    return unwrap(await this.api.GET("/v1/preferences/{id}", inWorkspace(recipient, options)));
   }
 
-  /** Replaces all of the recipient's choices. */
-  async putPreferences(recipient: string, preferences: Preferences, { signal }: CallOptions = {}): Promise<StoredPreferences> {
-    return unwrap(await this.api.PUT("/v1/preferences/{id}", { params: inPath({ id: recipient }), body: preferences, signal }));
+  /** Replaces the recipient's general choices, or those in one workspace. */
+  async putPreferences(recipient: string, preferences: Preferences, options: WorkspaceOptions = {}): Promise<StoredPreferences> {
+    return unwrap(await this.api.PUT("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: preferences }));
   }
 
-  /** Changes the given choices and keeps the others. */
-  async updatePreferences(recipient: string, changes: Preferences, { signal }: CallOptions = {}): Promise<StoredPreferences> {
-    return unwrap(await this.api.PATCH("/v1/preferences/{id}", { params: inPath({ id: recipient }), body: changes, signal }));
+  /** Changes the given choices and keeps the others. `null` removes a frequency or the quiet hours. */
+  async updatePreferences(recipient: string, changes: Preferences, options: WorkspaceOptions = {}): Promise<StoredPreferences> {
+    return unwrap(await this.api.PATCH("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: changes }));
   }
 
   /** Deletes the recipient's choices, so that the defaults apply. */
-  async resetPreferences(recipient: string, { signal }: CallOptions = {}): Promise<void> {
-    unwrap(await this.api.DELETE("/v1/preferences/{id}", { params: inPath({ id: recipient }), signal }));
+  async resetPreferences(recipient: string, options: WorkspaceOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/preferences/{id}", inWorkspace(recipient, options)));
+  }
+
+  /** Undoes the recipient's unsubscribe from one category, and records their consent. Call it only at their request. */
+  async resubscribe(recipient: string, consent: Schemas["NewConsent"], options: WorkspaceOptions = {}): Promise<StoredPreferences> {
+    return unwrap(await this.api.POST("/v1/preferences/{id}/resubscribe", { ...inWorkspace(recipient, options), body: consent }));
   }
 
   /** Creates a link to the hosted preferences page. */
@@ -99,14 +128,17 @@ export abstract class RecipientMethods {
     unwrap(await this.api.DELETE("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), signal }));
   }
 
-  /** Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`. */
+  /**
+   * Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`.
+   * With `brand`, the token reaches nothing of other brands.
+   */
   async recipientToken(
     recipient: string,
     can: readonly TokenScope[],
-    { lasts, signal }: CallOptions & { lasts?: string } = {},
+    { lasts, brand, signal }: CallOptions & { lasts?: string; brand?: string } = {},
   ): Promise<RecipientToken> {
     const params = inPath({ id: recipient });
-    return unwrap(await this.api.POST("/v1/recipients/{id}/token", { params, body: { can: [...can], lasts }, signal }));
+    return unwrap(await this.api.POST("/v1/recipients/{id}/token", { params, body: { can: [...can], lasts, brand }, signal }));
   }
 
   /** Sends a one-time code. Use a new `key` each time the user asks for a code: a repeated key sends nothing. */

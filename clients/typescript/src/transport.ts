@@ -29,7 +29,7 @@ export interface Options {
 const MOST_HOPS = 3;
 const RETRY: Retry = { attempts: 6, baseMs: 250, capMs: 10_000, longestWaitMs: 60_000 };
 /** POSTs that take no key, and of which twice is once. */
-const REPEATABLE = /^\/v1\/(notifications\/(batch|search|[^/]+\/cancel)|workflows\/[^/]+\/cancel|topics\/[^/]+\/subscribers|recipients\/[^/]+\/token|preferences\/[^/]+\/link|withdrawals|inbox\/[^/]+\/(delete|snooze|complete))$/;
+const REPEATABLE = /^\/v1\/(notifications\/(batch|search|[^/]+\/cancel)|workflows\/[^/]+\/cancel|topics\/[^/]+\/subscribers|recipients(\/[^/]+\/token)?|preferences\/[^/]+\/(link|resubscribe)|test\/reset|withdrawals|inbox\/[^/]+\/(delete|snooze|complete))(\?|$)/;
 
 export class Transport {
   readonly first: string;
@@ -89,16 +89,17 @@ export class Transport {
     const repeatable = request.method !== "POST" || request.headers.has("idempotency-key") || REPEATABLE.test(path);
     for (let hops = 0, failures = 0; ; ) {
       const got = await this.#attempt(home, path, request, body);
-      if (got instanceof Response && got.ok) return got;
-      const error = got instanceof Response ? Refused.of(got, await got.clone().json().catch(() => undefined)) : got;
+      // Not `instanceof Response`: frameworks such as Hono replace that global, and fetch still returns the original.
+      if (!(got instanceof NoAnswer) && got.ok) return got;
+      const error = got instanceof NoAnswer ? got : Refused.of(got, await got.clone().json().catch(() => undefined));
       if (error instanceof Refused && typeof error.elsewhere === "string") {
         home = this.follow(error.elsewhere, hops++);
         continue;
       }
       const wait = this.wait(++failures, error, repeatable);
       if (wait === undefined) {
-        if (got instanceof Response) return got;
-        throw got;
+        if (got instanceof NoAnswer) throw got;
+        return got;
       }
       await pause(wait, request.signal);
     }

@@ -97,3 +97,10 @@ test("a token and a code check are retried, the check with one key", async () =>
   await flaky.recipientToken("ann", ["inbox"]);
   assert.deepEqual(keys, [keys[0] ?? "a key", keys[0], null, null]);
 });
+
+test("a response without a body succeeds when a framework has replaced the global Response", async (context) => {
+  const original = Response;
+  context.after(() => Object.assign(globalThis, { Response: original }));
+  Object.assign(globalThis, { Response: class extends original {} });
+  await assert.doesNotReject(belfry.resetPreferences("pia"));
+});

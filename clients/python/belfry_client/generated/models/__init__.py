@@ -17,6 +17,7 @@ from .batch_item_data import BatchItemData
 from .batch_item_metadata import BatchItemMetadata
 from .batch_result import BatchResult
 from .batch_results import BatchResults
+from .blocking_suppression import BlockingSuppression
 from .brand import Brand
 from .brand_data import BrandData
 from .brand_page import BrandPage
@@ -33,6 +34,9 @@ from .cancel import Cancel
 from .cancel_held import CancelHeld
 from .cancellation import Cancellation
 from .cancellation_page import CancellationPage
+from .category import Category
+from .category_page import CategoryPage
+from .category_titles import CategoryTitles
 from .channel_asked import ChannelAsked
 from .check import Check
 from .chosen_recipients import ChosenRecipients
@@ -45,6 +49,7 @@ from .code_checked import CodeChecked
 from .code_holder import CodeHolder
 from .code_sent import CodeSent
 from .code_status import CodeStatus
+from .consent import Consent
 from .content import Content
 from .content_headers import ContentHeaders
 from .corrected_run import CorrectedRun
@@ -61,6 +66,7 @@ from .device import Device
 from .device_subscription import DeviceSubscription
 from .effective_preference import EffectivePreference
 from .effective_preference_channels import EffectivePreferenceChannels
+from .effective_preference_receives import EffectivePreferenceReceives
 from .email import Email
 from .encryption_key import EncryptionKey
 from .endpoint import Endpoint
@@ -88,6 +94,7 @@ from .held_count import HeldCount
 from .held_delivery import HeldDelivery
 from .held_released import HeldReleased
 from .holding_pause import HoldingPause
+from .inbox_actor import InboxActor
 from .inbox_completion import InboxCompletion
 from .inbox_counts import InboxCounts
 from .inbox_deletion import InboxDeletion
@@ -100,12 +107,15 @@ from .inbox_message_content import InboxMessageContent
 from .inbox_page import InboxPage
 from .inbox_snooze import InboxSnooze
 from .inbox_token import InboxToken
+from .inline_recipient import InlineRecipient
+from .inline_recipient_attributes_type_0 import InlineRecipientAttributesType0
 from .last_run import LastRun
 from .left_out import LeftOut
 from .link_form import LinkForm
 from .lint_finding import LintFinding
 from .local_send_at import LocalSendAt
 from .mailbox import Mailbox
+from .merged_recipients import MergedRecipients
 from .message_type_0 import MessageType0
 from .message_type_0_kind import MessageType0Kind
 from .message_type_1 import MessageType1
@@ -126,8 +136,11 @@ from .new_brand import NewBrand
 from .new_brand_data import NewBrandData
 from .new_broadcast import NewBroadcast
 from .new_cancellation import NewCancellation
+from .new_category import NewCategory
+from .new_category_titles import NewCategoryTitles
 from .new_code import NewCode
 from .new_code_data import NewCodeData
+from .new_consent import NewConsent
 from .new_endpoint import NewEndpoint
 from .new_endpoint_auth import NewEndpointAuth
 from .new_endpoint_headers import NewEndpointHeaders
@@ -155,6 +168,7 @@ from .new_template_preview_files import NewTemplatePreviewFiles
 from .new_template_test import NewTemplateTest
 from .new_template_test_data import NewTemplateTestData
 from .new_template_test_files import NewTemplateTestFiles
+from .new_topic_details import NewTopicDetails
 from .new_topic_notification import NewTopicNotification
 from .new_topic_notification_data import NewTopicNotificationData
 from .new_topic_notification_metadata import NewTopicNotificationMetadata
@@ -174,11 +188,16 @@ from .perhaps_meant import PerhapsMeant
 from .preferences import Preferences
 from .preferences_categories import PreferencesCategories
 from .preferences_form import PreferencesForm
+from .preferences_frequency import PreferencesFrequency
 from .preferences_link import PreferencesLink
+from .preview_person import PreviewPerson
+from .preview_person_attributes import PreviewPersonAttributes
 from .previewed_message import PreviewedMessage
 from .problem import Problem
 from .profile import Profile
 from .profile_attributes import ProfileAttributes
+from .profile_patch import ProfilePatch
+from .profile_patch_attributes_type_0 import ProfilePatchAttributesType0
 from .progress_view import ProgressView
 from .published_template import PublishedTemplate
 from .push import Push
@@ -189,11 +208,13 @@ from .push_expo import PushExpo
 from .push_fcm import PushFcm
 from .push_urgency import PushUrgency
 from .push_web_push import PushWebPush
+from .quiet_hours import QuietHours
 from .raw_header import RawHeader
 from .readiness import Readiness
 from .receipt import Receipt
 from .receipt_delivery import ReceiptDelivery
 from .recipient import Recipient
+from .recipient_changes import RecipientChanges
 from .recipient_token import RecipientToken
 from .recipient_topic import RecipientTopic
 from .recipient_topic_list import RecipientTopicList
@@ -210,6 +231,7 @@ from .replay import Replay
 from .replayed import Replayed
 from .resolve import Resolve
 from .resolved_to import ResolvedTo
+from .resubscription import Resubscription
 from .rotation import Rotation
 from .row_problem import RowProblem
 from .run_failure import RunFailure
@@ -235,8 +257,10 @@ from .step_counts_outcomes import StepCountsOutcomes
 from .stored_device import StoredDevice
 from .stored_preferences import StoredPreferences
 from .stored_preferences_categories import StoredPreferencesCategories
+from .stored_preferences_frequency import StoredPreferencesFrequency
 from .stored_recipient import StoredRecipient
 from .stored_recipient_attributes import StoredRecipientAttributes
+from .stored_recipient_list import StoredRecipientList
 from .subscriber import Subscriber
 from .subscriber_changes import SubscriberChanges
 from .subscriber_list import SubscriberList
@@ -273,6 +297,7 @@ from .trigger_runs import TriggerRuns
 from .unread import Unread
 from .withdrawal import Withdrawal
 from .workflow_batch import WorkflowBatch
+from .workflow_batch_windows import WorkflowBatchWindows
 from .workflow_cancellation import WorkflowCancellation
 from .workflow_definition import WorkflowDefinition
 from .workflow_delay_fields import WorkflowDelayFields
@@ -283,6 +308,9 @@ from .workflow_send import WorkflowSend
 from .workflow_step import WorkflowStep
 from .workflow_throttle import WorkflowThrottle
 from .workflow_view import WorkflowView
+from .workspace_defaults import WorkspaceDefaults
+from .workspace_defaults_categories import WorkspaceDefaultsCategories
+from .workspace_defaults_frequency import WorkspaceDefaultsFrequency
 
 __all__ = (
     "AfterSend",
@@ -302,6 +330,7 @@ __all__ = (
     "BatchItemMetadata",
     "BatchResult",
     "BatchResults",
+    "BlockingSuppression",
     "Brand",
     "BrandData",
     "BrandPage",
@@ -318,6 +347,9 @@ __all__ = (
     "CancelHeld",
     "Cancellation",
     "CancellationPage",
+    "Category",
+    "CategoryPage",
+    "CategoryTitles",
     "ChannelAsked",
     "Check",
     "ChosenRecipients",
@@ -330,6 +362,7 @@ __all__ = (
     "CodeHolder",
     "CodeSent",
     "CodeStatus",
+    "Consent",
     "Content",
     "ContentHeaders",
     "CorrectedRun",
@@ -346,6 +379,7 @@ __all__ = (
     "DeviceSubscription",
     "EffectivePreference",
     "EffectivePreferenceChannels",
+    "EffectivePreferenceReceives",
     "Email",
     "EncryptionKey",
     "Endpoint",
@@ -373,6 +407,7 @@ __all__ = (
     "HeldDelivery",
     "HeldReleased",
     "HoldingPause",
+    "InboxActor",
     "InboxCompletion",
     "InboxCounts",
     "InboxDeletion",
@@ -385,12 +420,15 @@ __all__ = (
     "InboxPage",
     "InboxSnooze",
     "InboxToken",
+    "InlineRecipient",
+    "InlineRecipientAttributesType0",
     "LastRun",
     "LeftOut",
     "LinkForm",
     "LintFinding",
     "LocalSendAt",
     "Mailbox",
+    "MergedRecipients",
     "MessageType0",
     "MessageType0Kind",
     "MessageType1",
@@ -411,8 +449,11 @@ __all__ = (
     "NewBrandData",
     "NewBroadcast",
     "NewCancellation",
+    "NewCategory",
+    "NewCategoryTitles",
     "NewCode",
     "NewCodeData",
+    "NewConsent",
     "NewEndpoint",
     "NewEndpointAuth",
     "NewEndpointHeaders",
@@ -440,6 +481,7 @@ __all__ = (
     "NewTemplateTest",
     "NewTemplateTestData",
     "NewTemplateTestFiles",
+    "NewTopicDetails",
     "NewTopicNotification",
     "NewTopicNotificationData",
     "NewTopicNotificationMetadata",
@@ -459,11 +501,16 @@ __all__ = (
     "Preferences",
     "PreferencesCategories",
     "PreferencesForm",
+    "PreferencesFrequency",
     "PreferencesLink",
     "PreviewedMessage",
+    "PreviewPerson",
+    "PreviewPersonAttributes",
     "Problem",
     "Profile",
     "ProfileAttributes",
+    "ProfilePatch",
+    "ProfilePatchAttributesType0",
     "ProgressView",
     "PublishedTemplate",
     "Push",
@@ -474,11 +521,13 @@ __all__ = (
     "PushFcm",
     "PushUrgency",
     "PushWebPush",
+    "QuietHours",
     "RawHeader",
     "Readiness",
     "Receipt",
     "ReceiptDelivery",
     "Recipient",
+    "RecipientChanges",
     "RecipientsAudience",
     "RecipientToken",
     "RecipientTopic",
@@ -495,6 +544,7 @@ __all__ = (
     "Replayed",
     "Resolve",
     "ResolvedTo",
+    "Resubscription",
     "Rotation",
     "RowProblem",
     "RunFailure",
@@ -520,8 +570,10 @@ __all__ = (
     "StoredDevice",
     "StoredPreferences",
     "StoredPreferencesCategories",
+    "StoredPreferencesFrequency",
     "StoredRecipient",
     "StoredRecipientAttributes",
+    "StoredRecipientList",
     "Subscriber",
     "SubscriberChanges",
     "SubscriberList",
@@ -558,6 +610,7 @@ __all__ = (
     "Unread",
     "Withdrawal",
     "WorkflowBatch",
+    "WorkflowBatchWindows",
     "WorkflowCancellation",
     "WorkflowDefinition",
     "WorkflowDelayFields",
@@ -568,4 +621,7 @@ __all__ = (
     "WorkflowStep",
     "WorkflowThrottle",
     "WorkflowView",
+    "WorkspaceDefaults",
+    "WorkspaceDefaultsCategories",
+    "WorkspaceDefaultsFrequency",
 )

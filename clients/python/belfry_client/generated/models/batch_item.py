@@ -25,13 +25,14 @@ class BatchItem:
     """A request to send one notification to one recipient. Give either `template` or `content`, not both.
 
     Attributes:
-        class_ (str): A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one
-            of your own.
-        key (str): The item's idempotency key, equivalent to a single request's `Idempotency-Key`.
-        to (Recipient): The recipient and their addresses. At least one address must be usable by a channel.
         brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
+        category (str | Unset): The category that the recipient can opt out of, such as `mentions`. It implies its
+            class.
         channels (list[ChannelAsked] | Unset): The channels to send on. Defaults to the first of the class's channels
             for which the recipient has an address.
+        class_ (str | Unset): A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`,
+            or one of your own.
+            Required unless `category` is set.
         collapse (str | Unset): A collapse key: a later notification with the same key replaces an earlier one on the
             device. It supersedes
             unsent notifications only together with `version`.
@@ -47,6 +48,7 @@ class BatchItem:
         intent_at (datetime.datetime | Unset): When your system decided to send the notification. The request is
             rejected if this is older than the
             deduplication window.
+        key (str | Unset): The item's idempotency key, equivalent to a single request's `Idempotency-Key`.
         metadata (BatchItemMetadata | Unset): Your own metadata; at most 4 KiB of JSON.
         reference (str | Unset): Your own identifier for the notification, for searching.
         scope (str | Unset): What the notification is about, such as `order:42`. Used by caps.
@@ -54,15 +56,16 @@ class BatchItem:
             the recipient's time zone. At most 90 days ahead; a time
             in the past means now.
         template (str | Unset): The name of a template.
+        to (Recipient | Unset): The recipient and their addresses. At least one address must be usable by a channel.
         unique (str | Unset): A business key. Requests with the same value in the same class are duplicates, whatever
             their `Idempotency-Key`.
         version (int | Unset): With `collapse`: an unsent notification to the same address with a lower version ends as
             superseded.
     """
 
-    class_: str
-    key: str
-    to: Recipient
+    class_: str | Unset = UNSET
+    key: str | Unset = UNSET
+    to: Recipient | Unset = UNSET
     channels: list[ChannelAsked] | Unset = UNSET
     collapse: str | Unset = UNSET
     content: Content | Unset = UNSET
@@ -79,15 +82,12 @@ class BatchItem:
     unique: str | Unset = UNSET
     version: int | Unset = UNSET
     brand: str | Unset = UNSET
+    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
-        class_ = self.class_
-
-        key = self.key
-
-        to = self.to.to_dict()
-
         brand = self.brand
+
+        category = self.category
 
         channels: list[str] | Unset = UNSET
         if not isinstance(self.channels, Unset):
@@ -95,6 +95,8 @@ class BatchItem:
             for channels_item_data in self.channels:
                 channels_item: str = channels_item_data
                 channels.append(channels_item)
+
+        class_ = self.class_
 
         collapse = self.collapse
 
@@ -118,6 +120,8 @@ class BatchItem:
         if not isinstance(self.intent_at, Unset):
             intent_at = self.intent_at.isoformat()
 
+        key = self.key
+
         metadata: dict[str, Any] | Unset = UNSET
         if not isinstance(self.metadata, Unset):
             metadata = self.metadata.to_dict()
@@ -136,23 +140,25 @@ class BatchItem:
 
         template = self.template
 
+        to: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.to, Unset):
+            to = self.to.to_dict()
+
         unique = self.unique
 
         version = self.version
 
         field_dict: dict[str, Any] = {}
 
-        field_dict.update(
-            {
-                "class": class_,
-                "key": key,
-                "to": to,
-            }
-        )
+        field_dict.update({})
         if brand is not UNSET:
             field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if channels is not UNSET:
             field_dict["channels"] = channels
+        if class_ is not UNSET:
+            field_dict["class"] = class_
         if collapse is not UNSET:
             field_dict["collapse"] = collapse
         if content is not UNSET:
@@ -167,6 +173,8 @@ class BatchItem:
             field_dict["group"] = group
         if intent_at is not UNSET:
             field_dict["intent_at"] = intent_at
+        if key is not UNSET:
+            field_dict["key"] = key
         if metadata is not UNSET:
             field_dict["metadata"] = metadata
         if reference is not UNSET:
@@ -177,6 +185,8 @@ class BatchItem:
             field_dict["send_at"] = send_at
         if template is not UNSET:
             field_dict["template"] = template
+        if to is not UNSET:
+            field_dict["to"] = to
         if unique is not UNSET:
             field_dict["unique"] = unique
         if version is not UNSET:
@@ -193,13 +203,9 @@ class BatchItem:
         from ..models.recipient import Recipient  # noqa: PLC0415
 
         d = dict(src_dict)
-        class_ = d.pop("class")
-
-        key = d.pop("key")
-
-        to = Recipient.from_dict(d.pop("to"))
-
         brand = d.pop("brand", UNSET)
+
+        category = d.pop("category", UNSET)
 
         _channels = d.pop("channels", UNSET)
         channels: list[ChannelAsked] | Unset = UNSET
@@ -209,6 +215,8 @@ class BatchItem:
                 channels_item = check_channel_asked(channels_item_data)
 
                 channels.append(channels_item)
+
+        class_ = d.pop("class", UNSET)
 
         collapse = d.pop("collapse", UNSET)
 
@@ -244,6 +252,8 @@ class BatchItem:
         else:
             intent_at = datetime.datetime.fromisoformat(_intent_at)
 
+        key = d.pop("key", UNSET)
+
         _metadata = d.pop("metadata", UNSET)
         metadata: BatchItemMetadata | Unset
         if isinstance(_metadata, Unset):
@@ -276,16 +286,22 @@ class BatchItem:
 
         template = d.pop("template", UNSET)
 
+        _to = d.pop("to", UNSET)
+        to: Recipient | Unset
+        if isinstance(_to, Unset):
+            to = UNSET
+        else:
+            to = Recipient.from_dict(_to)
+
         unique = d.pop("unique", UNSET)
 
         version = d.pop("version", UNSET)
 
         batch_item = cls(
-            class_=class_,
-            key=key,
-            to=to,
             brand=brand,
+            category=category,
             channels=channels,
+            class_=class_,
             collapse=collapse,
             content=content,
             data=data,
@@ -293,11 +309,13 @@ class BatchItem:
             expires_at=expires_at,
             group=group,
             intent_at=intent_at,
+            key=key,
             metadata=metadata,
             reference=reference,
             scope=scope,
             send_at=send_at,
             template=template,
+            to=to,
             unique=unique,
             version=version,
         )

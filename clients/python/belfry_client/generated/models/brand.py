@@ -10,6 +10,7 @@ from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
     from ..models.brand_data import BrandData
+    from ..models.workspace_defaults import WorkspaceDefaults
 
 
 T = TypeVar("T", bound="Brand")
@@ -24,11 +25,13 @@ class Brand:
         name (str):
         color (str | Unset): Always in the form `#rrggbb`.
         data (BrandData | Unset):
+        defaults (WorkspaceDefaults | Unset): What applies in a workspace to recipients without a setting of their own.
         footer (str | Unset):
         from_ (str | Unset):
         logo_url (str | Unset):
         reply_to (str | Unset):
         sms_from (str | Unset):
+        workspace (bool | Unset): Absent for a brand that is not a workspace and has no defaults.
     """
 
     id: str
@@ -40,6 +43,8 @@ class Brand:
     logo_url: str | Unset = UNSET
     reply_to: str | Unset = UNSET
     sms_from: str | Unset = UNSET
+    defaults: WorkspaceDefaults | Unset = UNSET
+    workspace: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -53,6 +58,10 @@ class Brand:
         if not isinstance(self.data, Unset):
             data = self.data.to_dict()
 
+        defaults: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.defaults, Unset):
+            defaults = self.defaults.to_dict()
+
         footer = self.footer
 
         from_ = self.from_
@@ -62,6 +71,8 @@ class Brand:
         reply_to = self.reply_to
 
         sms_from = self.sms_from
+
+        workspace = self.workspace
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -75,6 +86,8 @@ class Brand:
             field_dict["color"] = color
         if data is not UNSET:
             field_dict["data"] = data
+        if defaults is not UNSET:
+            field_dict["defaults"] = defaults
         if footer is not UNSET:
             field_dict["footer"] = footer
         if from_ is not UNSET:
@@ -85,12 +98,15 @@ class Brand:
             field_dict["reply_to"] = reply_to
         if sms_from is not UNSET:
             field_dict["sms_from"] = sms_from
+        if workspace is not UNSET:
+            field_dict["workspace"] = workspace
 
         return field_dict
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.brand_data import BrandData  # noqa: PLC0415
+        from ..models.workspace_defaults import WorkspaceDefaults  # noqa: PLC0415
 
         d = dict(src_dict)
         id = d.pop("id")
@@ -106,6 +122,13 @@ class Brand:
         else:
             data = BrandData.from_dict(_data)
 
+        _defaults = d.pop("defaults", UNSET)
+        defaults: WorkspaceDefaults | Unset
+        if isinstance(_defaults, Unset):
+            defaults = UNSET
+        else:
+            defaults = WorkspaceDefaults.from_dict(_defaults)
+
         footer = d.pop("footer", UNSET)
 
         from_ = d.pop("from", UNSET)
@@ -116,16 +139,20 @@ class Brand:
 
         sms_from = d.pop("sms_from", UNSET)
 
+        workspace = d.pop("workspace", UNSET)
+
         brand = cls(
             id=id,
             name=name,
             color=color,
             data=data,
+            defaults=defaults,
             footer=footer,
             from_=from_,
             logo_url=logo_url,
             reply_to=reply_to,
             sms_from=sms_from,
+            workspace=workspace,
         )
 
         brand.additional_properties = d

@@ -22,9 +22,10 @@ class BroadcastNotification:
     """The notification fields that are the same for all rows.
 
     Attributes:
-        class_ (str):
         brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
+        category (str | Unset):
         channels (list[str] | Unset):
+        class_ (str | Unset):
         collapse (str | Unset):
         content (BroadcastNotificationContent | Unset):
         data (BroadcastNotificationData | Unset):
@@ -37,7 +38,7 @@ class BroadcastNotification:
         version (int | Unset):
     """
 
-    class_: str
+    class_: str | Unset = UNSET
     channels: list[str] | Unset = UNSET
     collapse: str | Unset = UNSET
     content: BroadcastNotificationContent | Unset = UNSET
@@ -50,15 +51,18 @@ class BroadcastNotification:
     template: str | Unset = UNSET
     version: int | Unset = UNSET
     brand: str | Unset = UNSET
+    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
-        class_ = self.class_
-
         brand = self.brand
+
+        category = self.category
 
         channels: list[str] | Unset = UNSET
         if not isinstance(self.channels, Unset):
             channels = self.channels
+
+        class_ = self.class_
 
         collapse = self.collapse
 
@@ -90,15 +94,15 @@ class BroadcastNotification:
 
         field_dict: dict[str, Any] = {}
 
-        field_dict.update(
-            {
-                "class": class_,
-            }
-        )
+        field_dict.update({})
         if brand is not UNSET:
             field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if channels is not UNSET:
             field_dict["channels"] = channels
+        if class_ is not UNSET:
+            field_dict["class"] = class_
         if collapse is not UNSET:
             field_dict["collapse"] = collapse
         if content is not UNSET:
@@ -129,11 +133,13 @@ class BroadcastNotification:
         from ..models.broadcast_notification_metadata import BroadcastNotificationMetadata  # noqa: PLC0415
 
         d = dict(src_dict)
-        class_ = d.pop("class")
-
         brand = d.pop("brand", UNSET)
 
+        category = d.pop("category", UNSET)
+
         channels = cast(list[str], d.pop("channels", UNSET))
+
+        class_ = d.pop("class", UNSET)
 
         collapse = d.pop("collapse", UNSET)
 
@@ -176,9 +182,10 @@ class BroadcastNotification:
         version = d.pop("version", UNSET)
 
         broadcast_notification = cls(
-            class_=class_,
             brand=brand,
+            category=category,
             channels=channels,
+            class_=class_,
             collapse=collapse,
             content=content,
             data=data,

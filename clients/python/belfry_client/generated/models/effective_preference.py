@@ -9,7 +9,9 @@ from attrs import field as _attrs_field
 from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
+    from ..models.blocking_suppression import BlockingSuppression
     from ..models.effective_preference_channels import EffectivePreferenceChannels
+    from ..models.effective_preference_receives import EffectivePreferenceReceives
 
 
 T = TypeVar("T", bound="EffectivePreference")
@@ -17,7 +19,7 @@ T = TypeVar("T", bound="EffectivePreference")
 
 @_attrs_define
 class EffectivePreference:
-    """The combined result of a recipient's preferences and a class's defaults.
+    """The combined result of a recipient's preferences and the defaults, for one class or category.
 
     Attributes:
         category (str):
@@ -26,8 +28,13 @@ class EffectivePreference:
         channels_in_use (list[str] | Unset): The channels to offer on a settings page: those that the class, its
             escalation or a workflow uses and that have a
             provider.
-        title (str | Unset): The class's entry in `titles` for the request's `Accept-Language`, or else its name with
-            spaces for `_` and `-`.
+        class_ (str | Unset): Equal to `category` for a class.
+        frequencies (list[str] | Unset): The frequencies to offer, if any.
+        frequency (str | Unset):
+        receives (EffectivePreferenceReceives | Unset):
+        suppressions (list[BlockingSuppression] | Unset):
+        title (str | Unset): The entry in `titles` for the request's `Accept-Language`, or else its name with spaces for
+            `_` and `-`.
     """
 
     category: str
@@ -35,6 +42,11 @@ class EffectivePreference:
     required: bool
     channels_in_use: list[str] | Unset = UNSET
     title: str | Unset = UNSET
+    class_: str | Unset = UNSET
+    frequencies: list[str] | Unset = UNSET
+    frequency: str | Unset = UNSET
+    receives: EffectivePreferenceReceives | Unset = UNSET
+    suppressions: list[BlockingSuppression] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -47,6 +59,25 @@ class EffectivePreference:
         channels_in_use: list[str] | Unset = UNSET
         if not isinstance(self.channels_in_use, Unset):
             channels_in_use = self.channels_in_use
+
+        class_ = self.class_
+
+        frequencies: list[str] | Unset = UNSET
+        if not isinstance(self.frequencies, Unset):
+            frequencies = self.frequencies
+
+        frequency = self.frequency
+
+        receives: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.receives, Unset):
+            receives = self.receives.to_dict()
+
+        suppressions: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.suppressions, Unset):
+            suppressions = []
+            for suppressions_item_data in self.suppressions:
+                suppressions_item = suppressions_item_data.to_dict()
+                suppressions.append(suppressions_item)
 
         title = self.title
 
@@ -61,6 +92,16 @@ class EffectivePreference:
         )
         if channels_in_use is not UNSET:
             field_dict["channels_in_use"] = channels_in_use
+        if class_ is not UNSET:
+            field_dict["class"] = class_
+        if frequencies is not UNSET:
+            field_dict["frequencies"] = frequencies
+        if frequency is not UNSET:
+            field_dict["frequency"] = frequency
+        if receives is not UNSET:
+            field_dict["receives"] = receives
+        if suppressions is not UNSET:
+            field_dict["suppressions"] = suppressions
         if title is not UNSET:
             field_dict["title"] = title
 
@@ -68,7 +109,9 @@ class EffectivePreference:
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.blocking_suppression import BlockingSuppression  # noqa: PLC0415
         from ..models.effective_preference_channels import EffectivePreferenceChannels  # noqa: PLC0415
+        from ..models.effective_preference_receives import EffectivePreferenceReceives  # noqa: PLC0415
 
         d = dict(src_dict)
         category = d.pop("category")
@@ -79,6 +122,28 @@ class EffectivePreference:
 
         channels_in_use = cast(list[str], d.pop("channels_in_use", UNSET))
 
+        class_ = d.pop("class", UNSET)
+
+        frequencies = cast(list[str], d.pop("frequencies", UNSET))
+
+        frequency = d.pop("frequency", UNSET)
+
+        _receives = d.pop("receives", UNSET)
+        receives: EffectivePreferenceReceives | Unset
+        if isinstance(_receives, Unset):
+            receives = UNSET
+        else:
+            receives = EffectivePreferenceReceives.from_dict(_receives)
+
+        _suppressions = d.pop("suppressions", UNSET)
+        suppressions: list[BlockingSuppression] | Unset = UNSET
+        if _suppressions is not UNSET:
+            suppressions = []
+            for suppressions_item_data in _suppressions:
+                suppressions_item = BlockingSuppression.from_dict(suppressions_item_data)
+
+                suppressions.append(suppressions_item)
+
         title = d.pop("title", UNSET)
 
         effective_preference = cls(
@@ -86,6 +151,11 @@ class EffectivePreference:
             channels=channels,
             required=required,
             channels_in_use=channels_in_use,
+            class_=class_,
+            frequencies=frequencies,
+            frequency=frequency,
+            receives=receives,
+            suppressions=suppressions,
             title=title,
         )
 

@@ -20,6 +20,8 @@ class Filter:
         accepted_until (datetime.datetime | Unset): Accepted before this time.
         address (str | Unset): A complete email address, phone number, token or other address.
         asked_by (str | Unset): Public name of the API key that made the request, or the name of an event source.
+        brand (str | Unset): A brand's id. `default` also matches notifications without a brand.
+        category (str | Unset): A class's name matches its notifications without a category.
         channel (str | Unset):
         class_ (str | Unset):
         event_id (str | Unset): Id of the event that the notification was created from.
@@ -61,6 +63,8 @@ class Filter:
     trace_id: str | Unset = UNSET
     unique: list[str] | Unset = UNSET
     workflow: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         accepted_from: str | Unset = UNSET
@@ -74,6 +78,10 @@ class Filter:
         address = self.address
 
         asked_by = self.asked_by
+
+        brand = self.brand
+
+        category = self.category
 
         channel = self.channel
 
@@ -122,6 +130,10 @@ class Filter:
             field_dict["address"] = address
         if asked_by is not UNSET:
             field_dict["asked_by"] = asked_by
+        if brand is not UNSET:
+            field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if channel is not UNSET:
             field_dict["channel"] = channel
         if class_ is not UNSET:
@@ -176,6 +188,10 @@ class Filter:
 
         asked_by = d.pop("asked_by", UNSET)
 
+        brand = d.pop("brand", UNSET)
+
+        category = d.pop("category", UNSET)
+
         channel = d.pop("channel", UNSET)
 
         class_ = d.pop("class", UNSET)
@@ -211,6 +227,8 @@ class Filter:
             accepted_until=accepted_until,
             address=address,
             asked_by=asked_by,
+            brand=brand,
+            category=category,
             channel=channel,
             class_=class_,
             event_id=event_id,

@@ -15,7 +15,7 @@ class InboxMarkAll:
     """
     Attributes:
         state (str): `read` or `archived`.
-        brand (str | Unset):
+        brand (str | Unset): Comma-separated, like `class` and `category`.
         category (str | Unset):
         class_ (str | Unset):
         up_to (str | Unset): The newest message to mark: usually the first one that the recipient was shown.

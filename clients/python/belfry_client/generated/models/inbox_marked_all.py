@@ -14,7 +14,7 @@ class InboxMarkedAll:
     """
     Attributes:
         done (bool): `false` if messages remain, which Belfry marks in the background.
-        unread (int): Number of unread messages in the whole inbox.
+        unread (int): Number of unread messages in all of the inbox that the caller can reach.
     """
 
     done: bool

@@ -10,6 +10,7 @@ from attrs import field as _attrs_field
 from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
+    from ..models.inbox_actor import InboxActor
     from ..models.inbox_message_content import InboxMessageContent
 
 
@@ -27,9 +28,10 @@ class InboxMessage:
         id (str):
         notification (str):
         state (str):
+        actor (InboxActor | Unset):
         brand (str | Unset): `default` for a message without a brand. Absent if the brand is unknown, as for messages
             from version 0.2.
-        category (str | Unset): The same as `class`.
+        category (str | Unset): The message's category, or else its class.
         completed_actions (list[str] | Unset): The ids of the completed `content.actions`. Absent if there are none.
         snoozed_until (datetime.datetime | Unset): When a snoozed message returns.
     """
@@ -40,6 +42,7 @@ class InboxMessage:
     id: str
     notification: str
     state: str
+    actor: InboxActor | Unset = UNSET
     brand: str | Unset = UNSET
     category: str | Unset = UNSET
     completed_actions: list[str] | Unset = UNSET
@@ -58,6 +61,10 @@ class InboxMessage:
         notification = self.notification
 
         state = self.state
+
+        actor: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.actor, Unset):
+            actor = self.actor.to_dict()
 
         brand = self.brand
 
@@ -83,6 +90,8 @@ class InboxMessage:
                 "state": state,
             }
         )
+        if actor is not UNSET:
+            field_dict["actor"] = actor
         if brand is not UNSET:
             field_dict["brand"] = brand
         if category is not UNSET:
@@ -96,6 +105,7 @@ class InboxMessage:
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.inbox_actor import InboxActor  # noqa: PLC0415
         from ..models.inbox_message_content import InboxMessageContent  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -110,6 +120,13 @@ class InboxMessage:
         notification = d.pop("notification")
 
         state = d.pop("state")
+
+        _actor = d.pop("actor", UNSET)
+        actor: InboxActor | Unset
+        if isinstance(_actor, Unset):
+            actor = UNSET
+        else:
+            actor = InboxActor.from_dict(_actor)
 
         brand = d.pop("brand", UNSET)
 
@@ -131,6 +148,7 @@ class InboxMessage:
             id=id,
             notification=notification,
             state=state,
+            actor=actor,
             brand=brand,
             category=category,
             completed_actions=completed_actions,

@@ -7,6 +7,8 @@ from typing import Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 T = TypeVar("T", bound="InboxToken")
 
 
@@ -17,11 +19,13 @@ class InboxToken:
         expires_at (datetime.datetime):
         recipient (str):
         token (str): Send it as `Authorization: Bearer`, never in a URL.
+        brand (str | Unset):
     """
 
     expires_at: datetime.datetime
     recipient: str
     token: str
+    brand: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -30,6 +34,8 @@ class InboxToken:
         recipient = self.recipient
 
         token = self.token
+
+        brand = self.brand
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -40,6 +46,8 @@ class InboxToken:
                 "token": token,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
 
         return field_dict
 
@@ -52,10 +60,13 @@ class InboxToken:
 
         token = d.pop("token")
 
+        brand = d.pop("brand", UNSET)
+
         inbox_token = cls(
             expires_at=expires_at,
             recipient=recipient,
             token=token,
+            brand=brand,
         )
 
         inbox_token.additional_properties = d

@@ -18,7 +18,9 @@ class LinkForm:
 
     Attributes:
         list_unsubscribe (str | Unset): `One-Click` (RFC 8058) unsubscribes, as does an empty body.
-        action (str | Unset): `unsubscribe` or `resubscribe`, from the page's buttons.
+        action (str | Unset): `unsubscribe` or `resubscribe`, from the page's buttons. With the suffix `_workspace` or
+            `_all`, it covers every
+            category in the link's workspace, or everywhere.
     """
 
     list_unsubscribe: str | Unset = UNSET

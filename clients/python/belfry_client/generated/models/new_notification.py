@@ -25,12 +25,14 @@ class NewNotification:
     """A request to send one notification to one recipient. Give either `template` or `content`, not both.
 
     Attributes:
-        class_ (str): A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one
-            of your own.
-        to (Recipient): The recipient and their addresses. At least one address must be usable by a channel.
         brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
+        category (str | Unset): The category that the recipient can opt out of, such as `mentions`. It implies its
+            class.
         channels (list[ChannelAsked] | Unset): The channels to send on. Defaults to the first of the class's channels
             for which the recipient has an address.
+        class_ (str | Unset): A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`,
+            or one of your own.
+            Required unless `category` is set.
         collapse (str | Unset): A collapse key: a later notification with the same key replaces an earlier one on the
             device. It supersedes
             unsent notifications only together with `version`.
@@ -54,14 +56,15 @@ class NewNotification:
             the recipient's time zone. At most 90 days ahead; a time
             in the past means now.
         template (str | Unset): The name of a template.
+        to (Recipient | Unset): The recipient and their addresses. At least one address must be usable by a channel.
         unique (str | Unset): A business key. Requests with the same value in the same class are duplicates, whatever
             their `Idempotency-Key`.
         version (int | Unset): With `collapse`: an unsent notification to the same address with a lower version ends as
             superseded.
     """
 
-    class_: str
-    to: Recipient
+    class_: str | Unset = UNSET
+    to: Recipient | Unset = UNSET
     channels: list[ChannelAsked] | Unset = UNSET
     collapse: str | Unset = UNSET
     content: Content | Unset = UNSET
@@ -78,13 +81,12 @@ class NewNotification:
     unique: str | Unset = UNSET
     version: int | Unset = UNSET
     brand: str | Unset = UNSET
+    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
-        class_ = self.class_
-
-        to = self.to.to_dict()
-
         brand = self.brand
+
+        category = self.category
 
         channels: list[str] | Unset = UNSET
         if not isinstance(self.channels, Unset):
@@ -92,6 +94,8 @@ class NewNotification:
             for channels_item_data in self.channels:
                 channels_item: str = channels_item_data
                 channels.append(channels_item)
+
+        class_ = self.class_
 
         collapse = self.collapse
 
@@ -133,22 +137,25 @@ class NewNotification:
 
         template = self.template
 
+        to: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.to, Unset):
+            to = self.to.to_dict()
+
         unique = self.unique
 
         version = self.version
 
         field_dict: dict[str, Any] = {}
 
-        field_dict.update(
-            {
-                "class": class_,
-                "to": to,
-            }
-        )
+        field_dict.update({})
         if brand is not UNSET:
             field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if channels is not UNSET:
             field_dict["channels"] = channels
+        if class_ is not UNSET:
+            field_dict["class"] = class_
         if collapse is not UNSET:
             field_dict["collapse"] = collapse
         if content is not UNSET:
@@ -173,6 +180,8 @@ class NewNotification:
             field_dict["send_at"] = send_at
         if template is not UNSET:
             field_dict["template"] = template
+        if to is not UNSET:
+            field_dict["to"] = to
         if unique is not UNSET:
             field_dict["unique"] = unique
         if version is not UNSET:
@@ -189,11 +198,9 @@ class NewNotification:
         from ..models.recipient import Recipient  # noqa: PLC0415
 
         d = dict(src_dict)
-        class_ = d.pop("class")
-
-        to = Recipient.from_dict(d.pop("to"))
-
         brand = d.pop("brand", UNSET)
+
+        category = d.pop("category", UNSET)
 
         _channels = d.pop("channels", UNSET)
         channels: list[ChannelAsked] | Unset = UNSET
@@ -203,6 +210,8 @@ class NewNotification:
                 channels_item = check_channel_asked(channels_item_data)
 
                 channels.append(channels_item)
+
+        class_ = d.pop("class", UNSET)
 
         collapse = d.pop("collapse", UNSET)
 
@@ -270,15 +279,22 @@ class NewNotification:
 
         template = d.pop("template", UNSET)
 
+        _to = d.pop("to", UNSET)
+        to: Recipient | Unset
+        if isinstance(_to, Unset):
+            to = UNSET
+        else:
+            to = Recipient.from_dict(_to)
+
         unique = d.pop("unique", UNSET)
 
         version = d.pop("version", UNSET)
 
         new_notification = cls(
-            class_=class_,
-            to=to,
             brand=brand,
+            category=category,
             channels=channels,
+            class_=class_,
             collapse=collapse,
             content=content,
             data=data,
@@ -291,6 +307,7 @@ class NewNotification:
             scope=scope,
             send_at=send_at,
             template=template,
+            to=to,
             unique=unique,
             version=version,
         )

@@ -18,6 +18,7 @@ class NewPreferencesLink:
     Attributes:
         brand (str | Unset): The id of the brand that the page shows. Defaults to the brand named `default`, if there is
             one.
+            For a workspace, the page changes the settings in it.
         locale (str | Unset): The page's language, as a language tag. Defaults to the browser's preferred language.
         until (datetime.datetime | Unset): When the link expires: at most 180 days from now. Defaults to one day from
             now.

@@ -15,14 +15,18 @@ class NewRecipientToken:
     """
     Attributes:
         can (list[str]): What the token may read and change.
+        brand (str | Unset): Limits the token to this brand's data, and to inbox messages without a brand.
         lasts (str | Unset): The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
     """
 
     can: list[str]
     lasts: str | Unset = UNSET
+    brand: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         can = self.can
+
+        brand = self.brand
 
         lasts = self.lasts
 
@@ -33,6 +37,8 @@ class NewRecipientToken:
                 "can": can,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
         if lasts is not UNSET:
             field_dict["lasts"] = lasts
 
@@ -43,10 +49,13 @@ class NewRecipientToken:
         d = dict(src_dict)
         can = cast(list[str], d.pop("can"))
 
+        brand = d.pop("brand", UNSET)
+
         lasts = d.pop("lasts", UNSET)
 
         new_recipient_token = cls(
             can=can,
+            brand=brand,
             lasts=lasts,
         )
 

@@ -22,7 +22,9 @@ class NewSuppression:
             chat
             identifier.
         channel (SuppressedChannel):
-        category (str | Unset): A class name: only messages of this class are blocked. Not allowed with `hard_bounce`.
+        brand (str | Unset): Blocks only the messages of this workspace. Allowed with `unsubscribe` and `manual`.
+        category (str | Unset): Blocks only this category, or this class and its categories. Not allowed with
+            `hard_bounce`.
         keep_longer (bool | Unset): If true, an existing suppression that lasts longer stays unchanged, so that requests
             may arrive in any order.
         kind (SuppressionAsked | Unset):
@@ -37,11 +39,14 @@ class NewSuppression:
     note: str | Unset = UNSET
     until: datetime.datetime | Unset = UNSET
     keep_longer: bool | Unset = UNSET
+    brand: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         address = self.address
 
         channel: str = self.channel
+
+        brand = self.brand
 
         category = self.category
 
@@ -65,6 +70,8 @@ class NewSuppression:
                 "channel": channel,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
         if category is not UNSET:
             field_dict["category"] = category
         if keep_longer is not UNSET:
@@ -84,6 +91,8 @@ class NewSuppression:
         address = d.pop("address")
 
         channel = check_suppressed_channel(d.pop("channel"))
+
+        brand = d.pop("brand", UNSET)
 
         category = d.pop("category", UNSET)
 
@@ -108,6 +117,7 @@ class NewSuppression:
         new_suppression = cls(
             address=address,
             channel=channel,
+            brand=brand,
             category=category,
             keep_longer=keep_longer,
             kind=kind,

@@ -10,6 +10,7 @@ from ..types import UNSET, Unset
 if TYPE_CHECKING:
     from ..models.new_template_preview_data import NewTemplatePreviewData
     from ..models.new_template_preview_files import NewTemplatePreviewFiles
+    from ..models.preview_person import PreviewPerson
 
 
 T = TypeVar("T", bound="NewTemplatePreview")
@@ -20,11 +21,15 @@ class NewTemplatePreview:
     """What to preview. Without `version` and `files`, the template as it is sent now.
 
     Attributes:
+        actor (PreviewPerson | Unset): A person as templates see them. Nothing is read from stored profiles.
+        actors (list[PreviewPerson] | Unset): `belfry.actors`. Without `actor` and `actors`, there are two sample
+            actors.
         brand (Any | Unset): A brand's id, or the fields of an unsaved brand. Defaults to the `default` brand.
         channel (str | Unset):
         data (NewTemplatePreviewData | Unset): Defaults to the template's `sample.json`.
         files (NewTemplatePreviewFiles | Unset): Unsaved files, instead of `version`.
         locale (str | Unset):
+        recipient (PreviewPerson | Unset): A person as templates see them. Nothing is read from stored profiles.
         time_zone (str | Unset):
         version (str | Unset): `live`, `latest`, `base` or a version id.
     """
@@ -36,8 +41,22 @@ class NewTemplatePreview:
     locale: str | Unset = UNSET
     time_zone: str | Unset = UNSET
     version: str | Unset = UNSET
+    actor: PreviewPerson | Unset = UNSET
+    actors: list[PreviewPerson] | Unset = UNSET
+    recipient: PreviewPerson | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
+        actor: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.actor, Unset):
+            actor = self.actor.to_dict()
+
+        actors: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.actors, Unset):
+            actors = []
+            for actors_item_data in self.actors:
+                actors_item = actors_item_data.to_dict()
+                actors.append(actors_item)
+
         brand = self.brand
 
         channel = self.channel
@@ -52,6 +71,10 @@ class NewTemplatePreview:
 
         locale = self.locale
 
+        recipient: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.recipient, Unset):
+            recipient = self.recipient.to_dict()
+
         time_zone = self.time_zone
 
         version = self.version
@@ -59,6 +82,10 @@ class NewTemplatePreview:
         field_dict: dict[str, Any] = {}
 
         field_dict.update({})
+        if actor is not UNSET:
+            field_dict["actor"] = actor
+        if actors is not UNSET:
+            field_dict["actors"] = actors
         if brand is not UNSET:
             field_dict["brand"] = brand
         if channel is not UNSET:
@@ -69,6 +96,8 @@ class NewTemplatePreview:
             field_dict["files"] = files
         if locale is not UNSET:
             field_dict["locale"] = locale
+        if recipient is not UNSET:
+            field_dict["recipient"] = recipient
         if time_zone is not UNSET:
             field_dict["time_zone"] = time_zone
         if version is not UNSET:
@@ -80,8 +109,25 @@ class NewTemplatePreview:
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.new_template_preview_data import NewTemplatePreviewData  # noqa: PLC0415
         from ..models.new_template_preview_files import NewTemplatePreviewFiles  # noqa: PLC0415
+        from ..models.preview_person import PreviewPerson  # noqa: PLC0415
 
         d = dict(src_dict)
+        _actor = d.pop("actor", UNSET)
+        actor: PreviewPerson | Unset
+        if isinstance(_actor, Unset):
+            actor = UNSET
+        else:
+            actor = PreviewPerson.from_dict(_actor)
+
+        _actors = d.pop("actors", UNSET)
+        actors: list[PreviewPerson] | Unset = UNSET
+        if _actors is not UNSET:
+            actors = []
+            for actors_item_data in _actors:
+                actors_item = PreviewPerson.from_dict(actors_item_data)
+
+                actors.append(actors_item)
+
         brand = d.pop("brand", UNSET)
 
         channel = d.pop("channel", UNSET)
@@ -102,16 +148,26 @@ class NewTemplatePreview:
 
         locale = d.pop("locale", UNSET)
 
+        _recipient = d.pop("recipient", UNSET)
+        recipient: PreviewPerson | Unset
+        if isinstance(_recipient, Unset):
+            recipient = UNSET
+        else:
+            recipient = PreviewPerson.from_dict(_recipient)
+
         time_zone = d.pop("time_zone", UNSET)
 
         version = d.pop("version", UNSET)
 
         new_template_preview = cls(
+            actor=actor,
+            actors=actors,
             brand=brand,
             channel=channel,
             data=data,
             files=files,
             locale=locale,
+            recipient=recipient,
             time_zone=time_zone,
             version=version,
         )

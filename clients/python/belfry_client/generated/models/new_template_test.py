@@ -10,6 +10,7 @@ from ..types import UNSET, Unset
 if TYPE_CHECKING:
     from ..models.new_template_test_data import NewTemplateTestData
     from ..models.new_template_test_files import NewTemplateTestFiles
+    from ..models.preview_person import PreviewPerson
 
 
 T = TypeVar("T", bound="NewTemplateTest")
@@ -20,10 +21,14 @@ class NewTemplateTest:
     """A test email.
 
     Attributes:
+        actor (PreviewPerson | Unset): A person as templates see them. Nothing is read from stored profiles.
+        actors (list[PreviewPerson] | Unset): `belfry.actors`. Without `actor` and `actors`, there are two sample
+            actors.
         brand (str | Unset): A brand's id.
         data (NewTemplateTestData | Unset): Defaults to the template's `sample.json`.
         files (NewTemplateTestFiles | Unset): Unsaved files, instead of `version`.
         locale (str | Unset):
+        recipient (PreviewPerson | Unset): A person as templates see them. Nothing is read from stored profiles.
         to (str | Unset): The email address. A dashboard user omits it, and gets the email at their user name.
         version (str | Unset): `live`, `latest`, `base` or a version id.
     """
@@ -34,8 +39,22 @@ class NewTemplateTest:
     locale: str | Unset = UNSET
     to: str | Unset = UNSET
     version: str | Unset = UNSET
+    actor: PreviewPerson | Unset = UNSET
+    actors: list[PreviewPerson] | Unset = UNSET
+    recipient: PreviewPerson | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
+        actor: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.actor, Unset):
+            actor = self.actor.to_dict()
+
+        actors: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.actors, Unset):
+            actors = []
+            for actors_item_data in self.actors:
+                actors_item = actors_item_data.to_dict()
+                actors.append(actors_item)
+
         brand = self.brand
 
         data: dict[str, Any] | Unset = UNSET
@@ -48,6 +67,10 @@ class NewTemplateTest:
 
         locale = self.locale
 
+        recipient: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.recipient, Unset):
+            recipient = self.recipient.to_dict()
+
         to = self.to
 
         version = self.version
@@ -55,6 +78,10 @@ class NewTemplateTest:
         field_dict: dict[str, Any] = {}
 
         field_dict.update({})
+        if actor is not UNSET:
+            field_dict["actor"] = actor
+        if actors is not UNSET:
+            field_dict["actors"] = actors
         if brand is not UNSET:
             field_dict["brand"] = brand
         if data is not UNSET:
@@ -63,6 +90,8 @@ class NewTemplateTest:
             field_dict["files"] = files
         if locale is not UNSET:
             field_dict["locale"] = locale
+        if recipient is not UNSET:
+            field_dict["recipient"] = recipient
         if to is not UNSET:
             field_dict["to"] = to
         if version is not UNSET:
@@ -74,8 +103,25 @@ class NewTemplateTest:
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.new_template_test_data import NewTemplateTestData  # noqa: PLC0415
         from ..models.new_template_test_files import NewTemplateTestFiles  # noqa: PLC0415
+        from ..models.preview_person import PreviewPerson  # noqa: PLC0415
 
         d = dict(src_dict)
+        _actor = d.pop("actor", UNSET)
+        actor: PreviewPerson | Unset
+        if isinstance(_actor, Unset):
+            actor = UNSET
+        else:
+            actor = PreviewPerson.from_dict(_actor)
+
+        _actors = d.pop("actors", UNSET)
+        actors: list[PreviewPerson] | Unset = UNSET
+        if _actors is not UNSET:
+            actors = []
+            for actors_item_data in _actors:
+                actors_item = PreviewPerson.from_dict(actors_item_data)
+
+                actors.append(actors_item)
+
         brand = d.pop("brand", UNSET)
 
         _data = d.pop("data", UNSET)
@@ -94,15 +140,25 @@ class NewTemplateTest:
 
         locale = d.pop("locale", UNSET)
 
+        _recipient = d.pop("recipient", UNSET)
+        recipient: PreviewPerson | Unset
+        if isinstance(_recipient, Unset):
+            recipient = UNSET
+        else:
+            recipient = PreviewPerson.from_dict(_recipient)
+
         to = d.pop("to", UNSET)
 
         version = d.pop("version", UNSET)
 
         new_template_test = cls(
+            actor=actor,
+            actors=actors,
             brand=brand,
             data=data,
             files=files,
             locale=locale,
+            recipient=recipient,
             to=to,
             version=version,
         )

@@ -11,6 +11,7 @@ from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
     from ..models.content import Content
+    from ..models.inline_recipient import InlineRecipient
     from ..models.local_send_at import LocalSendAt
     from ..models.new_topic_notification_data import NewTopicNotificationData
     from ..models.new_topic_notification_metadata import NewTopicNotificationMetadata
@@ -25,12 +26,16 @@ class NewTopicNotification:
     and `content` can have at most 128 KiB.
 
         Attributes:
-            class_ (str): A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one
-                of your own.
-            actor (str | Unset): The recipient who caused the event. They get no run.
+            actor (InlineRecipient | str | Unset): The recipient who caused the event. They get no run. An object is merged
+                into their profile.
             brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
+            category (str | Unset): The category that the recipient can opt out of, such as `mentions`. It implies its
+                class.
             channels (list[ChannelAsked] | Unset): The channels to send on. Defaults to the first of the class's channels
                 for which the recipient has an address.
+            class_ (str | Unset): A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`,
+                or one of your own.
+                Required unless `category` is set.
             collapse (str | Unset): A collapse key: a later notification with the same key replaces an earlier one on the
                 device. It supersedes
                 unsent notifications only together with `version`.
@@ -56,8 +61,8 @@ class NewTopicNotification:
                 superseded.
     """
 
-    class_: str
-    actor: str | Unset = UNSET
+    class_: str | Unset = UNSET
+    actor: InlineRecipient | str | Unset = UNSET
     brand: str | Unset = UNSET
     channels: list[ChannelAsked] | Unset = UNSET
     collapse: str | Unset = UNSET
@@ -73,13 +78,22 @@ class NewTopicNotification:
     send_at: datetime.datetime | LocalSendAt | Unset = UNSET
     template: str | Unset = UNSET
     version: int | Unset = UNSET
+    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
-        class_ = self.class_
+        from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
 
-        actor = self.actor
+        actor: dict[str, Any] | str | Unset
+        if isinstance(self.actor, Unset):
+            actor = UNSET
+        elif isinstance(self.actor, InlineRecipient):
+            actor = self.actor.to_dict()
+        else:
+            actor = self.actor
 
         brand = self.brand
+
+        category = self.category
 
         channels: list[str] | Unset = UNSET
         if not isinstance(self.channels, Unset):
@@ -87,6 +101,8 @@ class NewTopicNotification:
             for channels_item_data in self.channels:
                 channels_item: str = channels_item_data
                 channels.append(channels_item)
+
+        class_ = self.class_
 
         collapse = self.collapse
 
@@ -132,17 +148,17 @@ class NewTopicNotification:
 
         field_dict: dict[str, Any] = {}
 
-        field_dict.update(
-            {
-                "class": class_,
-            }
-        )
+        field_dict.update({})
         if actor is not UNSET:
             field_dict["actor"] = actor
         if brand is not UNSET:
             field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if channels is not UNSET:
             field_dict["channels"] = channels
+        if class_ is not UNSET:
+            field_dict["class"] = class_
         if collapse is not UNSET:
             field_dict["collapse"] = collapse
         if content is not UNSET:
@@ -175,16 +191,31 @@ class NewTopicNotification:
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.content import Content  # noqa: PLC0415
+        from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
         from ..models.local_send_at import LocalSendAt  # noqa: PLC0415
         from ..models.new_topic_notification_data import NewTopicNotificationData  # noqa: PLC0415
         from ..models.new_topic_notification_metadata import NewTopicNotificationMetadata  # noqa: PLC0415
 
         d = dict(src_dict)
-        class_ = d.pop("class")
 
-        actor = d.pop("actor", UNSET)
+        def _parse_actor(data: object) -> InlineRecipient | str | Unset:
+            if isinstance(data, Unset):
+                return data
+            try:
+                if not isinstance(data, dict):
+                    raise TypeError()
+                actor_type_1 = InlineRecipient.from_dict(data)
+
+                return actor_type_1
+            except (TypeError, ValueError, AttributeError, KeyError):
+                pass
+            return cast(InlineRecipient | str | Unset, data)
+
+        actor = _parse_actor(d.pop("actor", UNSET))
 
         brand = d.pop("brand", UNSET)
+
+        category = d.pop("category", UNSET)
 
         _channels = d.pop("channels", UNSET)
         channels: list[ChannelAsked] | Unset = UNSET
@@ -194,6 +225,8 @@ class NewTopicNotification:
                 channels_item = check_channel_asked(channels_item_data)
 
                 channels.append(channels_item)
+
+        class_ = d.pop("class", UNSET)
 
         collapse = d.pop("collapse", UNSET)
 
@@ -259,10 +292,11 @@ class NewTopicNotification:
         version = d.pop("version", UNSET)
 
         new_topic_notification = cls(
-            class_=class_,
             actor=actor,
             brand=brand,
+            category=category,
             channels=channels,
+            class_=class_,
             collapse=collapse,
             content=content,
             data=data,

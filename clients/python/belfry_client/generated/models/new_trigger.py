@@ -8,6 +8,8 @@ from attrs import define as _attrs_define
 from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
+    from ..models.attachment import Attachment
+    from ..models.inline_recipient import InlineRecipient
     from ..models.new_trigger_data import NewTriggerData
     from ..models.trigger_audience import TriggerAudience
 
@@ -21,7 +23,11 @@ class NewTrigger:
 
     Attributes:
         to (TriggerAudience): At least one topic or recipient. A person who is reached in several ways gets one run.
-        actor (str | Unset): The recipient who caused the event. They get no run.
+        actor (InlineRecipient | str | Unset): The recipient who caused the event. They get no run. An object is merged
+            into their profile.
+        attachments (list[Attachment] | Unset): Files for every email of the trigger, at most 10 MiB in total after
+            decoding. A batch merges only triggers
+            with the same attachments.
         brand (str | Unset): The id of a stored brand. Every message of the trigger uses the brand as it is now.
         cancel_key (str | Unset): Your name for cancelling the trigger's runs later. Several triggers can share one.
         data (NewTriggerData | Unset): The data for the workflow's templates, conditions and keys. At most 128 KiB.
@@ -29,16 +35,32 @@ class NewTrigger:
     """
 
     to: TriggerAudience
-    actor: str | Unset = UNSET
+    actor: InlineRecipient | str | Unset = UNSET
     brand: str | Unset = UNSET
     cancel_key: str | Unset = UNSET
     data: NewTriggerData | Unset = UNSET
     exclude: list[str] | Unset = UNSET
+    attachments: list[Attachment] | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
+        from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
+
         to = self.to.to_dict()
 
-        actor = self.actor
+        actor: dict[str, Any] | str | Unset
+        if isinstance(self.actor, Unset):
+            actor = UNSET
+        elif isinstance(self.actor, InlineRecipient):
+            actor = self.actor.to_dict()
+        else:
+            actor = self.actor
+
+        attachments: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.attachments, Unset):
+            attachments = []
+            for attachments_item_data in self.attachments:
+                attachments_item = attachments_item_data.to_dict()
+                attachments.append(attachments_item)
 
         brand = self.brand
 
@@ -61,6 +83,8 @@ class NewTrigger:
         )
         if actor is not UNSET:
             field_dict["actor"] = actor
+        if attachments is not UNSET:
+            field_dict["attachments"] = attachments
         if brand is not UNSET:
             field_dict["brand"] = brand
         if cancel_key is not UNSET:
@@ -74,13 +98,37 @@ class NewTrigger:
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.attachment import Attachment  # noqa: PLC0415
+        from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
         from ..models.new_trigger_data import NewTriggerData  # noqa: PLC0415
         from ..models.trigger_audience import TriggerAudience  # noqa: PLC0415
 
         d = dict(src_dict)
         to = TriggerAudience.from_dict(d.pop("to"))
 
-        actor = d.pop("actor", UNSET)
+        def _parse_actor(data: object) -> InlineRecipient | str | Unset:
+            if isinstance(data, Unset):
+                return data
+            try:
+                if not isinstance(data, dict):
+                    raise TypeError()
+                actor_type_1 = InlineRecipient.from_dict(data)
+
+                return actor_type_1
+            except (TypeError, ValueError, AttributeError, KeyError):
+                pass
+            return cast(InlineRecipient | str | Unset, data)
+
+        actor = _parse_actor(d.pop("actor", UNSET))
+
+        _attachments = d.pop("attachments", UNSET)
+        attachments: list[Attachment] | Unset = UNSET
+        if _attachments is not UNSET:
+            attachments = []
+            for attachments_item_data in _attachments:
+                attachments_item = Attachment.from_dict(attachments_item_data)
+
+                attachments.append(attachments_item)
 
         brand = d.pop("brand", UNSET)
 
@@ -98,6 +146,7 @@ class NewTrigger:
         new_trigger = cls(
             to=to,
             actor=actor,
+            attachments=attachments,
             brand=brand,
             cancel_key=cancel_key,
             data=data,

@@ -37,6 +37,7 @@ class Notification:
             For an event, the name of
             its source.
         brand (str | Unset): The id of its brand.
+        category (str | Unset): Absent if the notification has only a class.
         collapse (str | Unset):
         digest (str | Unset): The caller's digest key. Notifications with the same key are batched together.
         display_state (str | Unset): `in_digest` if `state` is `cancelled` because the notification was merged into a
@@ -87,6 +88,7 @@ class Notification:
     display_state: str | Unset = UNSET
     in_digests: list[str] | Unset = UNSET
     workflow: SendingStep | Unset = UNSET
+    category: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -112,6 +114,8 @@ class Notification:
         asked_by = self.asked_by
 
         brand = self.brand
+
+        category = self.category
 
         collapse = self.collapse
 
@@ -182,6 +186,8 @@ class Notification:
             field_dict["asked_by"] = asked_by
         if brand is not UNSET:
             field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if collapse is not UNSET:
             field_dict["collapse"] = collapse
         if digest is not UNSET:
@@ -252,6 +258,8 @@ class Notification:
         asked_by = d.pop("asked_by", UNSET)
 
         brand = d.pop("brand", UNSET)
+
+        category = d.pop("category", UNSET)
 
         collapse = d.pop("collapse", UNSET)
 
@@ -325,6 +333,7 @@ class Notification:
             state=state,
             asked_by=asked_by,
             brand=brand,
+            category=category,
             collapse=collapse,
             digest=digest,
             display_state=display_state,

@@ -15,7 +15,7 @@ T = TypeVar("T", bound="PreferencesCategories")
 
 @_attrs_define
 class PreferencesCategories:
-    """Settings by class. Classes that are `required` cannot be turned off."""
+    """Settings by category or class. A class's cover its categories. Required classes cannot be turned off."""
 
     additional_properties: dict[str, Switches] = _attrs_field(init=False, factory=dict)
 

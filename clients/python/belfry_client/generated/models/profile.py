@@ -21,8 +21,10 @@ class Profile:
     Attributes:
         attributes (ProfileAttributes | Unset): Custom string attributes, used to select broadcast audiences. At most
             20, with names of 1 to 64 characters.
+        avatar_url (str | Unset): The URL of the recipient's picture.
         email (str | Unset): `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
         locale (str | Unset): A language tag.
+        name (str | Unset): The display name, for templates and an email's To header.
         phone (str | Unset): A phone number in E.164 format.
         time_zone (str | Unset): An IANA time zone.
     """
@@ -32,15 +34,21 @@ class Profile:
     locale: str | Unset = UNSET
     phone: str | Unset = UNSET
     time_zone: str | Unset = UNSET
+    avatar_url: str | Unset = UNSET
+    name: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         attributes: dict[str, Any] | Unset = UNSET
         if not isinstance(self.attributes, Unset):
             attributes = self.attributes.to_dict()
 
+        avatar_url = self.avatar_url
+
         email = self.email
 
         locale = self.locale
+
+        name = self.name
 
         phone = self.phone
 
@@ -51,10 +59,14 @@ class Profile:
         field_dict.update({})
         if attributes is not UNSET:
             field_dict["attributes"] = attributes
+        if avatar_url is not UNSET:
+            field_dict["avatar_url"] = avatar_url
         if email is not UNSET:
             field_dict["email"] = email
         if locale is not UNSET:
             field_dict["locale"] = locale
+        if name is not UNSET:
+            field_dict["name"] = name
         if phone is not UNSET:
             field_dict["phone"] = phone
         if time_zone is not UNSET:
@@ -74,9 +86,13 @@ class Profile:
         else:
             attributes = ProfileAttributes.from_dict(_attributes)
 
+        avatar_url = d.pop("avatar_url", UNSET)
+
         email = d.pop("email", UNSET)
 
         locale = d.pop("locale", UNSET)
+
+        name = d.pop("name", UNSET)
 
         phone = d.pop("phone", UNSET)
 
@@ -84,8 +100,10 @@ class Profile:
 
         profile = cls(
             attributes=attributes,
+            avatar_url=avatar_url,
             email=email,
             locale=locale,
+            name=name,
             phone=phone,
             time_zone=time_zone,
         )

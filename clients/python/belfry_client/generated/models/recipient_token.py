@@ -7,6 +7,8 @@ from typing import Any, TypeVar, cast
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 T = TypeVar("T", bound="RecipientToken")
 
 
@@ -18,12 +20,14 @@ class RecipientToken:
         expires_at (datetime.datetime):
         recipient (str):
         token (str): Send it as `Authorization: Bearer`, never in a URL.
+        brand (str | Unset):
     """
 
     can: list[str]
     expires_at: datetime.datetime
     recipient: str
     token: str
+    brand: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -35,6 +39,8 @@ class RecipientToken:
 
         token = self.token
 
+        brand = self.brand
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -45,6 +51,8 @@ class RecipientToken:
                 "token": token,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
 
         return field_dict
 
@@ -59,11 +67,14 @@ class RecipientToken:
 
         token = d.pop("token")
 
+        brand = d.pop("brand", UNSET)
+
         recipient_token = cls(
             can=can,
             expires_at=expires_at,
             recipient=recipient,
             token=token,
+            brand=brand,
         )
 
         recipient_token.additional_properties = d

@@ -6,6 +6,8 @@ from typing import Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 T = TypeVar("T", bound="RecipientTopic")
 
 
@@ -17,11 +19,15 @@ class RecipientTopic:
         muted (bool):
         subscribed (bool):
         topic (str):
+        brand (str | Unset):
+        title (str | Unset):
     """
 
     muted: bool
     subscribed: bool
     topic: str
+    brand: str | Unset = UNSET
+    title: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -30,6 +36,10 @@ class RecipientTopic:
         subscribed = self.subscribed
 
         topic = self.topic
+
+        brand = self.brand
+
+        title = self.title
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -40,6 +50,10 @@ class RecipientTopic:
                 "topic": topic,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
+        if title is not UNSET:
+            field_dict["title"] = title
 
         return field_dict
 
@@ -52,10 +66,16 @@ class RecipientTopic:
 
         topic = d.pop("topic")
 
+        brand = d.pop("brand", UNSET)
+
+        title = d.pop("title", UNSET)
+
         recipient_topic = cls(
             muted=muted,
             subscribed=subscribed,
             topic=topic,
+            brand=brand,
+            title=title,
         )
 
         recipient_topic.additional_properties = d

@@ -24,11 +24,14 @@ class ScheduledNotification:
     fields that set the timing or identify the notification. At most 32 KiB.
 
         Attributes:
-            class_ (str): A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`, or one
-                of your own.
             brand (str | Unset): The id of the brand to send with. Defaults to the brand named `default`, if there is one.
+            category (str | Unset): The category that the recipient can opt out of, such as `mentions`. It implies its
+                class.
             channels (list[ChannelAsked] | Unset): The channels to send on. Defaults to the first of the class's channels
                 for which the recipient has an address.
+            class_ (str | Unset): A configured class: `code`, `security`, `receipt`, `transactional`, `digest`, `marketing`,
+                or one of your own.
+                Required unless `category` is set.
             collapse (str | Unset): A collapse key: a later notification with the same key replaces an earlier one on the
                 device. It supersedes
                 unsent notifications only together with `version`.
@@ -49,7 +52,7 @@ class ScheduledNotification:
                 superseded.
     """
 
-    class_: str
+    class_: str | Unset = UNSET
     to: Recipient | Unset = UNSET
     channels: list[ChannelAsked] | Unset = UNSET
     collapse: str | Unset = UNSET
@@ -63,11 +66,12 @@ class ScheduledNotification:
     template: str | Unset = UNSET
     version: int | Unset = UNSET
     brand: str | Unset = UNSET
+    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
-        class_ = self.class_
-
         brand = self.brand
+
+        category = self.category
 
         channels: list[str] | Unset = UNSET
         if not isinstance(self.channels, Unset):
@@ -75,6 +79,8 @@ class ScheduledNotification:
             for channels_item_data in self.channels:
                 channels_item: str = channels_item_data
                 channels.append(channels_item)
+
+        class_ = self.class_
 
         collapse = self.collapse
 
@@ -108,15 +114,15 @@ class ScheduledNotification:
 
         field_dict: dict[str, Any] = {}
 
-        field_dict.update(
-            {
-                "class": class_,
-            }
-        )
+        field_dict.update({})
         if brand is not UNSET:
             field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if channels is not UNSET:
             field_dict["channels"] = channels
+        if class_ is not UNSET:
+            field_dict["class"] = class_
         if collapse is not UNSET:
             field_dict["collapse"] = collapse
         if content is not UNSET:
@@ -150,9 +156,9 @@ class ScheduledNotification:
         from ..models.scheduled_notification_metadata import ScheduledNotificationMetadata  # noqa: PLC0415
 
         d = dict(src_dict)
-        class_ = d.pop("class")
-
         brand = d.pop("brand", UNSET)
+
+        category = d.pop("category", UNSET)
 
         _channels = d.pop("channels", UNSET)
         channels: list[ChannelAsked] | Unset = UNSET
@@ -162,6 +168,8 @@ class ScheduledNotification:
                 channels_item = check_channel_asked(channels_item_data)
 
                 channels.append(channels_item)
+
+        class_ = d.pop("class", UNSET)
 
         collapse = d.pop("collapse", UNSET)
 
@@ -206,9 +214,10 @@ class ScheduledNotification:
         version = d.pop("version", UNSET)
 
         scheduled_notification = cls(
-            class_=class_,
             brand=brand,
+            category=category,
             channels=channels,
+            class_=class_,
             collapse=collapse,
             content=content,
             data=data,

@@ -16,8 +16,9 @@ class ScheduledSummary:
     """A summary of the scheduled notification, without addresses or content.
 
     Attributes:
-        class_ (str): Empty if the schedule triggers a workflow.
+        class_ (str): Empty if the schedule triggers a workflow, or names only a category.
         brand (str | Unset): The id of its brand.
+        category (str | Unset):
         group (str | Unset):
         recipient (str | Unset): Your own id for the recipient.
         reference (str | Unset):
@@ -36,12 +37,15 @@ class ScheduledSummary:
     brand: str | Unset = UNSET
     topic: str | Unset = UNSET
     workflow: str | Unset = UNSET
+    category: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
         class_ = self.class_
 
         brand = self.brand
+
+        category = self.category
 
         group = self.group
 
@@ -66,6 +70,8 @@ class ScheduledSummary:
         )
         if brand is not UNSET:
             field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if group is not UNSET:
             field_dict["group"] = group
         if recipient is not UNSET:
@@ -90,6 +96,8 @@ class ScheduledSummary:
 
         brand = d.pop("brand", UNSET)
 
+        category = d.pop("category", UNSET)
+
         group = d.pop("group", UNSET)
 
         recipient = d.pop("recipient", UNSET)
@@ -107,6 +115,7 @@ class ScheduledSummary:
         scheduled_summary = cls(
             class_=class_,
             brand=brand,
+            category=category,
             group=group,
             recipient=recipient,
             reference=reference,

@@ -20,6 +20,8 @@ class Search:
         accepted_until (datetime.datetime | Unset): Accepted before this time.
         address (str | Unset): A complete email address, phone number, token or other address.
         asked_by (str | Unset): Public name of the API key that made the request, or the name of an event source.
+        brand (str | Unset): A brand's id. `default` also matches notifications without a brand.
+        category (str | Unset): A class's name matches its notifications without a category.
         channel (str | Unset):
         class_ (str | Unset):
         cursor (str | Unset):
@@ -64,6 +66,8 @@ class Search:
     trace_id: str | Unset = UNSET
     unique: list[str] | Unset = UNSET
     workflow: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         accepted_from: str | Unset = UNSET
@@ -77,6 +81,10 @@ class Search:
         address = self.address
 
         asked_by = self.asked_by
+
+        brand = self.brand
+
+        category = self.category
 
         channel = self.channel
 
@@ -129,6 +137,10 @@ class Search:
             field_dict["address"] = address
         if asked_by is not UNSET:
             field_dict["asked_by"] = asked_by
+        if brand is not UNSET:
+            field_dict["brand"] = brand
+        if category is not UNSET:
+            field_dict["category"] = category
         if channel is not UNSET:
             field_dict["channel"] = channel
         if class_ is not UNSET:
@@ -187,6 +199,10 @@ class Search:
 
         asked_by = d.pop("asked_by", UNSET)
 
+        brand = d.pop("brand", UNSET)
+
+        category = d.pop("category", UNSET)
+
         channel = d.pop("channel", UNSET)
 
         class_ = d.pop("class", UNSET)
@@ -226,6 +242,8 @@ class Search:
             accepted_until=accepted_until,
             address=address,
             asked_by=asked_by,
+            brand=brand,
+            category=category,
             channel=channel,
             class_=class_,
             cursor=cursor,

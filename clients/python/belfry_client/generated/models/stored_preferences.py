@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
@@ -10,8 +10,11 @@ from attrs import field as _attrs_field
 from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
+    from ..models.consent import Consent
     from ..models.effective_preference import EffectivePreference
+    from ..models.quiet_hours import QuietHours
     from ..models.stored_preferences_categories import StoredPreferencesCategories
+    from ..models.stored_preferences_frequency import StoredPreferencesFrequency
     from ..models.switches import Switches
 
 
@@ -24,18 +27,22 @@ class StoredPreferences:
 
     Attributes:
         categories (StoredPreferencesCategories):
-        effective (list[EffectivePreference]): The result for every configured class, from the preferences and the
-            class's defaults. A suppressed address
-            receives nothing regardless: a recipient who unsubscribed through a link resubscribes through that link, or when
-            that suppression is lifted.
+        effective (list[EffectivePreference]): The result for every class and category.
         every (Switches): On/off settings by channel. A more specific setting takes precedence, and an omitted one falls
             back to a more
             general one.
         recipient (str):
+        brand (str | Unset): The workspace whose settings these are. Absent for the general ones.
         changed_at (datetime.datetime | Unset): When the preferences last changed. Absent if the recipient has none.
         changed_by (str | Unset): The public name of the API key that made the change, `page` if the recipient made it
             on the preferences page, or
             `recipient` if they made it with their token. Not shown to the holder of a token.
+        consents (list[Consent] | Unset): The latest 50, oldest first.
+        effective_quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
+        frequency (StoredPreferencesFrequency | Unset):
+        quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
+        workspaces (list[str] | Unset): The workspaces in which the recipient has settings. Not shown to a token with a
+            brand.
     """
 
     categories: StoredPreferencesCategories
@@ -44,6 +51,12 @@ class StoredPreferences:
     recipient: str
     changed_at: datetime.datetime | Unset = UNSET
     changed_by: str | Unset = UNSET
+    brand: str | Unset = UNSET
+    consents: list[Consent] | Unset = UNSET
+    effective_quiet_hours: QuietHours | Unset = UNSET
+    frequency: StoredPreferencesFrequency | Unset = UNSET
+    quiet_hours: QuietHours | Unset = UNSET
+    workspaces: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -58,11 +71,36 @@ class StoredPreferences:
 
         recipient = self.recipient
 
+        brand = self.brand
+
         changed_at: str | Unset = UNSET
         if not isinstance(self.changed_at, Unset):
             changed_at = self.changed_at.isoformat()
 
         changed_by = self.changed_by
+
+        consents: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.consents, Unset):
+            consents = []
+            for consents_item_data in self.consents:
+                consents_item = consents_item_data.to_dict()
+                consents.append(consents_item)
+
+        effective_quiet_hours: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.effective_quiet_hours, Unset):
+            effective_quiet_hours = self.effective_quiet_hours.to_dict()
+
+        frequency: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.frequency, Unset):
+            frequency = self.frequency.to_dict()
+
+        quiet_hours: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.quiet_hours, Unset):
+            quiet_hours = self.quiet_hours.to_dict()
+
+        workspaces: list[str] | Unset = UNSET
+        if not isinstance(self.workspaces, Unset):
+            workspaces = self.workspaces
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -74,17 +112,32 @@ class StoredPreferences:
                 "recipient": recipient,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
         if changed_at is not UNSET:
             field_dict["changed_at"] = changed_at
         if changed_by is not UNSET:
             field_dict["changed_by"] = changed_by
+        if consents is not UNSET:
+            field_dict["consents"] = consents
+        if effective_quiet_hours is not UNSET:
+            field_dict["effective_quiet_hours"] = effective_quiet_hours
+        if frequency is not UNSET:
+            field_dict["frequency"] = frequency
+        if quiet_hours is not UNSET:
+            field_dict["quiet_hours"] = quiet_hours
+        if workspaces is not UNSET:
+            field_dict["workspaces"] = workspaces
 
         return field_dict
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.consent import Consent  # noqa: PLC0415
         from ..models.effective_preference import EffectivePreference  # noqa: PLC0415
+        from ..models.quiet_hours import QuietHours  # noqa: PLC0415
         from ..models.stored_preferences_categories import StoredPreferencesCategories  # noqa: PLC0415
+        from ..models.stored_preferences_frequency import StoredPreferencesFrequency  # noqa: PLC0415
         from ..models.switches import Switches  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -101,6 +154,8 @@ class StoredPreferences:
 
         recipient = d.pop("recipient")
 
+        brand = d.pop("brand", UNSET)
+
         _changed_at = d.pop("changed_at", UNSET)
         changed_at: datetime.datetime | Unset
         if isinstance(_changed_at, Unset):
@@ -110,13 +165,51 @@ class StoredPreferences:
 
         changed_by = d.pop("changed_by", UNSET)
 
+        _consents = d.pop("consents", UNSET)
+        consents: list[Consent] | Unset = UNSET
+        if _consents is not UNSET:
+            consents = []
+            for consents_item_data in _consents:
+                consents_item = Consent.from_dict(consents_item_data)
+
+                consents.append(consents_item)
+
+        _effective_quiet_hours = d.pop("effective_quiet_hours", UNSET)
+        effective_quiet_hours: QuietHours | Unset
+        if isinstance(_effective_quiet_hours, Unset):
+            effective_quiet_hours = UNSET
+        else:
+            effective_quiet_hours = QuietHours.from_dict(_effective_quiet_hours)
+
+        _frequency = d.pop("frequency", UNSET)
+        frequency: StoredPreferencesFrequency | Unset
+        if isinstance(_frequency, Unset):
+            frequency = UNSET
+        else:
+            frequency = StoredPreferencesFrequency.from_dict(_frequency)
+
+        _quiet_hours = d.pop("quiet_hours", UNSET)
+        quiet_hours: QuietHours | Unset
+        if isinstance(_quiet_hours, Unset):
+            quiet_hours = UNSET
+        else:
+            quiet_hours = QuietHours.from_dict(_quiet_hours)
+
+        workspaces = cast(list[str], d.pop("workspaces", UNSET))
+
         stored_preferences = cls(
             categories=categories,
             effective=effective,
             every=every,
             recipient=recipient,
+            brand=brand,
             changed_at=changed_at,
             changed_by=changed_by,
+            consents=consents,
+            effective_quiet_hours=effective_quiet_hours,
+            frequency=frequency,
+            quiet_hours=quiet_hours,
+            workspaces=workspaces,
         )
 
         stored_preferences.additional_properties = d

@@ -24,8 +24,10 @@ class StoredRecipient:
         devices (list[StoredDevice]): The recipient's devices, ordered by id.
         id (str):
         attributes (StoredRecipientAttributes | Unset):
+        avatar_url (str | Unset):
         email (str | Unset): The email address, masked.
         locale (str | Unset):
+        name (str | Unset):
         phone (str | Unset): The phone number, masked.
         time_zone (str | Unset):
     """
@@ -37,6 +39,8 @@ class StoredRecipient:
     locale: str | Unset = UNSET
     phone: str | Unset = UNSET
     time_zone: str | Unset = UNSET
+    avatar_url: str | Unset = UNSET
+    name: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -51,9 +55,13 @@ class StoredRecipient:
         if not isinstance(self.attributes, Unset):
             attributes = self.attributes.to_dict()
 
+        avatar_url = self.avatar_url
+
         email = self.email
 
         locale = self.locale
+
+        name = self.name
 
         phone = self.phone
 
@@ -69,10 +77,14 @@ class StoredRecipient:
         )
         if attributes is not UNSET:
             field_dict["attributes"] = attributes
+        if avatar_url is not UNSET:
+            field_dict["avatar_url"] = avatar_url
         if email is not UNSET:
             field_dict["email"] = email
         if locale is not UNSET:
             field_dict["locale"] = locale
+        if name is not UNSET:
+            field_dict["name"] = name
         if phone is not UNSET:
             field_dict["phone"] = phone
         if time_zone is not UNSET:
@@ -102,9 +114,13 @@ class StoredRecipient:
         else:
             attributes = StoredRecipientAttributes.from_dict(_attributes)
 
+        avatar_url = d.pop("avatar_url", UNSET)
+
         email = d.pop("email", UNSET)
 
         locale = d.pop("locale", UNSET)
+
+        name = d.pop("name", UNSET)
 
         phone = d.pop("phone", UNSET)
 
@@ -114,8 +130,10 @@ class StoredRecipient:
             devices=devices,
             id=id,
             attributes=attributes,
+            avatar_url=avatar_url,
             email=email,
             locale=locale,
+            name=name,
             phone=phone,
             time_zone=time_zone,
         )

@@ -2,12 +2,16 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
 from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.resubscription import Resubscription
+
 
 T = TypeVar("T", bound="Suppression")
 
@@ -19,13 +23,15 @@ class Suppression:
     Attributes:
         address (str): The address, masked.
         channel (str):
-        id (str): Derived from the address, kind and category, so the same suppression always has the same id.
+        id (str): Derived from the address, kind, category and brand, so the same suppression always has the same id.
         kind (str):
         origin (str): Who last set the suppression: the public name of an API key, the id of the delivery that bounced,
             or `page` for
             the recipient.
         since (datetime.datetime):
+        brand (str | Unset): If present, only the messages of this workspace are blocked.
         category (str | Unset):
+        except_ (list[Resubscription] | Unset): What the recipient has subscribed to again.
         note (str | Unset):
         sender (str | Unset): If present, only messages from this sender number are blocked.
         until (datetime.datetime | Unset):
@@ -41,6 +47,8 @@ class Suppression:
     note: str | Unset = UNSET
     sender: str | Unset = UNSET
     until: datetime.datetime | Unset = UNSET
+    brand: str | Unset = UNSET
+    except_: list[Resubscription] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -56,7 +64,16 @@ class Suppression:
 
         since = self.since.isoformat()
 
+        brand = self.brand
+
         category = self.category
+
+        except_: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.except_, Unset):
+            except_ = []
+            for except_item_data in self.except_:
+                except_item = except_item_data.to_dict()
+                except_.append(except_item)
 
         note = self.note
 
@@ -78,8 +95,12 @@ class Suppression:
                 "since": since,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
         if category is not UNSET:
             field_dict["category"] = category
+        if except_ is not UNSET:
+            field_dict["except"] = except_
         if note is not UNSET:
             field_dict["note"] = note
         if sender is not UNSET:
@@ -91,6 +112,8 @@ class Suppression:
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.resubscription import Resubscription  # noqa: PLC0415
+
         d = dict(src_dict)
         address = d.pop("address")
 
@@ -104,7 +127,18 @@ class Suppression:
 
         since = datetime.datetime.fromisoformat(d.pop("since"))
 
+        brand = d.pop("brand", UNSET)
+
         category = d.pop("category", UNSET)
+
+        _except_ = d.pop("except", UNSET)
+        except_: list[Resubscription] | Unset = UNSET
+        if _except_ is not UNSET:
+            except_ = []
+            for except_item_data in _except_:
+                except_item = Resubscription.from_dict(except_item_data)
+
+                except_.append(except_item)
 
         note = d.pop("note", UNSET)
 
@@ -124,7 +158,9 @@ class Suppression:
             kind=kind,
             origin=origin,
             since=since,
+            brand=brand,
             category=category,
+            except_=except_,
             note=note,
             sender=sender,
             until=until,

@@ -6,6 +6,8 @@ from typing import Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 T = TypeVar("T", bound="Topic")
 
 
@@ -15,16 +17,24 @@ class Topic:
     Attributes:
         name (str):
         subscribers (int): The number of subscribers, including those who have muted the topic.
+        brand (str | Unset):
+        title (str | Unset):
     """
 
     name: str
     subscribers: int
+    brand: str | Unset = UNSET
+    title: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
         name = self.name
 
         subscribers = self.subscribers
+
+        brand = self.brand
+
+        title = self.title
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -34,6 +44,10 @@ class Topic:
                 "subscribers": subscribers,
             }
         )
+        if brand is not UNSET:
+            field_dict["brand"] = brand
+        if title is not UNSET:
+            field_dict["title"] = title
 
         return field_dict
 
@@ -44,9 +58,15 @@ class Topic:
 
         subscribers = d.pop("subscribers")
 
+        brand = d.pop("brand", UNSET)
+
+        title = d.pop("title", UNSET)
+
         topic = cls(
             name=name,
             subscribers=subscribers,
+            brand=brand,
+            title=title,
         )
 
         topic.additional_properties = d

@@ -1,11 +1,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from attrs import define as _attrs_define
 
 from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.inline_recipient import InlineRecipient
+
 
 T = TypeVar("T", bound="TriggerAudience")
 
@@ -15,18 +19,28 @@ class TriggerAudience:
     """At least one topic or recipient. A person who is reached in several ways gets one run.
 
     Attributes:
-        recipients (list[str] | Unset): Recipient ids. An invalid one is reported in the trigger's status and does not
-            affect the others.
+        recipients (list[InlineRecipient | str] | Unset): Recipient ids, or objects that are merged into the recipients'
+            profiles.
+            An invalid bare id is reported in the trigger's status and does not affect the others.
         topics (list[str] | Unset):
     """
 
-    recipients: list[str] | Unset = UNSET
+    recipients: list[InlineRecipient | str] | Unset = UNSET
     topics: list[str] | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
-        recipients: list[str] | Unset = UNSET
+        from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
+
+        recipients: list[dict[str, Any] | str] | Unset = UNSET
         if not isinstance(self.recipients, Unset):
-            recipients = self.recipients
+            recipients = []
+            for recipients_item_data in self.recipients:
+                recipients_item: dict[str, Any] | str
+                if isinstance(recipients_item_data, InlineRecipient):
+                    recipients_item = recipients_item_data.to_dict()
+                else:
+                    recipients_item = recipients_item_data
+                recipients.append(recipients_item)
 
         topics: list[str] | Unset = UNSET
         if not isinstance(self.topics, Unset):
@@ -44,8 +58,29 @@ class TriggerAudience:
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
+
         d = dict(src_dict)
-        recipients = cast(list[str], d.pop("recipients", UNSET))
+        _recipients = d.pop("recipients", UNSET)
+        recipients: list[InlineRecipient | str] | Unset = UNSET
+        if _recipients is not UNSET:
+            recipients = []
+            for recipients_item_data in _recipients:
+
+                def _parse_recipients_item(data: object) -> InlineRecipient | str:
+                    try:
+                        if not isinstance(data, dict):
+                            raise TypeError()
+                        recipients_item_type_1 = InlineRecipient.from_dict(data)
+
+                        return recipients_item_type_1
+                    except (TypeError, ValueError, AttributeError, KeyError):
+                        pass
+                    return cast(InlineRecipient | str, data)
+
+                recipients_item = _parse_recipients_item(recipients_item_data)
+
+                recipients.append(recipients_item)
 
         topics = cast(list[str], d.pop("topics", UNSET))
 

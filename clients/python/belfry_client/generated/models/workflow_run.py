@@ -34,6 +34,8 @@ class WorkflowRun:
         trigger (str): The trigger that started it. For a run that continues a batch, the trigger of the last item.
         version (str): The version of the workflow that the run started with.
         workflow (str): The workflow's name, or `@topic` for a topic notification.
+        continued_in (list[str] | Unset): If it has reached another batch step, the run in which each of its `items`
+            continues.
         current_step (str | Unset): The step at which the run waits, which it runs next, or which failed.
         ended_at (datetime.datetime | Unset):
         error (RunFailure | Unset): Why a run failed.
@@ -56,6 +58,7 @@ class WorkflowRun:
     error: RunFailure | Unset = UNSET
     merged_into: str | Unset = UNSET
     waiting_until: datetime.datetime | Unset = UNSET
+    continued_in: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -81,6 +84,10 @@ class WorkflowRun:
         version = self.version
 
         workflow = self.workflow
+
+        continued_in: list[str] | Unset = UNSET
+        if not isinstance(self.continued_in, Unset):
+            continued_in = self.continued_in
 
         current_step = self.current_step
 
@@ -114,6 +121,8 @@ class WorkflowRun:
                 "workflow": workflow,
             }
         )
+        if continued_in is not UNSET:
+            field_dict["continued_in"] = continued_in
         if current_step is not UNSET:
             field_dict["current_step"] = current_step
         if ended_at is not UNSET:
@@ -158,6 +167,8 @@ class WorkflowRun:
 
         workflow = d.pop("workflow")
 
+        continued_in = cast(list[str], d.pop("continued_in", UNSET))
+
         current_step = d.pop("current_step", UNSET)
 
         _ended_at = d.pop("ended_at", UNSET)
@@ -194,6 +205,7 @@ class WorkflowRun:
             trigger=trigger,
             version=version,
             workflow=workflow,
+            continued_in=continued_in,
             current_step=current_step,
             ended_at=ended_at,
             error=error,

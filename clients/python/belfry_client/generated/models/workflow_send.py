@@ -16,6 +16,7 @@ class WorkflowSend:
 
     Attributes:
         template (str):
+        category (str | Unset): A stored category, or the name of a class.
         channels (list[str] | Unset): As in a notification. Defaults to the first of the class's channels for which the
             recipient has an address.
         class_ (str | Unset):
@@ -24,9 +25,12 @@ class WorkflowSend:
     template: str
     channels: list[str] | Unset = UNSET
     class_: str | Unset = UNSET
+    category: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         template = self.template
+
+        category = self.category
 
         channels: list[str] | Unset = UNSET
         if not isinstance(self.channels, Unset):
@@ -41,6 +45,8 @@ class WorkflowSend:
                 "template": template,
             }
         )
+        if category is not UNSET:
+            field_dict["category"] = category
         if channels is not UNSET:
             field_dict["channels"] = channels
         if class_ is not UNSET:
@@ -53,12 +59,15 @@ class WorkflowSend:
         d = dict(src_dict)
         template = d.pop("template")
 
+        category = d.pop("category", UNSET)
+
         channels = cast(list[str], d.pop("channels", UNSET))
 
         class_ = d.pop("class", UNSET)
 
         workflow_send = cls(
             template=template,
+            category=category,
             channels=channels,
             class_=class_,
         )

@@ -13,17 +13,25 @@ from ...types import UNSET, Response, Unset
 def _get_kwargs(
     recipient: str,
     *,
+    brand: str | Unset = UNSET,
     last_event_id: None | str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
     if not isinstance(last_event_id, Unset):
         headers["Last-Event-ID"] = last_event_id
 
+    params: dict[str, Any] = {}
+
+    params["brand"] = brand
+
+    params = {k: v for k, v in params.items() if v is not UNSET and v is not None}
+
     _kwargs: dict[str, Any] = {
         "method": "get",
         "url": "/v1/inbox/{recipient}/stream".format(
             recipient=quote(str(recipient), safe=""),
         ),
+        "params": params,
     }
 
     _kwargs["headers"] = headers
@@ -129,6 +137,7 @@ def sync_detailed(
     recipient: str,
     *,
     client: AuthenticatedClient,
+    brand: str | Unset = UNSET,
     last_event_id: None | str | Unset = UNSET,
 ) -> Response[Problem | str]:
     """Stream an inbox
@@ -143,6 +152,7 @@ def sync_detailed(
 
     Args:
         recipient (str):
+        brand (str | Unset):
         last_event_id (None | str | Unset):
 
     Raises:
@@ -155,6 +165,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         recipient=recipient,
+        brand=brand,
         last_event_id=last_event_id,
     )
 
@@ -169,6 +180,7 @@ def sync(
     recipient: str,
     *,
     client: AuthenticatedClient,
+    brand: str | Unset = UNSET,
     last_event_id: None | str | Unset = UNSET,
 ) -> Problem | str | None:
     """Stream an inbox
@@ -183,6 +195,7 @@ def sync(
 
     Args:
         recipient (str):
+        brand (str | Unset):
         last_event_id (None | str | Unset):
 
     Raises:
@@ -196,6 +209,7 @@ def sync(
     return sync_detailed(
         recipient=recipient,
         client=client,
+        brand=brand,
         last_event_id=last_event_id,
     ).parsed
 
@@ -204,6 +218,7 @@ async def asyncio_detailed(
     recipient: str,
     *,
     client: AuthenticatedClient,
+    brand: str | Unset = UNSET,
     last_event_id: None | str | Unset = UNSET,
 ) -> Response[Problem | str]:
     """Stream an inbox
@@ -218,6 +233,7 @@ async def asyncio_detailed(
 
     Args:
         recipient (str):
+        brand (str | Unset):
         last_event_id (None | str | Unset):
 
     Raises:
@@ -230,6 +246,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         recipient=recipient,
+        brand=brand,
         last_event_id=last_event_id,
     )
 
@@ -242,6 +259,7 @@ async def asyncio(
     recipient: str,
     *,
     client: AuthenticatedClient,
+    brand: str | Unset = UNSET,
     last_event_id: None | str | Unset = UNSET,
 ) -> Problem | str | None:
     """Stream an inbox
@@ -256,6 +274,7 @@ async def asyncio(
 
     Args:
         recipient (str):
+        brand (str | Unset):
         last_event_id (None | str | Unset):
 
     Raises:
@@ -270,6 +289,7 @@ async def asyncio(
         await asyncio_detailed(
             recipient=recipient,
             client=client,
+            brand=brand,
             last_event_id=last_event_id,
         )
     ).parsed

@@ -16,6 +16,8 @@ def _get_kwargs(
     reference: str | Unset = UNSET,
     state: str | Unset = UNSET,
     class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
+    brand: str | Unset = UNSET,
     channel: str | Unset = UNSET,
     group: str | Unset = UNSET,
     workflow: str | Unset = UNSET,
@@ -34,6 +36,10 @@ def _get_kwargs(
     params["state"] = state
 
     params["class"] = class_
+
+    params["category"] = category
+
+    params["brand"] = brand
 
     params["channel"] = channel
 
@@ -151,6 +157,8 @@ def sync_detailed(
     reference: str | Unset = UNSET,
     state: str | Unset = UNSET,
     class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
+    brand: str | Unset = UNSET,
     channel: str | Unset = UNSET,
     group: str | Unset = UNSET,
     workflow: str | Unset = UNSET,
@@ -171,6 +179,8 @@ def sync_detailed(
         reference (str | Unset):
         state (str | Unset):
         class_ (str | Unset):
+        category (str | Unset):
+        brand (str | Unset):
         channel (str | Unset):
         group (str | Unset):
         workflow (str | Unset):
@@ -193,6 +203,8 @@ def sync_detailed(
         reference=reference,
         state=state,
         class_=class_,
+        category=category,
+        brand=brand,
         channel=channel,
         group=group,
         workflow=workflow,
@@ -217,6 +229,8 @@ def sync(
     reference: str | Unset = UNSET,
     state: str | Unset = UNSET,
     class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
+    brand: str | Unset = UNSET,
     channel: str | Unset = UNSET,
     group: str | Unset = UNSET,
     workflow: str | Unset = UNSET,
@@ -237,6 +251,8 @@ def sync(
         reference (str | Unset):
         state (str | Unset):
         class_ (str | Unset):
+        category (str | Unset):
+        brand (str | Unset):
         channel (str | Unset):
         group (str | Unset):
         workflow (str | Unset):
@@ -260,6 +276,8 @@ def sync(
         reference=reference,
         state=state,
         class_=class_,
+        category=category,
+        brand=brand,
         channel=channel,
         group=group,
         workflow=workflow,
@@ -278,6 +296,8 @@ async def asyncio_detailed(
     reference: str | Unset = UNSET,
     state: str | Unset = UNSET,
     class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
+    brand: str | Unset = UNSET,
     channel: str | Unset = UNSET,
     group: str | Unset = UNSET,
     workflow: str | Unset = UNSET,
@@ -298,6 +318,8 @@ async def asyncio_detailed(
         reference (str | Unset):
         state (str | Unset):
         class_ (str | Unset):
+        category (str | Unset):
+        brand (str | Unset):
         channel (str | Unset):
         group (str | Unset):
         workflow (str | Unset):
@@ -320,6 +342,8 @@ async def asyncio_detailed(
         reference=reference,
         state=state,
         class_=class_,
+        category=category,
+        brand=brand,
         channel=channel,
         group=group,
         workflow=workflow,
@@ -342,6 +366,8 @@ async def asyncio(
     reference: str | Unset = UNSET,
     state: str | Unset = UNSET,
     class_: str | Unset = UNSET,
+    category: str | Unset = UNSET,
+    brand: str | Unset = UNSET,
     channel: str | Unset = UNSET,
     group: str | Unset = UNSET,
     workflow: str | Unset = UNSET,
@@ -362,6 +388,8 @@ async def asyncio(
         reference (str | Unset):
         state (str | Unset):
         class_ (str | Unset):
+        category (str | Unset):
+        brand (str | Unset):
         channel (str | Unset):
         group (str | Unset):
         workflow (str | Unset):
@@ -386,6 +414,8 @@ async def asyncio(
             reference=reference,
             state=state,
             class_=class_,
+            category=category,
+            brand=brand,
             channel=channel,
             group=group,
             workflow=workflow,

@@ -7,18 +7,27 @@ import httpx
 from ... import errors
 from ...client import AuthenticatedClient, Client
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     id: str,
+    *,
+    brand: str | Unset = UNSET,
 ) -> dict[str, Any]:
+
+    params: dict[str, Any] = {}
+
+    params["brand"] = brand
+
+    params = {k: v for k, v in params.items() if v is not UNSET and v is not None}
 
     _kwargs: dict[str, Any] = {
         "method": "delete",
         "url": "/v1/preferences/{id}".format(
             id=quote(str(id), safe=""),
         ),
+        "params": params,
     }
 
     return _kwargs
@@ -103,13 +112,16 @@ def sync_detailed(
     id: str,
     *,
     client: AuthenticatedClient,
+    brand: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Delete a recipient's preferences
 
-     The defaults apply to the recipient from now on. Suppressions of addresses remain. Safe to repeat.
+     Deletes the general settings, or those in one workspace. Suppressions and consents remain. Safe to
+    repeat.
 
     Args:
         id (str):
+        brand (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -121,6 +133,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         id=id,
+        brand=brand,
     )
 
     response = client.get_httpx_client().request(
@@ -134,13 +147,16 @@ def sync(
     id: str,
     *,
     client: AuthenticatedClient,
+    brand: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Delete a recipient's preferences
 
-     The defaults apply to the recipient from now on. Suppressions of addresses remain. Safe to repeat.
+     Deletes the general settings, or those in one workspace. Suppressions and consents remain. Safe to
+    repeat.
 
     Args:
         id (str):
+        brand (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -153,6 +169,7 @@ def sync(
     return sync_detailed(
         id=id,
         client=client,
+        brand=brand,
     ).parsed
 
 
@@ -160,13 +177,16 @@ async def asyncio_detailed(
     id: str,
     *,
     client: AuthenticatedClient,
+    brand: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Delete a recipient's preferences
 
-     The defaults apply to the recipient from now on. Suppressions of addresses remain. Safe to repeat.
+     Deletes the general settings, or those in one workspace. Suppressions and consents remain. Safe to
+    repeat.
 
     Args:
         id (str):
+        brand (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -178,6 +198,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         id=id,
+        brand=brand,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -189,13 +210,16 @@ async def asyncio(
     id: str,
     *,
     client: AuthenticatedClient,
+    brand: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Delete a recipient's preferences
 
-     The defaults apply to the recipient from now on. Suppressions of addresses remain. Safe to repeat.
+     Deletes the general settings, or those in one workspace. Suppressions and consents remain. Safe to
+    repeat.
 
     Args:
         id (str):
+        brand (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -209,5 +233,6 @@ async def asyncio(
         await asyncio_detailed(
             id=id,
             client=client,
+            brand=brand,
         )
     ).parsed

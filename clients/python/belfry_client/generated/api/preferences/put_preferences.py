@@ -9,21 +9,29 @@ from ...client import AuthenticatedClient, Client
 from ...models.preferences import Preferences
 from ...models.problem import Problem
 from ...models.stored_preferences import StoredPreferences
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     id: str,
     *,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+
+    params: dict[str, Any] = {}
+
+    params["brand"] = brand
+
+    params = {k: v for k, v in params.items() if v is not UNSET and v is not None}
 
     _kwargs: dict[str, Any] = {
         "method": "put",
         "url": "/v1/preferences/{id}".format(
             id=quote(str(id), safe=""),
         ),
+        "params": params,
     }
 
     _kwargs["json"] = body.to_dict()
@@ -76,6 +84,11 @@ def _parse_response(
         response_408 = Problem.from_dict(response.json())
 
         return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
@@ -134,6 +147,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Set a recipient's preferences
 
@@ -143,9 +157,15 @@ def sync_detailed(
     not have to be
     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
+    An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
+    keeps the settings
+    of the stored categories that it omits.
+
     Args:
         id (str):
-        body (Preferences): A recipient's preferences.
+        brand (str | Unset):
+        body (Preferences): A recipient's preferences: the general ones, or those in one
+            workspace.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -158,6 +178,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        brand=brand,
     )
 
     response = client.get_httpx_client().request(
@@ -172,6 +193,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Set a recipient's preferences
 
@@ -181,9 +203,15 @@ def sync(
     not have to be
     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
+    An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
+    keeps the settings
+    of the stored categories that it omits.
+
     Args:
         id (str):
-        body (Preferences): A recipient's preferences.
+        brand (str | Unset):
+        body (Preferences): A recipient's preferences: the general ones, or those in one
+            workspace.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -197,6 +225,7 @@ def sync(
         id=id,
         client=client,
         body=body,
+        brand=brand,
     ).parsed
 
 
@@ -205,6 +234,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Set a recipient's preferences
 
@@ -214,9 +244,15 @@ async def asyncio_detailed(
     not have to be
     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
+    An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
+    keeps the settings
+    of the stored categories that it omits.
+
     Args:
         id (str):
-        body (Preferences): A recipient's preferences.
+        brand (str | Unset):
+        body (Preferences): A recipient's preferences: the general ones, or those in one
+            workspace.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -229,6 +265,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        brand=brand,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -241,6 +278,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Set a recipient's preferences
 
@@ -250,9 +288,15 @@ async def asyncio(
     not have to be
     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
+    An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
+    keeps the settings
+    of the stored categories that it omits.
+
     Args:
         id (str):
-        body (Preferences): A recipient's preferences.
+        brand (str | Unset):
+        body (Preferences): A recipient's preferences: the general ones, or those in one
+            workspace.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -267,5 +311,6 @@ async def asyncio(
             id=id,
             client=client,
             body=body,
+            brand=brand,
         )
     ).parsed

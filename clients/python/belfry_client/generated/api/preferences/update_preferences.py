@@ -9,21 +9,29 @@ from ...client import AuthenticatedClient, Client
 from ...models.preferences import Preferences
 from ...models.problem import Problem
 from ...models.stored_preferences import StoredPreferences
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     id: str,
     *,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+
+    params: dict[str, Any] = {}
+
+    params["brand"] = brand
+
+    params = {k: v for k, v in params.items() if v is not UNSET and v is not None}
 
     _kwargs: dict[str, Any] = {
         "method": "patch",
         "url": "/v1/preferences/{id}".format(
             id=quote(str(id), safe=""),
         ),
+        "params": params,
     }
 
     _kwargs["json"] = body.to_dict()
@@ -71,6 +79,11 @@ def _parse_response(
         response_408 = Problem.from_dict(response.json())
 
         return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
@@ -129,6 +142,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Change some of a recipient's preferences
 
@@ -138,7 +152,9 @@ def sync_detailed(
 
     Args:
         id (str):
-        body (Preferences): A recipient's preferences.
+        brand (str | Unset):
+        body (Preferences): A recipient's preferences: the general ones, or those in one
+            workspace.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -151,6 +167,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        brand=brand,
     )
 
     response = client.get_httpx_client().request(
@@ -165,6 +182,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Change some of a recipient's preferences
 
@@ -174,7 +192,9 @@ def sync(
 
     Args:
         id (str):
-        body (Preferences): A recipient's preferences.
+        brand (str | Unset):
+        body (Preferences): A recipient's preferences: the general ones, or those in one
+            workspace.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -188,6 +208,7 @@ def sync(
         id=id,
         client=client,
         body=body,
+        brand=brand,
     ).parsed
 
 
@@ -196,6 +217,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Change some of a recipient's preferences
 
@@ -205,7 +227,9 @@ async def asyncio_detailed(
 
     Args:
         id (str):
-        body (Preferences): A recipient's preferences.
+        brand (str | Unset):
+        body (Preferences): A recipient's preferences: the general ones, or those in one
+            workspace.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -218,6 +242,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        brand=brand,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -230,6 +255,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: Preferences,
+    brand: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Change some of a recipient's preferences
 
@@ -239,7 +265,9 @@ async def asyncio(
 
     Args:
         id (str):
-        body (Preferences): A recipient's preferences.
+        brand (str | Unset):
+        body (Preferences): A recipient's preferences: the general ones, or those in one
+            workspace.
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -254,5 +282,6 @@ async def asyncio(
             id=id,
             client=client,
             body=body,
+            brand=brand,
         )
     ).parsed

@@ -137,9 +137,10 @@ def sync_detailed(
 
      Deliveries to the address that are accepted from now on end as `suppressed` immediately; those
     accepted earlier end
-    when they are next due. Idempotent: there is one suppression per address, kind and category, and its
-    `until` and
-    `note` come from the latest request, unless that sets `keep_longer` and would shorten it.
+    when they are next due. Idempotent: there is one suppression per address, kind, category and brand,
+    and its
+    `until` and `note` come from the latest request, unless that sets `keep_longer` and would shorten
+    it.
 
     Args:
         body (NewSuppression): Blocks all messages, or those of one category, to an address.
@@ -172,9 +173,10 @@ def sync(
 
      Deliveries to the address that are accepted from now on end as `suppressed` immediately; those
     accepted earlier end
-    when they are next due. Idempotent: there is one suppression per address, kind and category, and its
-    `until` and
-    `note` come from the latest request, unless that sets `keep_longer` and would shorten it.
+    when they are next due. Idempotent: there is one suppression per address, kind, category and brand,
+    and its
+    `until` and `note` come from the latest request, unless that sets `keep_longer` and would shorten
+    it.
 
     Args:
         body (NewSuppression): Blocks all messages, or those of one category, to an address.
@@ -202,9 +204,10 @@ async def asyncio_detailed(
 
      Deliveries to the address that are accepted from now on end as `suppressed` immediately; those
     accepted earlier end
-    when they are next due. Idempotent: there is one suppression per address, kind and category, and its
-    `until` and
-    `note` come from the latest request, unless that sets `keep_longer` and would shorten it.
+    when they are next due. Idempotent: there is one suppression per address, kind, category and brand,
+    and its
+    `until` and `note` come from the latest request, unless that sets `keep_longer` and would shorten
+    it.
 
     Args:
         body (NewSuppression): Blocks all messages, or those of one category, to an address.
@@ -235,9 +238,10 @@ async def asyncio(
 
      Deliveries to the address that are accepted from now on end as `suppressed` immediately; those
     accepted earlier end
-    when they are next due. Idempotent: there is one suppression per address, kind and category, and its
-    `until` and
-    `note` come from the latest request, unless that sets `keep_longer` and would shorten it.
+    when they are next due. Idempotent: there is one suppression per address, kind, category and brand,
+    and its
+    `until` and `note` come from the latest request, unless that sets `keep_longer` and would shorten
+    it.
 
     Args:
         body (NewSuppression): Blocks all messages, or those of one category, to an address.

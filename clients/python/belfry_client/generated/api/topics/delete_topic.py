@@ -106,7 +106,9 @@ def sync_detailed(
 ) -> Response[Any | Problem]:
     """Delete a topic
 
-     Unsubscribes everybody at once, whatever the topic's size. Recipients' mutes are kept. Idempotent.
+     Unsubscribes everybody at once, whatever the topic's size, and removes its title and brand.
+    Recipients' mutes are
+    kept. Idempotent.
 
     Args:
         topic (str):
@@ -137,7 +139,9 @@ def sync(
 ) -> Any | Problem | None:
     """Delete a topic
 
-     Unsubscribes everybody at once, whatever the topic's size. Recipients' mutes are kept. Idempotent.
+     Unsubscribes everybody at once, whatever the topic's size, and removes its title and brand.
+    Recipients' mutes are
+    kept. Idempotent.
 
     Args:
         topic (str):
@@ -163,7 +167,9 @@ async def asyncio_detailed(
 ) -> Response[Any | Problem]:
     """Delete a topic
 
-     Unsubscribes everybody at once, whatever the topic's size. Recipients' mutes are kept. Idempotent.
+     Unsubscribes everybody at once, whatever the topic's size, and removes its title and brand.
+    Recipients' mutes are
+    kept. Idempotent.
 
     Args:
         topic (str):
@@ -192,7 +198,9 @@ async def asyncio(
 ) -> Any | Problem | None:
     """Delete a topic
 
-     Unsubscribes everybody at once, whatever the topic's size. Recipients' mutes are kept. Idempotent.
+     Unsubscribes everybody at once, whatever the topic's size, and removes its title and brand.
+    Recipients' mutes are
+    kept. Idempotent.
 
     Args:
         topic (str):

@@ -113,8 +113,8 @@ def sync_detailed(
 ) -> Response[Problem | Topic]:
     """Get a topic
 
-     Returns the number of subscribers. A topic without subscribers does not exist. Requires a key with
-    `read` or `send`.
+     Returns the number of subscribers. A topic without subscribers, title and brand does not exist.
+    Requires a key with `read` or `send`.
 
     Args:
         topic (str):
@@ -145,8 +145,8 @@ def sync(
 ) -> Problem | Topic | None:
     """Get a topic
 
-     Returns the number of subscribers. A topic without subscribers does not exist. Requires a key with
-    `read` or `send`.
+     Returns the number of subscribers. A topic without subscribers, title and brand does not exist.
+    Requires a key with `read` or `send`.
 
     Args:
         topic (str):
@@ -172,8 +172,8 @@ async def asyncio_detailed(
 ) -> Response[Problem | Topic]:
     """Get a topic
 
-     Returns the number of subscribers. A topic without subscribers does not exist. Requires a key with
-    `read` or `send`.
+     Returns the number of subscribers. A topic without subscribers, title and brand does not exist.
+    Requires a key with `read` or `send`.
 
     Args:
         topic (str):
@@ -202,8 +202,8 @@ async def asyncio(
 ) -> Problem | Topic | None:
     """Get a topic
 
-     Returns the number of subscribers. A topic without subscribers does not exist. Requires a key with
-    `read` or `send`.
+     Returns the number of subscribers. A topic without subscribers, title and brand does not exist.
+    Requires a key with `read` or `send`.
 
     Args:
         topic (str):

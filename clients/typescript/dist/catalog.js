@@ -1,0 +1,31 @@
+// The methods of `Belfry` that define what messages refer to: brands, categories and the details of topics.
+import { inPath, unwrap } from "./calls.js";
+import { RecipientMethods } from "./recipients.js";
+export class CatalogMethods extends RecipientMethods {
+    /** Creates or replaces a brand. `workspace` and `defaults` stay as they are if omitted. */
+    async putBrand(id, brand, { signal } = {}) {
+        return unwrap(await this.api.PUT("/v1/brands/{id}", { params: inPath({ id }), body: brand, signal }));
+    }
+    /** Creates or replaces a category. Its class cannot change. */
+    async putCategory(name, category, { signal } = {}) {
+        return unwrap(await this.api.PUT("/v1/categories/{name}", { params: inPath({ name }), body: category, signal }));
+    }
+    async readCategory(name, { signal } = {}) {
+        return unwrap(await this.api.GET("/v1/categories/{name}", { params: inPath({ name }), signal }));
+    }
+    /** Deletes a category. Recipients' opt-outs are kept. */
+    async deleteCategory(name, { signal } = {}) {
+        unwrap(await this.api.DELETE("/v1/categories/{name}", { params: inPath({ name }), signal }));
+    }
+    /** All categories, by name. */
+    async *categories({ signal } = {}) {
+        yield* unwrap(await this.api.GET("/v1/categories", { signal })).data;
+    }
+    /** Replaces a topic's title and brand. Its subscribers are kept. */
+    async putTopic(topic, details, { signal } = {}) {
+        return unwrap(await this.api.PUT("/v1/topics/{topic}", { params: inPath({ topic }), body: details, signal }));
+    }
+    async readTopic(topic, { signal } = {}) {
+        return unwrap(await this.api.GET("/v1/topics/{topic}", { params: inPath({ topic }), signal }));
+    }
+}

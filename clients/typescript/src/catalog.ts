@@ -1,0 +1,45 @@
+// The methods of `Belfry` that define what messages refer to: brands, categories and the details of topics.
+
+import type { components } from "../generated/schema.js";
+import { type CallOptions, inPath, unwrap } from "./calls.js";
+import { RecipientMethods } from "./recipients.js";
+
+type Schemas = components["schemas"];
+export type NewBrand = Schemas["NewBrand"];
+export type NewCategory = Schemas["NewCategory"];
+export type Category = Schemas["Category"];
+
+export abstract class CatalogMethods extends RecipientMethods {
+  /** Creates or replaces a brand. `workspace` and `defaults` stay as they are if omitted. */
+  async putBrand(id: string, brand: NewBrand, { signal }: CallOptions = {}): Promise<Schemas["Brand"]> {
+    return unwrap(await this.api.PUT("/v1/brands/{id}", { params: inPath({ id }), body: brand, signal }));
+  }
+
+  /** Creates or replaces a category. Its class cannot change. */
+  async putCategory(name: string, category: NewCategory, { signal }: CallOptions = {}): Promise<Category> {
+    return unwrap(await this.api.PUT("/v1/categories/{name}", { params: inPath({ name }), body: category, signal }));
+  }
+
+  async readCategory(name: string, { signal }: CallOptions = {}): Promise<Category> {
+    return unwrap(await this.api.GET("/v1/categories/{name}", { params: inPath({ name }), signal }));
+  }
+
+  /** Deletes a category. Recipients' opt-outs are kept. */
+  async deleteCategory(name: string, { signal }: CallOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/categories/{name}", { params: inPath({ name }), signal }));
+  }
+
+  /** All categories, by name. */
+  async *categories({ signal }: CallOptions = {}): AsyncGenerator<Category> {
+    yield* unwrap(await this.api.GET("/v1/categories", { signal })).data;
+  }
+
+  /** Replaces a topic's title and brand. Its subscribers are kept. */
+  async putTopic(topic: string, details: Schemas["NewTopicDetails"], { signal }: CallOptions = {}): Promise<Schemas["Topic"]> {
+    return unwrap(await this.api.PUT("/v1/topics/{topic}", { params: inPath({ topic }), body: details, signal }));
+  }
+
+  async readTopic(topic: string, { signal }: CallOptions = {}): Promise<Schemas["Topic"]> {
+    return unwrap(await this.api.GET("/v1/topics/{topic}", { params: inPath({ topic }), signal }));
+  }
+}
