@@ -1,4 +1,4 @@
-// The demo's users and documents, and the types that the server and the browser share.
+// The demo's workspaces, users and documents, and the types that the server and the browser share.
 
 export interface User {
   id: string;
@@ -8,6 +8,7 @@ export interface User {
 
 export interface Doc {
   id: string;
+  workspace: string;
   title: string;
   paragraphs: string[];
 }
@@ -29,20 +30,31 @@ export interface Mail {
   id: number;
   subject: string;
   html: string;
+  attachments: string[];
   sentAt: string;
 }
 
 export const MAX_COMMENT_LENGTH = 500;
 
+export const WORKSPACES = [
+  { id: "acme", name: "Acme" },
+  { id: "globex", name: "Globex" },
+] as const;
+
+/** Everyone belongs to both workspaces. The ids are an identity provider's, and Belfry takes them as they are. */
 export const USERS: [User, ...User[]] = [
-  { id: "ann", name: "Ann Lee", email: "ann@example.com" },
-  { id: "bob", name: "Bob Okafor", email: "bob@example.com" },
-  { id: "cat", name: "Cat Rivera", email: "cat@example.com" },
+  { id: "auth0|64f/x+y=", name: "Ann Lee", email: "ann@example.com" },
+  { id: "auth0|650b0b", name: "Bob Okafor", email: "bob@example.com" },
+  { id: "google-oauth2|1087", name: "Cat Rivera", email: "cat@example.com" },
+  { id: "auth0|651da2", name: "Dan Novak", email: "dan@example.com" },
+  { id: "github|58213", name: "Eve Sato", email: "eve@example.com" },
+  { id: "samlp|acme|fay", name: "Fay Haddad", email: "fay@example.com" },
 ];
 
 export const DOCS: [Doc, ...Doc[]] = [
   {
     id: "launch",
+    workspace: "acme",
     title: "Spring launch plan",
     paragraphs: [
       "We launch on 14 April. The press preview is in the week before, and the beta closes on the same day.",
@@ -51,11 +63,13 @@ export const DOCS: [Doc, ...Doc[]] = [
   },
   {
     id: "budget",
+    workspace: "acme",
     title: "Budget",
     paragraphs: ["Hosting stays flat this year. We move a tenth of the events budget to customer research."],
   },
   {
     id: "offsite",
+    workspace: "globex",
     title: "Team offsite",
     paragraphs: ["Three days in Lisbon in June. Mornings are for planning, and afternoons are free."],
   },

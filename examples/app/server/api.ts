@@ -1,6 +1,8 @@
-// The app's own API. Everything that an app needs from Belfry's SDK is in this file.
+// The app's own API, and the calls to Belfry's SDK that each request needs.
 
-import type { Belfry } from "belfry-client";
+import { createHash } from "node:crypto";
+
+import { type Belfry, Refused } from "belfry-client";
 import { Hono } from "hono";
 import { bodyLimit } from "hono/body-limit";
 import { HTTPException } from "hono/http-exception";
@@ -13,8 +15,28 @@ import {
   type Mail,
   USERS,
   type User,
+  WORKSPACES,
   topicOf,
 } from "../model.ts";
+import { storeWatchers } from "./seed.ts";
+
+const GUIDE = {
+  filename: "getting-started.txt",
+  content_type: "text/plain",
+  base64: btoa("Watch a document to hear of its comments. Write @Ann to mention Ann."),
+};
+
+/** Your app must also check that the user is a member. */
+function findWorkspace(id: string | undefined) {
+  const workspace = WORKSPACES.find((candidate) => candidate.id === id);
+  if (!workspace) throw new HTTPException(404, { message: "There is no such workspace." });
+  return workspace;
+}
+
+function mentionedIn(text: string): User[] {
+  const mentions = new Set(text.match(/@\w+/g));
+  return USERS.filter(({ name }) => mentions.has(`@${name.split(" ")[0]}`));
+}
 
 function findDoc(id: string) {
   const doc = DOCS.find((candidate) => candidate.id === id);
@@ -35,10 +57,11 @@ export function createApi(belfry: Belfry, appUrl: string) {
     await next();
   });
 
-  // With this token the browser reaches the user's own inbox and preferences. The API key stays on the server.
-  api.get("/belfry-token", async (c) =>
-    c.json(await belfry.recipientToken(c.var.user.id, ["inbox", "preferences", "topics"])),
-  );
+  // With this token the browser reaches the user's own data in one workspace. The API key stays on the server.
+  api.get("/belfry-token", async (c) => {
+    const brand = findWorkspace(c.req.query("workspace")).id;
+    return c.json(await belfry.recipientToken(c.var.user.id, ["inbox", "preferences", "topics"], { brand }));
+  });
 
   api.get("/docs/:doc", async (c) => {
     const doc = findDoc(c.req.param("doc"));
@@ -69,12 +92,16 @@ export function createApi(belfry: Belfry, appUrl: string) {
     if (!text || text.length > MAX_COMMENT_LENGTH) {
       throw new HTTPException(422, { message: `A comment must have 1 to ${MAX_COMMENT_LENGTH} characters.` });
     }
-    await belfry.trigger("comment", `comment-${id}`, {
-      to: { topics: [topicOf(doc)] },
-      actor: author.id,
+    const event = {
+      brand: doc.workspace,
+      actor: author,
       cancel_key: `comment-${id}`,
-      data: { document: doc.id, title: doc.title, author: author.name, text, url: `${appUrl}/docs/${doc.id}` },
-    });
+      data: { document: doc.id, title: doc.title, text, url: `${appUrl}/${doc.workspace}/docs/${doc.id}` },
+    };
+    const recipients = mentionedIn(text);
+    const exclude = recipients.map((user) => user.id);
+    await belfry.trigger("comment", `comment-${id}`, { ...event, to: { topics: [topicOf(doc)] }, exclude });
+    if (recipients.length > 0) await belfry.trigger("mention", `mention-${id}`, { ...event, to: { recipients } });
     comments.set(id, { id, docId: doc.id, author, text, createdAt: new Date().toISOString() });
     return c.body(null, 204);
   });
@@ -83,17 +110,48 @@ export function createApi(belfry: Belfry, appUrl: string) {
   api.delete("/docs/:doc/comments/:id", async (c) => {
     const id = c.req.param("id");
     if (comments.get(id)?.author !== c.var.user) throw new HTTPException(404, { message: "You have no such comment." });
-    await belfry.cancelWorkflow("comment", `comment-${id}`);
+    for (const workflow of ["comment", "mention"]) await belfry.cancelWorkflow(workflow, `comment-${id}`);
     comments.delete(id);
     return c.body(null, 204);
   });
 
-  // Stands in for the user's email program, by reading Belfry's outbox.
-  api.get("/mail", async (c) => {
-    const captured = await belfry.mailbox(c.var.user.email).all();
-    const mails = captured.flatMap(({ seq, at, message }): Mail[] =>
-      message.kind === "email" ? [{ id: seq, sentAt: at, subject: message.subject, html: message.html ?? "" }] : [],
-    );
+  // One call stores the guest and invites them. Inviting them again has the same key, and sends nothing.
+  api.post("/workspaces/:workspace/invitations", async (c) => {
+    const workspace = findWorkspace(c.req.param("workspace"));
+    const email = await c.req.text();
+    const id = `guest|${createHash("sha256").update(email).digest("base64")}`;
+    try {
+      const { replayed } = await belfry.trigger("invitation", `invitation/${workspace.id}/${c.var.user.id}/${id}`, {
+        brand: workspace.id,
+        actor: c.var.user,
+        to: { recipients: [{ id, email }] },
+        data: { team: workspace.name, accept_url: `${appUrl}/${workspace.id}` },
+        attachments: [GUIDE],
+      });
+      return c.text(replayed ? `You have already invited ${email}.` : `You have invited ${email}.`);
+    } catch (error) {
+      throw error instanceof Refused && error.status === 422
+        ? new HTTPException(422, { message: error.message })
+        : error;
+    }
+  });
+
+  // What your CI would do before each run. Afterwards the same idempotency keys send again.
+  api.post("/reset", async (c) => {
+    await belfry.resetTestEnvironment();
+    comments.clear();
+    await storeWatchers(belfry);
+    return c.body(null, 204);
+  });
+
+  // Stands in for everyone's email program, by reading Belfry's outbox.
+  api.get("/mail/:address", async (c) => {
+    const captured = await belfry.mailbox(c.req.param("address")).all();
+    const mails = captured.flatMap(({ seq, at, message }): Mail[] => {
+      if (message.kind !== "email") return [];
+      const attachments = message.attachments?.map(({ filename }) => filename) ?? [];
+      return [{ id: seq, sentAt: at, subject: message.subject, html: message.html ?? "", attachments }];
+    });
     return c.json(mails.reverse());
   });
 

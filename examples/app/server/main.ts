@@ -11,7 +11,8 @@ import { Hono } from "hono";
 import { html } from "hono/html";
 
 import { createApi } from "./api.ts";
-import { seed, startBelfry } from "./belfry.ts";
+import { startBelfry } from "./belfry.ts";
+import { storeDefinitions, storeWatchers } from "./seed.ts";
 
 const page = (belfryUrl: string) =>
   html`<!doctype html>
@@ -37,7 +38,8 @@ const appUrl = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
 const { url, apiKey } = await startBelfry(appUrl);
 const belfry = new Belfry({ url, apiKey });
-await seed(belfry);
+await storeDefinitions(belfry);
+await storeWatchers(belfry);
 
 const app = new Hono()
   .route("/api", createApi(belfry, appUrl))

@@ -1,14 +1,17 @@
-// The frame of every page: the bell, the choice of user, the navigation and the routes.
+// The frame of every page: the bell, the choice of workspace and user, the navigation and the routes.
 
-import { Inbox, Preferences } from "belfry-react";
+import { Preferences } from "belfry-react";
 import { Link, Redirect, Route, Switch, useLocation } from "wouter";
 
-import { DOCS, USERS, topicOf } from "../model.ts";
+import { DOCS, USERS, WORKSPACES } from "../model.ts";
 import { DocPage } from "./doc-page.tsx";
+import { InvitePage } from "./invite-page.tsx";
 import { MailPage } from "./mail-page.tsx";
-import { switchUser, user } from "./session.ts";
+import { Notifications } from "./notifications.tsx";
+import { request, switchUser, user } from "./session.ts";
 
-export function App() {
+export function App({ workspace }: { workspace: string }) {
+  const docs = DOCS.filter((doc) => doc.workspace === workspace);
   const [path, navigate] = useLocation();
   const link = (href: string, label: string) => (
     <Link key={href} href={href} aria-current={href === path ? "page" : undefined}>
@@ -20,13 +23,19 @@ export function App() {
     <>
       <header className="top">
         <span className="logo">Margin</span>
-        <Inbox
-          onMessageClick={({ content }, event) => {
-            if (!content.link) return;
-            event.preventDefault();
-            navigate(new URL(content.link).pathname);
-          }}
-        />
+        <select
+          className="workspace"
+          aria-label="Workspace"
+          value={workspace}
+          onChange={(event) => navigate(`~/${event.target.value}${path}`)}
+        >
+          {WORKSPACES.map(({ id, name }) => (
+            <option key={id} value={id}>
+              {name}
+            </option>
+          ))}
+        </select>
+        <Notifications />
         <select aria-label="Demo user" value={user.id} onChange={(event) => switchUser(event.target.value)}>
           {USERS.map(({ id, name }) => (
             <option key={id} value={id}>
@@ -39,21 +48,26 @@ export function App() {
       <div className="columns">
         <nav>
           <small>Documents</small>
-          {DOCS.map(({ id, title }) => link(`/docs/${id}`, title))}
+          {docs.map(({ id, title }) => link(`/docs/${id}`, title))}
           <small>You</small>
           {link("/mail", "Email")}
           {link("/preferences", "Preferences")}
+          {link("/invite", "Invite")}
+          <button onClick={() => request("POST", "/reset").then(() => location.reload())}>Reset demo</button>
         </nav>
         <main>
           <Switch>
-            {DOCS.map((doc) => (
+            {docs.map((doc) => (
               <Route key={doc.id} path={`/docs/${doc.id}`}>
                 <DocPage key={doc.id} doc={doc} />
               </Route>
             ))}
             <Route path="/mail" component={MailPage} />
             <Route path="/preferences" component={PreferencesPage} />
-            <Redirect to={`/docs/${DOCS[0].id}`} replace />
+            <Route path="/invite">
+              <InvitePage key={workspace} workspace={workspace} />
+            </Route>
+            <Redirect to={`/docs/${docs[0]?.id}`} replace />
           </Switch>
         </main>
       </div>
@@ -65,11 +79,8 @@ function PreferencesPage() {
   return (
     <>
       <h1>Preferences</h1>
-      <p className="muted">Choose how you hear of comments, and on which documents.</p>
-      <Preferences
-        classes={["transactional"]}
-        topicTitle={(topic) => DOCS.find((doc) => topicOf(doc) === topic)?.title ?? topic}
-      />
+      <p className="muted">These apply to this workspace only.</p>
+      <Preferences classes={["mentions", "comments"]} />
     </>
   );
 }

@@ -80,7 +80,7 @@ export function DocPage({ doc }: { doc: Doc }) {
         >
           <textarea
             aria-label="Your comment"
-            placeholder={`Comment as ${user.name}…`}
+            placeholder={`Comment as ${user.name}, or mention someone with @Cat…`}
             required
             maxLength={MAX_COMMENT_LENGTH}
             value={draft.text}
@@ -94,9 +94,9 @@ export function DocPage({ doc }: { doc: Doc }) {
   );
 }
 
-function Avatar({ of: { id, name } }: { of: User }) {
+function Avatar({ of: { name } }: { of: User }) {
   return (
-    <span className="avatar" data-user={id} role="img" aria-label={name} title={name}>
+    <span className="avatar" role="img" aria-label={name} title={name}>
       {name[0]}
     </span>
   );

@@ -1,23 +1,29 @@
-// The emails that Belfry's outbox has captured for the user.
+// The emails that Belfry's outbox has captured.
 
 import type { Mail } from "../model.ts";
 import { usePolled, user } from "./session.ts";
 import { Time } from "./time.tsx";
 
 export function MailPage() {
-  const { data: mails, error } = usePolled<Mail[]>("/mail");
-
   return (
     <>
       <h1>Email</h1>
       <p className="muted">What Belfry's outbox has captured for {user.email}. Nothing leaves this computer.</p>
-      {mails?.length === 0 && (
-        <p className="empty">No email yet. Comments that you leave unread arrive here, as one email per document.</p>
-      )}
-      {mails?.map(({ id, subject, html, sentAt }) => (
+      <Mailbox address={user.email} />
+    </>
+  );
+}
+
+export function Mailbox({ address }: { address: string }) {
+  const { data: mails, error } = usePolled<Mail[]>(`/mail/${encodeURIComponent(address)}`);
+  return (
+    <>
+      {mails?.length === 0 && <p className="empty">No email yet.</p>}
+      {mails?.map(({ id, subject, html, attachments, sentAt }) => (
         <article key={id} className="mail">
           <div className="row">
             <h2>{subject}</h2>
+            {attachments.length > 0 && <small>Attached: {attachments.join(", ")}</small>}
             <Time at={sentAt} />
           </div>
           {/* The sandbox runs no scripts, and lets the email's links open in this tab. */}

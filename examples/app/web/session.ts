@@ -20,5 +20,6 @@ export async function request(method: string, path: string, body?: string): Prom
 
 export const get = async <T>(path: string): Promise<T> => (await request("GET", path)).json();
 
-/** Loads `path`, and again every two seconds. */
-export const usePolled = <T>(path: string) => useSWR<T, Error>(path, get, { refreshInterval: 2000 });
+/** Loads `path`, and again every second. */
+export const usePolled = <T>(path: string) =>
+  useSWR<T, Error>(path, get, { refreshInterval: 1000, dedupingInterval: 0 });
