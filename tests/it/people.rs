@@ -21,8 +21,10 @@ const GREETING: &str = "Hi {{ belfry.recipient.name }}, from {{ belfry.actor.nam
 fn define(server: &LiveServer, text: &str, workflow: &Value) {
     let meta = "description = 'A note'\nchannels = ['email', 'inbox']\nlocale = 'en'\n";
     let push = json!({"title": text}).to_string();
-    let files = json!({"meta.toml": meta, "subject.txt": text, "text.txt": text, "push.json": push});
+    let files =
+        json!({"meta.toml": meta, "subject.txt": text, "text.txt": text, "push.json": push, "sample.json": "{}"});
     let (_, draft) = server.call_with_retries("PUT", "/v1/templates/note", None, Some(&json!({"files": files})));
+    assert_eq!(draft.to_string().contains("needs_profile"), text == GREETING, "{draft}");
     server.post("/v1/templates/note/publish", "-", &json!({"version": draft["version"]}));
     server.put("/v1/workflows/note", workflow);
 }
@@ -145,4 +147,16 @@ fn a_class_digest_of_batches_names_their_actors_until_one_is_erased() {
     erase(&server, "zoe");
     assert!(!export().contains("\"zoe\""));
     wait_for_items(&server, &inbox, 0);
+}
+
+#[test]
+fn names_and_inline_people_are_refused_while_rollback_is_kept() {
+    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
+    let server = LiveServer::start_with_store(Runtime::new().unwrap(), store, "");
+    define(&server, "Hi", &json!({"class": "receipt", "steps": [send(&["email"])]}));
+    let status = |method, path, body: Value| server.call(method, path, Some("1"), Some(&body)).0;
+    assert_eq!(status("POST", TRIGGER, by("zoe", "Zoe")), 409);
+    assert_eq!(status("PATCH", "/v1/recipients/zoe", json!({"name": "Zoe"})), 409);
+    assert_eq!(status("PATCH", "/v1/recipients/zoe", json!({"locale": "sv"})), 201);
+    assert_eq!(status("POST", TRIGGER, json!({"to": {"recipients": ["bob"]}, "actor": "zoe"})), 202);
 }

@@ -516,7 +516,12 @@ impl<'a> TemplateRenderer<'a> {
         let first_segment = error.pointer.as_deref().and_then(|pointer| pointer.split('/').nth(1));
         let variable_origin =
             first_segment.and_then(|name| self.template.compiled().variable_origins.get(path)?.get(name));
-        if let Some(origin) = variable_origin {
+        // A variable of the data that only defaults to a built-in value keeps its own pointer.
+        let mut data_variables = self.template.compiled().variables.get(path).into_iter().flatten();
+        let is_data = data_variables.any(|name| Some(name.as_str()) == first_segment);
+        if let Some(origin) = variable_origin
+            && !(is_data && origin.as_ref().is_some_and(|origin| origin.starts_with("/belfry/")))
+        {
             error.pointer.clone_from(origin);
         }
         let (file, line) = self.template.source_location(path, error.line);

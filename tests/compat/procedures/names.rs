@@ -14,7 +14,9 @@ fn run(store: Store) {
     set_keys(&installation, &[NEW_KEY]);
     let api = installation.restart();
     assert!(api.call("PATCH /v1/recipients/zoe", json!({"locale": "en"}))["name"].is_null());
-    api.with_idempotency_key("code").call("POST /v1/codes", json!({"recipient": "zoe", "purpose": "login"}));
+    // The recorded store has paused the template `login_code`.
+    let request = json!({"recipient": "zoe", "purpose": "login", "template": "welcome"});
+    api.with_idempotency_key("code").call("POST /v1/codes", request);
     api.wait_for_messages("zoe@example.com", 1);
 
     set_keys(&installation, &[NEW_KEY, OLD_KEY]);

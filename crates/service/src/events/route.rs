@@ -286,6 +286,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_events_person_keeps_only_profile_fields() {
+        let user = json::parse(br#"{"id": 7, "name": "Ann", "is_admin": true}"#).unwrap();
+        assert_eq!(inline_person(&user), Some(json!({"id": "7", "name": "Ann"})));
+    }
+
+    #[test]
     fn legacy_fingerprint_treats_data_with_a_bom_as_absent() {
         let rules = SourceRules {
             owner: Owner { tenant: "acme".into(), environment: "live".into() },

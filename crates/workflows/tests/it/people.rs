@@ -8,6 +8,9 @@ use belfry_core::ports::workflows::RunEraser as _;
 use belfry_domain::workflow::TriggerId;
 use belfry_service::request::json::parse;
 use belfry_service::workflows::{DerivedTrigger, Workflows as _};
+use belfry_templates::TemplateCatalog;
+use belfry_workflows::definitions::parse_workflow;
+use belfry_workflows::scenario::{Scenario, play};
 use belfry_workflows::triggers::{TriggerArrival, TriggerOutcome, TriggerTarget};
 use serde_json::{Value, json};
 
@@ -96,4 +99,16 @@ async fn a_schedules_slot_keeps_what_was_written_after_the_schedule() {
     harness.service.submit_trigger(&caller(), slot).await.unwrap();
     let bob = profile(&harness, "bob").await.unwrap();
     assert!(bob.email.is_some() && bob.locale.unwrap() == "de");
+}
+
+#[test]
+fn a_scenario_renders_its_inline_actors() {
+    let steps = json!([{"name": "gather", "batch": {"window": "1m"}}, send("mail", "email", "digest")]);
+    let workflow = parse_workflow(WORKFLOW, &json!({"class": "receipt", "steps": steps})).unwrap();
+    let by_cy = json!({"to": {"recipients": ["bob"]}, "actor": "cy", "data": {"title": "C"}});
+    let events = json!([{"trigger": comment_for(&[bob("en")])}, {"trigger": by_cy}]);
+    let scenario = Scenario::parse(&json!({"recipients": {"cy": {"name": "Cy"}}, "events": events})).unwrap();
+    let mut report = play(&workflow, &scenario).unwrap();
+    report.render(&TemplateCatalog::built_in().unwrap(), |_| Vec::new());
+    assert!(report.messages[0].rendered.as_ref().unwrap().contains("2 updates from Zoe Moss and Cy"), "{report:?}");
 }
