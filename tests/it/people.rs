@@ -109,7 +109,7 @@ fn a_retry_after_a_rename_is_identical_and_one_after_an_erasure_lacks_the_name()
         change();
         relay.set_script(SmtpScript::default());
         let delivery = parked[0]["deliveries"][0]["id"].as_str().unwrap();
-        server.post(&format!("/v1/deliveries/{delivery}/redrive"), key, &json!({}));
+        server.post(&format!("/v1/deliveries/{delivery}/redrive"), key, &json!({"after_send": 1}));
         server.wait_until_terminal(parked[0]["id"].as_str().unwrap());
         runtime.block_on(relay.wait_for_messages(sent + 2)).split_off(sent)
     };
