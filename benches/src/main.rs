@@ -76,6 +76,7 @@ async fn measure_all(plan: &BenchPlan, report: &mut Report) -> Result<()> {
 async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()> {
     match name {
         "bullmq" => end_to_end::compare_with_bullmq(plan, report).await,
+        "regression" => end_to_end::compare_with_baseline(plan, report).await,
         "history" => end_to_end::measure_history(plan, report).await,
         "nodes" => end_to_end::measure_nodes(plan, report).await,
         "sqlite" => end_to_end::measure_sqlite(plan, report).await,
@@ -89,6 +90,7 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
         "code" => code_latency::measure(plan, report).await,
         "broadcast" => broadcast::measure(plan, report).await,
         "workflows" => workflows::measure(plan, report).await,
+        "personalized" => workflows::personalized::measure(plan, report).await,
         "records" => workflows::records::measure_throughput(plan, report).await,
         "records-growth" => workflows::records::measure_growth(plan, report).await,
         "records-memory" => workflows::record_sizes::measure(plan, report).await,

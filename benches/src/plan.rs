@@ -9,8 +9,9 @@ use crate::program::Program;
 use crate::stores::StoreKind;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 23] = [
+const BENCHMARKS: [&str; 25] = [
     "bullmq",
+    "regression",
     "history",
     "nodes",
     "sqlite",
@@ -24,6 +25,7 @@ const BENCHMARKS: [&str; 23] = [
     "code",
     "broadcast",
     "workflows",
+    "personalized",
     "records",
     "streams",
     "idle",
@@ -35,8 +37,11 @@ const BENCHMARKS: [&str; 23] = [
     "search",
 ];
 
+#[derive(Clone)]
 pub(crate) struct BenchPlan {
     pub program: Program,
+    /// An earlier build to compare with.
+    baseline: Option<Program>,
     pub rounds: usize,
     /// Use small sizes for a trial run; the results then mean little.
     pub is_quick: bool,
@@ -58,6 +63,7 @@ impl BenchPlan {
         let (mut rounds, mut backlog, mut history_records, mut growth_sizes) = (None, None, None, None::<Vec<usize>>);
         let (mut program, mut is_quick, mut store) = (None, false, StoreKind::Redis);
         let (mut bullmq, mut selected_benchmarks) = (TuningChoice::Saved, Vec::new());
+        let mut baseline = None;
         while let Some(argument) = arguments.next() {
             let mut next_value = || arguments.next().with_context(|| format!("{argument} needs a value"));
             let parse_count = |text: &str| {
@@ -67,6 +73,7 @@ impl BenchPlan {
             match argument.as_str() {
                 "--quick" => is_quick = true,
                 "--program" => program = Some(next_value()?),
+                "--baseline" => baseline = Some(Program::locate(Some(next_value()?))?),
                 "--rounds" => rounds = Some(parse_count(&next_value()?)?),
                 "--store" => store = next_value()?.parse()?,
                 "--backlog" => backlog = Some(parse_count(&next_value()?)?),
@@ -83,6 +90,7 @@ impl BenchPlan {
         ensure!(growth_sizes.is_sorted(), "--growth: sizes must be in ascending order");
         Ok(Self {
             program: Program::locate(program)?,
+            baseline,
             rounds: rounds.unwrap_or(size_for_mode(1, 5)),
             is_quick,
             store,
@@ -92,6 +100,11 @@ impl BenchPlan {
             bullmq,
             selected_benchmarks,
         })
+    }
+
+    /// Returns the same plan for the `--baseline` program or, without that option, for the program itself.
+    pub(crate) fn for_baseline(&self) -> Self {
+        Self { program: self.baseline.as_ref().unwrap_or(&self.program).clone(), ..self.clone() }
     }
 
     /// Returns the names of the benchmarks to run.

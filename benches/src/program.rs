@@ -36,7 +36,7 @@ impl Program {
             "history" | "history-memory" | "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
             "templates" => self.accepts_config("[templates]\nstored = []\n").await,
             "workflows" => self.accepts_config("[workflows]\n").await,
-            "records" | "records-growth" | "records-memory" | "streams" => {
+            "records" | "records-growth" | "records-memory" | "streams" | "personalized" => {
                 self.accepts_config("[history]\nrecords = false\n").await
             }
             "email-api" => {

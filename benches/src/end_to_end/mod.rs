@@ -133,6 +133,19 @@ pub(crate) async fn compare_with_celery(plan: &BenchPlan, report: &mut Report) -
     Ok(())
 }
 
+/// Compares plain sends with those of the `--baseline` program. Without that option, the result is the machine's noise.
+pub(crate) async fn compare_with_baseline(plan: &BenchPlan, report: &mut Report) -> Result<()> {
+    let count = plan.scaled(MESSAGE_COUNT);
+    let sink = Sink::for_webhooks()?;
+    let mut rounds = Rounds::new("webhooks", Some("baseline"));
+    for _ in 0..plan.rounds {
+        let baseline_result = belfry::run(&plan.for_baseline(), &sink, Setup::DEFAULT, count).await?;
+        rounds.push(belfry::run(plan, &sink, Setup::DEFAULT, count).await?, Some(baseline_result));
+    }
+    report.add([rounds.rate_row(), rounds.cpu_row().at_most(1.05, 1.0)]);
+    Ok(())
+}
+
 /// Alternates between runs of the default setup and of `setup`.
 async fn run_against_default(plan: &BenchPlan, mut rounds: Rounds, setup: Setup, count: usize) -> Result<Rounds> {
     let sink = Sink::for_webhooks()?;

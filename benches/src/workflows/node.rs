@@ -114,6 +114,14 @@ impl WorkflowNode {
 
 /// Stores an email address for each of `count` recipients.
 pub(super) async fn store_recipients(address: &str, count: usize) -> Result<()> {
+    store_profiles(address, count, email_profile).await
+}
+
+pub(super) fn email_profile(number: usize) -> Value {
+    json!({"email": format!("customer{number}@example.com")})
+}
+
+pub(super) async fn store_profiles(address: &str, count: usize, profile: fn(usize) -> Value) -> Result<()> {
     const CONNECTIONS: usize = 16;
     let address = address.to_owned();
     let store_partition = move |first_number: usize| {
@@ -121,8 +129,7 @@ pub(super) async fn store_recipients(address: &str, count: usize) -> Result<()> 
         async move {
             let mut client = ApiClient::connect(&address).await?;
             for number in (first_number..count).step_by(CONNECTIONS) {
-                let recipient = json!({"email": format!("customer{number}@example.com")});
-                client.put(&format!("/v1/recipients/{}", recipient_id(number)), &recipient).await?;
+                client.put(&format!("/v1/recipients/{}", recipient_id(number)), &profile(number)).await?;
             }
             Ok(())
         }
