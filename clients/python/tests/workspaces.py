@@ -74,7 +74,8 @@ class WorkspaceTests:
     def test_one_trigger_carries_its_people_and_a_file_and_sends_again_after_a_reset(self):
         belfry = self.new_tenant()
         result = self.result
-        workflow = {"category": "comments", "steps": [{"name": "mail", "send": {"template": "welcome"}}]}
+        steps = [{"name": "mail", "send": {"template": "welcome"}}]
+        workflow = {"class": "marketing", "category": "comments", "steps": steps}
         result(belfry.http.put("/v1/workflows/invite", json=workflow)).raise_for_status()
         fields = {
             "to": {"recipients": [{"id": ID, "name": "Mia", "email": self.email}]},

@@ -6054,11 +6054,11 @@ export interface components {
             /** @description Also batches the items of an earlier batch step that has an `if`. Implied by `windows`. */
             rebatch?: boolean;
             /**
-             * @description A duration, or a time of day or cron expression in the recipient's time zone. Required without `windows`.
+             * @description A duration, or a time of day or cron expression in the recipient's time zone. With `windows`, it is the first of them.
              * @example 10m
              * @example 0 8 * * mon
              */
-            window?: string;
+            window: string;
             windows?: components["schemas"]["WorkflowBatchWindows"];
         };
         /**
@@ -6109,10 +6109,10 @@ export interface components {
             /** @description The category of every `send` step that names none. It implies its class. */
             category?: string;
             /**
-             * @description The class of every `send` step that names neither a class nor a category. Required without `category`.
+             * @description The class of every `send` step that names neither a class nor a category. Defaults to that of `category`.
              * @example transactional
              */
-            class?: string;
+            class: string;
             description?: string;
             steps: components["schemas"]["WorkflowStep"][];
             /** @description The IANA time zone of recipients whose own is unknown. Defaults to UTC. */

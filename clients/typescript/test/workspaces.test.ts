@@ -69,7 +69,7 @@ test("preferences, resubscribing and tokens are scoped to a workspace", async ()
 
 test("one trigger carries its people and a file, and sends again after a reset", async () => {
   const belfry = await newTenant("invitations");
-  const body = { category: "comments", steps: [{ name: "mail", send: { template: "welcome" } }] };
+  const body = { class: "marketing", category: "comments", steps: [{ name: "mail", send: { template: "welcome" } }] };
   unwrap(await belfry.api.PUT("/v1/workflows/{name}", { params: { path: { name: "invite" } }, body }));
   const file = Buffer.alloc(20_000, "Grüße");
   const invite = () =>

@@ -47,9 +47,9 @@ export interface StepDescription {
 const describeWindow = (window: string) =>
   /^\d+\s*[a-z]/.test(window) ? `for ${window}` : `until ${window}, local time`;
 
-function describeBatch({ window, max_items, drop_muted }: Batch): string {
+function describeBatch({ window, windows, max_items, drop_muted }: Batch): string {
   const parts = [
-    `Collect ${window ? describeWindow(window) : "as the recipient prefers"}`,
+    `Collect ${window && !windows ? describeWindow(window) : "as the recipient prefers"}`,
     max_items && `up to ${plural(max_items, "item")}`,
     drop_muted && "and drop the items of muted topics",
   ];

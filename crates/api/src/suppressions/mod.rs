@@ -79,7 +79,7 @@ page!(
 #[schema(as = SuppressionsFound)]
 pub struct AddressSuppressions {
     /// Oldest first; empty if the address is not suppressed.
-    #[schema(max_items = 136)]
+    #[schema(max_items = 40)]
     pub data: Vec<SuppressionView>,
 }
 

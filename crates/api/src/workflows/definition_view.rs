@@ -1,5 +1,6 @@
 //! Response types for workflow definitions.
 
+use belfry_core::ports::deliveries::Owner;
 use belfry_domain::workflow::{Definition, Workflow};
 use belfry_service::request::instant::rfc3339;
 use belfry_workflows::definitions::{CurrentWorkflow, expression_problems};
@@ -7,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::openapi::closed_sets::json_name;
+use crate::problem::Problem;
+use crate::state::Api;
 
 /// Where a version comes from: the API, the server's workflows folder, an earlier version, or a dry run.
 #[derive(Clone, Copy, Serialize, ToSchema)]
@@ -58,6 +61,22 @@ impl WorkflowView {
             updated_at: None,
             updated_by: None,
         }
+    }
+
+    /// Adds the `class` that `category` implies and the `window` that `windows` implies, because released clients
+    /// require both. An unknown category is shown as its own class.
+    pub(super) async fn with_implied_fields(mut self, api: &Api, owner: &Owner) -> Result<Self, Problem> {
+        let Definition { class, category, steps, .. } = &mut self.definition;
+        if let Some(category) = category.as_ref().filter(|_| class.is_empty()) {
+            let resolved = api.call_store("workflow", api.deps.intake.resolve_category(owner, None, category)).await?;
+            *class = resolved.unwrap_or_else(|_| category.clone());
+        }
+        for batch in steps.iter_mut().filter_map(|step| step.batch.as_mut()) {
+            if let Some(windows) = &batch.windows {
+                batch.window = windows.first().cloned();
+            }
+        }
+        Ok(self)
     }
 
     pub(super) fn from_current(CurrentWorkflow { workflow, last_change }: CurrentWorkflow) -> Self {

@@ -123,7 +123,8 @@ async fn put(
     params.finish()?;
     let workflow = parse_and_validate_workflow(&api, &auth.caller, &name, request).await?;
     if dry_run {
-        return Ok((StatusCode::OK, Json(WorkflowView::new(&workflow, WorkflowOrigin::DryRun))));
+        let view = WorkflowView::new(&workflow, WorkflowOrigin::DryRun);
+        return Ok((StatusCode::OK, Json(view.with_implied_fields(&api, &auth.caller.owner()).await?)));
     }
     if let Some(field) = workflow.definition.newer_field() {
         api.require_people_format(field).await?;
@@ -142,7 +143,7 @@ async fn put(
     };
     let (status, current): (StatusCode, CurrentWorkflow) =
         audit.run(&api, &auth.key, audit_summary.as_str(), save_and_get_status, |(status, _)| *status).await?;
-    Ok((status, Json(WorkflowView::from_current(current))))
+    Ok((status, Json(WorkflowView::from_current(current).with_implied_fields(&api, &auth.caller.owner()).await?)))
 }
 
 /// Get a workflow
@@ -184,7 +185,7 @@ async fn read(
             }
             None => current.map(WorkflowView::from_current),
         };
-    view.map(Json).ok_or_else(Problem::not_found)
+    view.ok_or_else(Problem::not_found)?.with_implied_fields(&api, &owner).await.map(Json)
 }
 
 /// List workflows
@@ -203,7 +204,7 @@ async fn list(State(api): State<SharedApi>, auth: Authorized<CanReadWorkflows>) 
     let workflows = api.call_store("workflow", api.deps.workflow_definitions.list(&auth.caller.owner())).await?;
     let mut data = Vec::new();
     for workflow in workflows {
-        data.push(WorkflowView::from_current(workflow));
+        data.push(WorkflowView::from_current(workflow).with_implied_fields(&api, &auth.caller.owner()).await?);
         // Each view parses its workflow's expressions.
         tokio::task::yield_now().await;
     }

@@ -14,7 +14,7 @@ use super::StoreError;
 use super::deliveries::{Owner, SmsSummary};
 
 /// Maximum number of entries for one address, not counting [`RESERVED_ENTRIES`].
-pub const MAX_ENTRIES_PER_ADDRESS: usize = 128;
+pub const MAX_ENTRIES_PER_ADDRESS: usize = 32;
 /// Extra capacity per address for entries without a category, so that category entries can never crowd out a bounce or
 /// a complaint.
 pub const RESERVED_ENTRIES: usize = 8;

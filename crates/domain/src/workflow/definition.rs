@@ -18,9 +18,9 @@ pub struct Definition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 500, nullable = false)]
     pub description: Option<String>,
-    /// The class of every `send` step that names neither a class nor a category. Required without `category`.
+    /// The class of every `send` step that names neither a class nor a category. Defaults to that of `category`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    #[schema(min_length = 1, max_length = 64, examples("transactional"))]
+    #[schema(min_length = 1, max_length = 64, examples("transactional"), required = true)]
     pub class: String,
     /// The category of every `send` step that names none. It implies its class.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -124,9 +124,9 @@ pub struct DelayFields {
 #[serde(deny_unknown_fields)]
 #[schema(as = WorkflowBatch)]
 pub struct BatchDefinition {
-    /// A duration, or a time of day or cron expression in the recipient's time zone. Required without `windows`.
+    /// A duration, or a time of day or cron expression in the recipient's time zone. With `windows`, it is the first of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(examples("10m", "0 8 * * mon"), nullable = false)]
+    #[schema(examples("10m", "0 8 * * mon"), nullable = false, required = true)]
     pub window: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -182,6 +182,14 @@ pub struct ThrottleDefinition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(max_length = 1000, nullable = false)]
     pub key: Option<String>,
+}
+
+impl WindowsDefinition {
+    /// Returns the daily window, or else the weekly one.
+    #[must_use]
+    pub fn first(&self) -> Option<&String> {
+        self.daily.as_ref().or(self.weekly.as_ref())
+    }
 }
 
 impl DelayDefinition {

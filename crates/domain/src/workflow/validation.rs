@@ -273,6 +273,8 @@ fn read_windows(batch: &BatchDefinition, category: Option<&String>) -> Result<Wi
     let windows = match (&batch.window, &batch.windows) {
         (Some(window), None) => return read_window("batch/window", window).map(Windows::Single),
         (None, Some(windows)) => windows,
+        // As in API responses.
+        (Some(window), Some(windows)) if windows.first() == Some(window) => windows,
         _ => return Err(("batch", "must have exactly one of `window` and `windows`".to_owned())),
     };
     let daily = windows.daily.as_ref().map(|text| read_window("batch/windows/daily", text)).transpose()?;

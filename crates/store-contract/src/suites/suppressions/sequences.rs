@@ -42,7 +42,7 @@ fn put_in_model(model: &mut Model, owner: &Owner, entry: &SuppressionEntry) -> P
     let is_expired = |existing: &SuppressionEntry| existing.until.is_some_and(|until| until <= entry.since);
     let same_address = |other_id: &SuppressionId| other_id.address_key == id.address_key;
     if !model.contains_key(&id) {
-        let capacity = if entry.category.is_some() { 128 } else { 136 };
+        let capacity = if entry.category.is_some() { 32 } else { 40 };
         if model.keys().filter(|other_id| same_address(other_id)).count() >= capacity {
             model.retain(|existing_id, existing| !(same_address(existing_id) && is_expired(existing)));
         }
@@ -64,17 +64,6 @@ async fn all_stores_match_the_model() {
         let stores = [in_memory(), in_a_file(), in_redis(), in_a_cluster()];
         let mut owners = [acme(), other_owner()].map(|owner| (owner, Model::default()));
         let mut rng = SplitMix64(seed);
-        // Start near the limit.
-        for (owner, model) in &mut owners {
-            for index in 0..96 {
-                let entry =
-                    SuppressionEntry { brand: Some(index.to_string()), ..manual_suppression(ADDRESSES[0], UnixMs(1)) };
-                let expected = Ok(put_in_model(model, owner, &entry));
-                for h in &stores {
-                    assert_eq!(h.store.put_suppression(owner, &entry).await, expected);
-                }
-            }
-        }
         for step in 0..180 {
             let owner_index = usize::try_from(rng.below(2)).unwrap();
             let (owner, model) = &mut owners[owner_index];
@@ -98,13 +87,11 @@ async fn all_stores_match_the_model() {
                 refused_count += usize::from(expected == PutSuppressionResult::TooMany);
                 max_entries = max_entries.max(model.len());
             }
-            if step % 6 == 5 {
-                assert_matches_model(&stores, &owners, &format!("seed {seed}, step {step}")).await;
-            }
+            assert_matches_model(&stores, &owners, &format!("seed {seed}, step {step}")).await;
         }
     }
     // Check that the run actually reached the limits.
-    assert!(refused_count > 0 && max_entries > 128, "{refused_count} {max_entries}");
+    assert!(refused_count > 0 && max_entries > 32, "{refused_count} {max_entries}");
 }
 
 async fn assert_matches_model(stores: &[Harness], owners: &[(Owner, Model)], context: &str) {
