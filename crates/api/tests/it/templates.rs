@@ -181,3 +181,11 @@ async fn templates_need_their_permission_and_belong_to_one_tenant() {
     let notification = json!({"class": "transactional", "template": "note", "to": {"phone": "+12025550100"}});
     assert!(app.send("k", &notification).await.error_pointers().contains(&"/template".to_owned()));
 }
+
+#[tokio::test]
+async fn a_template_can_slice_a_name_and_print_the_avatar_of_an_unknown_actor() {
+    let app = editor_app().await;
+    save_and_publish(&app, "Hi {{ belfry.recipient.name[:3] }} ({{ belfry.actors_by_id['gone'].avatar_url }})").await;
+    let preview = template_request(&app, Method::POST, "note/preview", json!({})).await.text;
+    assert!(preview.contains("Hi Ann ()"), "{preview}");
+}

@@ -1,5 +1,8 @@
 //! The hosted pages of a message with a workspace and a category.
 
+use belfry_core::ports::suppressions::{SuppressionEntry, SuppressionStore as _};
+use belfry_domain::suppression::SuppressionKind;
+use belfry_store_contract::fixture::acme;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -84,4 +87,26 @@ async fn the_page_reaches_only_the_topics_of_its_workspace() {
     for form in ["mute=south-1", "unmute=south-1"] {
         assert_eq!(visit(&tracker.app, Method::POST, &path, Some(form)).await.status, 400);
     }
+}
+
+#[tokio::test]
+async fn turning_a_class_off_turns_no_category_on() {
+    let tracker = Tracker::new().await;
+    let path = tracker.link("north", "mentions").await + "/preferences";
+    submit(&tracker, &path, "shown=marketing/email").await;
+    assert_eq!(tracker.received().await, ["south/mentions", "south/comments"]);
+}
+
+#[tokio::test]
+async fn a_stop_to_one_sender_leaves_the_switch_usable() {
+    let tracker = Tracker::new().await;
+    let path = tracker.link("north", "mentions").await + "/preferences";
+    tracker.suppress(json!({"category": "mentions"})).await;
+    let store = &tracker.app.store;
+    let manual = store.list_suppressions(&acme(), None, 1).await.unwrap().entries.remove(0);
+    store.remove_suppression(&acme(), manual.id(&acme())).await.unwrap();
+    let stop = SuppressionEntry { kind: SuppressionKind::Stop, sender: Some("other".into()), ..manual };
+    store.put_suppression(&acme(), &stop).await.unwrap();
+    submit(&tracker, &path, "shown=mentions/email").await;
+    assert_eq!(tracker.received().await, ["north/comments", "south/mentions", "south/comments"]);
 }

@@ -202,3 +202,32 @@ async fn support_changes_a_preference_with_an_audit_entry() {
     let page = viewer.post("/admin/api/activity", json!({"brand": "north", "category": "comments"})).await;
     assert_eq!(page["data"].as_array().unwrap().len(), 1);
 }
+
+#[tokio::test]
+async fn an_earlier_opt_in_does_not_survive_an_opt_out_of_everything() {
+    let tracker = Tracker::new().await;
+    tracker.ok("PATCH /v1/preferences/ann", email("comments", true)).await;
+    tracker.ok("PUT /v1/preferences/ann", json!({"every": {"all": false}})).await;
+    assert_eq!(tracker.received().await, [""; 0]);
+
+    tracker.suppress(json!({"kind": "unsubscribe"})).await;
+    tracker.ok(RESUBSCRIBE, consent("comments")).await;
+    assert_eq!(tracker.received().await, ["north/comments", "south/comments"]);
+    tracker.suppress(json!({"kind": "unsubscribe", "until": "2099-01-01T00:00:00Z", "keep_longer": true})).await;
+    assert_eq!(tracker.received().await, [""; 0]);
+}
+
+#[tokio::test]
+async fn a_trigger_takes_the_brand_of_its_topics() {
+    let tracker = Tracker::new().await;
+    let steps = json!([{"name": "mail", "send": {"template": "comment", "channels": ["email"]}}]);
+    tracker.ok("PUT /v1/workflows/comment", json!({"class": "marketing", "steps": steps})).await;
+    tracker.ok("PUT /v1/topics/bug", json!({"brand": "north"})).await;
+    let route = "POST /v1/workflows/comment/trigger";
+    let mut trigger = json!({"to": {"topics": ["bug"]}, "data": {"author": "Bob", "title": "A", "text": "B"}});
+    let receipt = tracker.ok(route, trigger.clone()).await.json();
+    let status = tracker.app.get(&format!("/v1/triggers/{}", receipt["id"].as_str().unwrap())).await.json();
+    assert_eq!(status["brand"], "north");
+    trigger["brand"] = "south".into();
+    tracker.assert_invalid(route, trigger, "/brand").await;
+}

@@ -205,8 +205,10 @@ impl Snapshot<'_> {
     }
 
     fn status(&self, kind: MessageKind<'_>, channel: ChannelKind) -> SubscriptionStatus {
-        let blocks = self.blocking(kind, channel).filter(|entry| entry.kind != SuppressionKind::Unsubscribe);
-        let is_on = self.precedence(kind).decide(channel).is_on && self.blocking(kind, channel).next().is_none();
+        // After a STOP to one sender, the others still send, so the person must be able to opt out.
+        let blocking = || self.blocking(kind, channel).filter(|entry| entry.sender.is_none());
+        let blocks = blocking().filter(|entry| entry.kind != SuppressionKind::Unsubscribe);
+        let is_on = self.precedence(kind).decide(channel).is_on && blocking().next().is_none();
         match blocks.map(BlockScope::from_suppression).max() {
             Some(scope) => SubscriptionStatus::Blocked(scope),
             None if is_on => SubscriptionStatus::On,

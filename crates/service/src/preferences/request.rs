@@ -191,6 +191,14 @@ impl SettingsChange {
         let may_be_old = self.frequency.is_none() && self.quiet_hours.is_none();
         settings.every = ChannelToggles::default();
         settings.categories.retain(|name, _| may_be_old && is_category(name) && !self.categories.contains_key(name));
+        if self.every.disables_any() || self.categories.values().any(ChannelToggles::disables_any) {
+            // A kept opt-in would override the request's opt-out.
+            settings.categories.retain(|_, toggles| {
+                toggles.channels.retain(|_, is_on| !*is_on);
+                toggles.all = toggles.all.filter(|is_on| !is_on);
+                toggles.disables_any()
+            });
+        }
         if self.frequency.is_some() {
             settings.frequency.clear();
         }

@@ -32,7 +32,7 @@ impl Snapshot<'_> {
         self.blocking(kind, channel).filter(|entry| entry.kind == SuppressionKind::Unsubscribe)
     }
 
-    /// Sets a switch for one category alone: the categories of a class keep the result that they had.
+    /// Sets a switch. Turning a class on leaves those of its categories off that were off.
     pub(super) fn set_switch(&self, preferences: &mut Preferences, name: &str, channels: &[ChannelKind], is_on: bool) {
         let set = |preferences: &mut Preferences, name: &str, channels: &[ChannelKind], is_on| {
             preferences.edit(self.scope.workspace.as_deref(), |settings| {
@@ -45,8 +45,8 @@ impl Snapshot<'_> {
             let rules = self.precedence(self.kind(category));
             for &channel in channels {
                 let wants = |preferences: &Preferences| Precedence { preferences, ..rules }.decide(channel).is_on;
-                if wants(preferences) != wants(&before) {
-                    set(preferences, category, &[channel], wants(&before));
+                if wants(preferences) && !wants(&before) {
+                    set(preferences, category, &[channel], false);
                 }
             }
         }

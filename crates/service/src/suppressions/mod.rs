@@ -191,6 +191,12 @@ pub(crate) async fn write_or_widen(
 ) -> Result<suppressions::PutSuppressionResult, StoreError> {
     loop {
         let result = store.write_suppression(owner, &entry, on_conflict).await?;
+        // A longer unsubscribe that was kept loses its exceptions, because the new one has none.
+        if let suppressions::PutSuppressionResult::Stored(stored) = &result
+            && !stored.except.is_empty()
+        {
+            return store.put_suppression(owner, &SuppressionEntry { except: Vec::new(), ..(**stored).clone() }).await;
+        }
         let must_widen =
             result == suppressions::PutSuppressionResult::TooMany && entry.kind == SuppressionKind::Unsubscribe;
         if !must_widen || entry.category.take().or_else(|| entry.brand.take()).is_none() {

@@ -151,7 +151,13 @@ pub struct PeopleUsed {
 impl PeopleUsed {
     pub(crate) fn new(variables: &BTreeMap<String, Vec<String>>, files: &TemplateFiles) -> Self {
         let paths = || variables.values().flatten().filter_map(|path| path.strip_prefix("belfry."));
-        let reads = |name: &str| paths().any(|path| path.split('.').next() == Some(name));
+        // The list of variables omits the operand of a slice.
+        let sliced_paths = || {
+            let rests = files.template_sources().flat_map(|(_, text)| text.split("belfry.").skip(1));
+            let operands = rests.filter_map(|rest| Some(rest.split_once('[')?.0));
+            operands.filter(|path| path.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '.')))
+        };
+        let reads = |name: &str| paths().chain(sliced_paths()).any(|path| path.split('.').next() == Some(name));
         let counts_actors = reads("actors") || reads("actor_count");
         let actor_list = counts_actors || reads("actor_names") || reads("actors_by_id");
         let actor = actor_list || reads("actor");

@@ -38,10 +38,12 @@ fn to_value(person: &Person) -> Value {
     let mut attributes =
         BTreeMap::from_iter(person.attributes.iter().map(|(name, value)| (name.clone(), Value::from(value.as_str()))));
     let fallback = attributes.remove(ANY_ATTRIBUTE);
+    // A stand-in's avatar is empty text, because printing `none` is an error.
+    let avatar_url = if fallback.is_some() { Value::from("") } else { text(person.avatar_url.as_deref()) };
     let members = [
         ("id", text(Some(&person.id))),
         ("name", text(person.name.as_deref())),
-        ("avatar_url", text(person.avatar_url.as_deref())),
+        ("avatar_url", avatar_url),
         ("attributes", Value::from_object(Lookup { members: attributes, fallback })),
     ];
     Value::from_object(Lookup { members: members.map(|(name, value)| (name.to_owned(), value)).into(), fallback: None })

@@ -174,11 +174,10 @@ impl WorkflowService {
             Ok(attachments) => attachments,
             Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
         };
-        let brands = self.deps.intake.load_brands(caller, request.brand.clone().into_iter().collect()).await?;
-        let brand = brands.get(request.brand.as_deref()).map(Brand::frozen);
-        if brand.is_none() && request.brand.is_some() {
-            return Ok(Err(TriggerOutcome::Refused(vec![FieldProblem::new("/brand", "is not a stored brand")])));
-        }
+        let brand = match self.trigger_brand(caller, &request).await? {
+            Ok(brand) => brand,
+            Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
+        };
         let defined_program = Program::Workflow { version: workflow.version };
         let mut content = TriggerContent {
             target: arrival.target.path(),
@@ -217,6 +216,30 @@ impl WorkflowService {
         }
         let state = self.initial_state(caller, &workflow, request, &content);
         Ok(Ok(NewTrigger { state, content, version: workflow.version, class: default_class(&workflow) }))
+    }
+
+    /// Returns the request's brand, or else that of its topics, so that a workspace's topic never sends outside it.
+    async fn trigger_brand(
+        &self,
+        caller: &Caller,
+        request: &TriggerRequest,
+    ) -> Result<std::result::Result<Option<Brand>, FieldProblem>> {
+        let intake = &self.deps.intake;
+        let mut ids = BTreeSet::from_iter(request.brand.clone());
+        let topics = Vec::from_iter(request.audience.topics.iter().map(String::as_str));
+        if !topics.is_empty() {
+            let details = intake.topic_details().get_all(&caller.owner(), &topics).await?;
+            ids.extend(details.into_iter().filter_map(|details| details.brand));
+        }
+        if ids.len() > 1 {
+            return Ok(Err(FieldProblem::new("/brand", "must be the brand of every topic that has one")));
+        }
+        let id = ids.first().cloned();
+        let brand = intake.load_brands(caller, ids).await?.get(id.as_deref()).map(Brand::frozen);
+        if brand.is_none() && id.is_some() {
+            return Ok(Err(FieldProblem::new("/brand", "is not a stored brand")));
+        }
+        Ok(Ok(brand))
     }
 
     async fn parse_trigger(

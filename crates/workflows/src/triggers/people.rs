@@ -1,6 +1,7 @@
 //! A trigger's inline people and its actor. Changes to profiles are stored with the trigger and applied afterwards, so
 //! a duplicate or refused request changes none, and a worker completes them after a crash.
 
+use belfry_core::crypto::actors::FrozenActor;
 use belfry_core::person::Person;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Result, Tracked};
@@ -9,6 +10,7 @@ use belfry_domain::workflow::Workflow;
 use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::recipients::profiles::PlannedMerge;
 use belfry_service::request::fields::FieldProblem;
+use belfry_service::workflows::ERASED_ACTOR;
 use belfry_templates::people::{People, PeopleUsed};
 
 use super::record::{Phase, TriggerContent, TriggerState};
@@ -61,6 +63,10 @@ impl WorkflowService {
                 }
                 let is_needed = actor.has_identity() || used.iter().any(|used| used.nameless_actors);
                 content.frozen_actor = is_needed.then(|| actor.into());
+                // A schedule goes on after its actor is erased.
+                if write.id == ERASED_ACTOR && intake.people_format().has_switched().await? {
+                    content.frozen_actor = Some(FrozenActor::default());
+                }
             }
             if is_change && policy.regions.intent_home(&owner.tenant, Some(&write.id)).is_none() {
                 request.audience.profiles.push(write);

@@ -112,3 +112,13 @@ fn a_scenario_renders_its_inline_actors() {
     report.render(&TemplateCatalog::built_in().unwrap(), |_| Vec::new());
     assert!(report.messages[0].rendered.as_ref().unwrap().contains("2 updates from Zoe Moss and Cy"), "{report:?}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_erased_actor_of_a_schedule_still_has_a_name_to_render() {
+    let harness = start().await;
+    let mut body = comment_for(&[bob("en")]);
+    body["actor"] = belfry_service::workflows::ERASED_ACTOR.into();
+    harness.trigger("1", &body).await;
+    harness.advance_time(MINUTE).await;
+    assert_eq!(harness.accepted_ids().len(), 1);
+}
