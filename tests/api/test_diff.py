@@ -59,7 +59,7 @@ GROWING = [
     (f"{SEND} responses 408", GONE),
     (f"{LIST} parameters +", QUERY),
     (f"{S} NewNotification properties new", {"type": "string"}),
-    (f"{S} NewNotification required", ["class"]),
+    (f"{S} NewNotification required", []),
     (f"{S} NewNotification properties scope maxLength", 9999),
     (f"{S} NewNotification properties scope pattern", GONE),
     (f"{S} NewNotification properties version type", ["number", "null"]),
