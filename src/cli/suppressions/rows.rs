@@ -27,7 +27,8 @@ pub static SCHEMA: Schema = Schema {
         },
         Field { name: "reason", synonyms: &["error", "bouncereason", "unsubreason", "grund"], marks_header: false },
         Field { name: "category", synonyms: &[], marks_header: false },
-        Field { name: "brand", synonyms: &[], marks_header: false },
+        // Not `brand`: a contact list's own column of that name must not narrow its opt-outs.
+        Field { name: "only_brand", synonyms: &[], marks_header: false },
         Field {
             name: "until",
             synonyms: &["expires", "expiresat", "expiry", "validuntil", "gültigbis", "gueltigbis", "gesperrtbis"],
@@ -139,7 +140,7 @@ impl<'o> RowParser<'o> {
         let category = category.map(|(_, text)| text.to_owned());
         // Bounces and complaints hold in every workspace.
         let can_have_brand = matches!(kind, SuppressionKind::Unsubscribe | SuppressionKind::Manual);
-        let brand = self.cell(row, "brand").filter(|_| can_have_brand).map(|(_, text)| text.to_owned());
+        let brand = self.cell(row, "only_brand").filter(|_| can_have_brand).map(|(_, text)| text.to_owned());
         let note = note.or(reason).map(|(_, text)| to_note(text)).filter(|note| !note.is_empty());
         Ok(SuppressionRequest { channel, address, kind, category, brand, until, note, warnings })
     }

@@ -138,3 +138,9 @@ fn german_columns_are_read() {
     let file = "E-Mail;Grund;Gültig bis;Bemerkung\nmia@example.org;Spam;6.5.2031;Brief\n";
     assert_eq!(parse(file), [mia_request(&expected)]);
 }
+
+#[test]
+fn a_files_own_brand_column_does_not_narrow_a_suppression() {
+    assert_eq!(parse("address,Brand\nmia@example.org,north\n"), [mia_request(&json!({}))]);
+    assert_eq!(parse("address,only_brand\nmia@example.org,north\n"), [mia_request(&json!({"brand": "north"}))]);
+}
