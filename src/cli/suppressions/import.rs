@@ -28,7 +28,7 @@ const MAX_CONCURRENT_REQUESTS: usize = 16;
 #[derive(Args)]
 pub struct ImportArgs {
     /// A list of addresses, a provider's export, or a table with the columns address and optionally channel, kind,
-    /// category, brand, until and note; CSV, .xlsx or JSON, and may be gzipped
+    /// category, only_brand, until and note; CSV, .xlsx or JSON, and may be gzipped
     file: PathBuf,
     /// Kind for rows that name none: manual, hard_bounce, complaint or unsubscribe; default: manual
     #[arg(long, value_parser = parse_kind)]
