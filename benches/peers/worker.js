@@ -30,7 +30,19 @@ function byHttp() {
   };
 }
 
+// Renders Belfry's own template files with nunjucks, which compiles each once.
+function templates(autoescape) {
+  const nunjucks = require('nunjucks');
+  const options = { autoescape, trimBlocks: true, lstripBlocks: true };
+  return new nunjucks.Environment(new nunjucks.FileSystemLoader('templates'), options)
+    .addGlobal('belfry', { locale: 'en' })
+    .addFilter('link', (address) => new URL(address).href)
+    .addFilter('format', (pattern, number) => number.toFixed(Number(pattern[2])));
+}
+
 function bySmtp() {
+  const plain = templates(false);
+  const escaped = templates(true);
   const nodemailer = require('nodemailer');
   const [host, smtpPort] = sink.split(':');
   const mailer = nodemailer.createTransport({
@@ -44,9 +56,11 @@ function bySmtp() {
     logger: false,
   });
   return async (job) => {
-    const { to, content } = job.data;
-    const { subject, text } = content;
-    await mailer.sendMail({ from: 'Shop <shop@example.com>', to: to.email, subject, text });
+    const { to, template, data } = job.data;
+    const subject = plain.render(`${template}/subject.txt`, data).trim();
+    const text = plain.render(`${template}/text.txt`, data);
+    const html = escaped.render(`${template}/html.html`, data);
+    await mailer.sendMail({ from: 'Shop <shop@example.com>', to: to.email, subject, text, html });
   };
 }
 

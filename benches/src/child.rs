@@ -11,12 +11,12 @@ use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::process::{Child, ChildStdout, Command};
 
 /// The bootstrap admin key of every benchmarked server.
 pub(crate) const API_KEY: &str = "bench-0123456789abcdef0123456789abcdef";
 /// Timeout for startup and for graceful shutdown.
-const START_STOP_TIMEOUT: Duration = Duration::from_secs(30);
+const START_STOP_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) struct ChildServer {
     child: Child,
@@ -99,9 +99,8 @@ impl ChildServer {
         Ok(Self { child, process_group: group, is_killed: false, address: String::new() })
     }
 
-    /// Takes the child's standard input and output, if both were piped. Works only once.
-    pub(crate) fn take_pipes(&mut self) -> Option<(ChildStdin, ChildStdout)> {
-        Some((self.child.stdin.take()?, self.child.stdout.take()?))
+    pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
+        Ok(kill_process(self.process_group, signal)?)
     }
 
     /// Takes the child's standard output, if it was piped. Works only once.
@@ -156,7 +155,7 @@ impl ChildServer {
 
     /// Sends `signal` and waits for the child to exit, then kills its process group.
     pub(crate) async fn stop_with(&mut self, signal: Signal) -> Result<()> {
-        kill_process(self.process_group, signal)?;
+        self.signal(signal)?;
         let exit_result = tokio::time::timeout(START_STOP_TIMEOUT, self.child.wait()).await;
         self.kill_group();
         exit_result.context("timed out waiting for the child to exit")??;

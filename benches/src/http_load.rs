@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use httparse::{EMPTY_HEADER, Header, Status};
@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 use crate::child::API_KEY;
-use crate::sampling::{per_second, percentile_ms};
+use crate::sampling::per_second;
 
 /// Number of connections, each with one request in flight.
 pub(crate) const CONNECTIONS: usize = 64;
@@ -48,7 +48,6 @@ pub(crate) struct LoadResult {
     pub started: Instant,
     /// Requests per second.
     pub rate: f64,
-    pub p99_ms: f64,
 }
 
 impl HttpLoad {
@@ -69,30 +68,27 @@ impl HttpLoad {
                 self.expected_status,
             ));
         }
-        let mut latencies = Vec::with_capacity(self.requests.len());
         while let Some(task_result) = connection_tasks.join_next().await {
-            latencies.extend(task_result??);
+            task_result??;
         }
         let rate = per_second(self.requests.len(), started);
-        Ok(LoadResult { started, rate, p99_ms: percentile_ms(&mut latencies, 99) })
+        Ok(LoadResult { started, rate })
     }
 }
 
-/// Sends the next unsent request until none is left, and returns the latencies.
+/// Sends the next unsent request until none is left.
 async fn send_requests(
     mut stream: TcpStream,
     requests: Arc<[Vec<u8>]>,
     next_index: Arc<AtomicUsize>,
     expected_status: &'static str,
-) -> Result<Vec<Duration>> {
-    let (mut latencies, mut buffer) = (Vec::new(), Vec::with_capacity(8 * 1024));
+) -> Result<()> {
+    let mut buffer = Vec::with_capacity(8 * 1024);
     while let Some(request) = requests.get(next_index.fetch_add(1, Ordering::Relaxed)) {
-        let started = Instant::now();
         stream.write_all(request).await?;
         read_response(&mut stream, &mut buffer, expected_status).await?;
-        latencies.push(started.elapsed());
     }
-    Ok(latencies)
+    Ok(())
 }
 
 /// Reads one response into `buffer`, and returns the offset of its body. Fails unless its status code starts with

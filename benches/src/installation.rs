@@ -4,7 +4,6 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tokio::process::Command;
 
 use crate::api_client::ApiClient;
 use crate::child::{API_KEY, ChildServer};
@@ -74,9 +73,8 @@ impl Installation {
 
     /// Like [`Self::add_node`], with these environment variables.
     pub(crate) async fn add_node_with(&mut self, variables: &[(&str, &str)]) -> Result<()> {
-        let mut command = Command::new(&self.program.path);
-        // Clear the environment, so that the caller's variables cannot override a setting.
-        command.env_clear().env("BELFRY_BOOTSTRAP_KEY", API_KEY).env("AWS_EC2_METADATA_DISABLED", "true");
+        let mut command = self.program.command();
+        command.env("BELFRY_BOOTSTRAP_KEY", API_KEY).env("AWS_EC2_METADATA_DISABLED", "true");
         command.envs(variables.iter().copied());
         command.current_dir(self.store.folder.path()).args(["serve", "--port", "0", "--config", "belfry.toml"]);
         let node = ChildServer::start(&format!("belfry-{}", self.nodes.len() + 1), &mut command).await?;

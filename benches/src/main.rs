@@ -5,16 +5,15 @@
 
 #![allow(clippy::disallowed_methods, reason = "benchmarks use the real clock")]
 
-mod accept;
 mod api_client;
 mod broadcast;
 mod child;
 mod code_latency;
+mod cost;
 mod dashboard;
 mod email_api;
 mod email_api_sink;
 mod end_to_end;
-mod events;
 mod funnels;
 mod growth;
 mod http_load;
@@ -38,6 +37,7 @@ mod templates;
 mod webhook_sink;
 mod whatsapp;
 mod workflows;
+mod workload;
 
 use anyhow::{Context, Result, bail};
 use tokio::signal::unix::{SignalKind, signal};
@@ -86,9 +86,8 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
         "sqlite" => end_to_end::measure_sqlite(plan, report).await,
         "endpoint" => end_to_end::measure_endpoint(plan, report).await,
         "smtp" => end_to_end::compare_email_with_bullmq(plan, report).await,
-        "celery" => end_to_end::compare_with_celery(plan, report).await,
-        "accept" => accept::measure(plan, report).await,
-        "events" => events::measure(plan, report).await,
+        "trigger" => end_to_end::measure_trigger(plan, report).await,
+        "cost" => cost::measure(plan, report).await,
         "email-api" => email_api::measure(plan, report).await,
         "slack" => slack::measure(plan, report).await,
         "whatsapp" => whatsapp::measure(plan, report).await,

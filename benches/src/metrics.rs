@@ -24,7 +24,6 @@ const fn all_series(name: &'static str) -> Metric {
     Metric { name, label: "" }
 }
 
-pub(crate) const ACCEPTED: Metric = all_series("belfry_intents_accepted_total");
 pub(crate) const PLANNED: Metric = all_series("belfry_deliveries_planned_total");
 pub(crate) const ENDED: Metric = all_series("belfry_deliveries_ended_total");
 pub(crate) const CLAIMED_AT_ACCEPT: Metric = all_series("belfry_deliveries_claimed_at_accept_total");

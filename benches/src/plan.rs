@@ -7,9 +7,10 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::end_to_end::TuningChoice;
 use crate::program::Program;
 use crate::stores::StoreKind;
+use crate::workload::Workload;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 27] = [
+const BENCHMARKS: [&str; 26] = [
     "bullmq",
     "regression",
     "history",
@@ -17,9 +18,8 @@ const BENCHMARKS: [&str; 27] = [
     "sqlite",
     "endpoint",
     "smtp",
-    "celery",
-    "accept",
-    "events",
+    "trigger",
+    "cost",
     "email-api",
     "slack",
     "whatsapp",
@@ -43,7 +43,9 @@ const BENCHMARKS: [&str; 27] = [
 pub(crate) struct BenchPlan {
     pub program: Program,
     /// An earlier build to compare with.
-    baseline: Option<Program>,
+    pub baseline: Option<Program>,
+    /// What the `cost` benchmark measures.
+    pub workloads: Vec<Workload>,
     pub rounds: usize,
     /// Use small sizes for a trial run; the results then mean little.
     pub is_quick: bool,
@@ -66,6 +68,7 @@ impl BenchPlan {
         let (mut program, mut is_quick, mut store) = (None, false, StoreKind::Redis);
         let (mut bullmq, mut selected_benchmarks) = (TuningChoice::Saved, Vec::new());
         let mut baseline = None;
+        let mut workloads = Workload::ALL.to_vec();
         while let Some(argument) = arguments.next() {
             let mut next_value = || arguments.next().with_context(|| format!("{argument} needs a value"));
             let parse_count = |text: &str| {
@@ -77,6 +80,7 @@ impl BenchPlan {
                 "--program" => program = Some(next_value()?),
                 "--baseline" => baseline = Some(Program::locate(Some(next_value()?))?),
                 "--rounds" => rounds = Some(parse_count(&next_value()?)?),
+                "--workloads" => workloads = next_value()?.split(',').map(Workload::parse).collect::<Result<_>>()?,
                 "--store" => store = next_value()?.parse()?,
                 "--backlog" => backlog = Some(parse_count(&next_value()?)?),
                 "--growth" => growth_sizes = Some(next_value()?.split(',').map(parse_count).collect::<Result<_>>()?),
@@ -93,6 +97,7 @@ impl BenchPlan {
         Ok(Self {
             program: Program::locate(program)?,
             baseline,
+            workloads,
             rounds: rounds.unwrap_or(size_for_mode(1, 5)),
             is_quick,
             store,

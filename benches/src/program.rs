@@ -4,8 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use tokio::process::Command;
 
 use crate::child::target_dir;
+use crate::cost::callgrind::Callgrind;
 use crate::email_api_sink::{EmailApiSink, RESEND};
 use crate::installation::Installation;
 use crate::stores::StoreKind;
@@ -15,6 +17,7 @@ pub(crate) struct Program {
     pub path: PathBuf,
     /// Whether the binary was named with `--program`, and may therefore be an older version.
     is_explicit: bool,
+    profiler: Option<Callgrind>,
 }
 
 impl Program {
@@ -23,7 +26,21 @@ impl Program {
         let is_explicit = explicit_path.is_some();
         let path = explicit_path.map_or_else(|| target_dir().join("release/belfry"), PathBuf::from);
         let path = path.canonicalize().with_context(|| format!("cannot find the program {}", path.display()))?;
-        Ok(Self { path, is_explicit })
+        Ok(Self { path, is_explicit, profiler: None })
+    }
+
+    pub(crate) fn under(&self, profiler: &Callgrind) -> Self {
+        Self { profiler: Some(profiler.clone()), ..self.clone() }
+    }
+
+    /// Returns a command without the caller's environment, whose variables could override a setting.
+    pub(crate) fn command(&self) -> Command {
+        if let Some(profiler) = &self.profiler {
+            return profiler.command(&self.path);
+        }
+        let mut command = Command::new(&self.path);
+        command.env_clear();
+        command
     }
 
     /// Whether the program has the feature that a benchmark needs. An older version refuses to start with the feature's
@@ -35,11 +52,11 @@ impl Program {
         match benchmark {
             "history" | "history-memory" | "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
             "templates" => self.accepts_config("[templates]\nstored = []\n").await,
-            "workflows" => self.accepts_config("[workflows]\n").await,
+            "workflows" | "trigger" => self.accepts_config("[workflows]\n").await,
             "records" | "records-growth" | "records-memory" | "streams" | "personalized" => {
                 self.accepts_config("[history]\nrecords = false\n").await
             }
-            "whatsapp" => self.accepts_config("[classes.digest.defaults]\nwhatsapp = true\n").await,
+            "slack" | "whatsapp" => self.accepts_config("[classes.digest.defaults]\nwhatsapp = true\n").await,
             "email-api" => {
                 let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
                 self.accepts_config(&sink.config()).await

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use redis::aio::MultiplexedConnection;
 use tempfile::TempDir;
+use tokio::process::Command;
 
 use crate::child::{ChildServer, free_port};
 
@@ -25,16 +26,20 @@ pub(crate) struct RedisServer {
 
 impl RedisServer {
     pub(crate) async fn start(persistence: Persistence) -> Result<Self> {
+        Self::start_with(Command::new("redis-server"), persistence).await
+    }
+
+    /// Like [`Self::start`], with a command that runs `redis-server`.
+    pub(crate) async fn start_with(command: Command, persistence: Persistence) -> Result<Self> {
         let folder = tempfile::tempdir_in(crate::child::target_dir())?;
         let port = free_port()?;
-        let server = Self::spawn(&folder, persistence, port).await?;
+        let server = Self::spawn(command, &folder, persistence, port).await?;
         let instance = Self { server, _folder: folder, port };
         instance.wait_until_ready(Duration::from_secs(10)).await?;
         Ok(instance)
     }
 
-    async fn spawn(folder: &TempDir, persistence: Persistence, port: u16) -> Result<ChildServer> {
-        let mut command = tokio::process::Command::new("redis-server");
+    async fn spawn(mut command: Command, folder: &TempDir, persistence: Persistence, port: u16) -> Result<ChildServer> {
         let append_only = if persistence == Persistence::EverySecond { "yes" } else { "no" };
         let port_text = port.to_string();
         command.current_dir(folder.path()).args(["--bind", "127.0.0.1", "--port", &port_text]);

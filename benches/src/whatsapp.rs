@@ -33,7 +33,7 @@ fn shared_config(api: EmailApi, sink: &EmailApiSink) -> String {
 
 fn meta_config(sink: &EmailApiSink) -> String {
     let secrets = ["access_token", "app_secret", "verify_token"].map(|key| format!("{key}_file = '{SECRET_FILE}'\n"));
-    format!("{}phone_number_id = '1001'\n{}", shared_config(META, sink), secrets.concat())
+    format!("{}phone_number_id = '1001'\nfrom = '+46700000001'\n{}", shared_config(META, sink), secrets.concat())
 }
 
 fn twilio_config(sink: &EmailApiSink) -> String {

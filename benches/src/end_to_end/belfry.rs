@@ -1,20 +1,16 @@
 //! Belfry as a system under test.
 
-use std::ops::Range;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::Result;
-use serde_json::json;
 
-use super::run::{CpuTimes, RunResult, Sink, System, http_load, measure};
-use crate::http_load::HttpLoad;
+use super::run::{CpuTimes, RunResult, System, measure, warm_up_count};
 use crate::installation::Installation;
-use crate::metrics::{CLAIMED_AT_ACCEPT, MOVED};
+use crate::metrics::{CLAIMED_AT_ACCEPT, ENDED, MOVED};
 use crate::plan::BenchPlan;
 use crate::postgres_server::PostgresServer;
-use crate::requests::webhook_request;
 use crate::stores::StoreKind;
-use crate::webhook_sink::{INSTANT_PATH, provider_config};
+use crate::workload::Workload;
 
 #[derive(Clone, Copy)]
 pub(super) struct Setup {
@@ -22,38 +18,37 @@ pub(super) struct Setup {
     /// The load generator's connections are spread evenly over the nodes.
     pub node_count: usize,
     pub has_history: bool,
-    /// Whether webhooks go to a registered endpoint instead of a plain URL.
-    pub has_endpoint: bool,
+    pub workload: Workload,
 }
 
 impl Setup {
     pub(super) const DEFAULT: Self =
-        Self { store: StoreKind::Redis, node_count: 1, has_history: false, has_endpoint: false };
+        Self { store: StoreKind::Redis, node_count: 1, has_history: false, workload: Workload::Webhook };
+
+    pub(super) const fn of(workload: Workload) -> Self {
+        Self { workload, ..Self::DEFAULT }
+    }
 }
 
 struct Belfry {
     installation: Installation,
     postgres: Option<PostgresServer>,
-    has_endpoint: bool,
+    workload: Workload,
 }
 
-pub(super) async fn run(plan: &BenchPlan, sink: &Sink, setup: Setup, count: usize) -> Result<RunResult> {
+pub(super) async fn run(plan: &BenchPlan, setup: Setup, count: usize) -> Result<RunResult> {
     let postgres = if setup.has_history { Some(PostgresServer::start().await?) } else { None };
-    let mut config = match sink {
-        Sink::Webhook(_) => provider_config(),
-        Sink::Smtp(sink) => crate::smtp_sink::provider_config(sink.address()),
-    };
+    let workload = setup.workload;
+    let sink = workload.start_sink().await?;
+    let mut config = workload.config(&sink);
     config.extend(postgres.as_ref().map(PostgresServer::history_config));
     let mut installation = Installation::start(&plan.program, setup.store, &config, &[]).await?;
     for _ in 1..setup.node_count {
         installation.add_node().await?;
     }
-    if setup.has_endpoint {
-        let endpoint = json!({"url": format!("http://{}{INSTANT_PATH}", sink.address())});
-        installation.connect().await?.put("/v1/endpoints/shop", &endpoint).await?;
-    }
-    let mut belfry = Belfry { installation, postgres, has_endpoint: setup.has_endpoint };
-    let result = measure(&mut belfry, sink, count).await?;
+    workload.set_up(&installation, &sink, warm_up_count(count) + count).await?;
+    let belfry = Belfry { installation, postgres, workload };
+    let result = measure(&belfry, workload, &sink, count).await?;
     belfry.installation.stop().await?;
     if let Some(postgres) = belfry.postgres {
         postgres.stop().await?;
@@ -62,24 +57,15 @@ pub(super) async fn run(plan: &BenchPlan, sink: &Sink, setup: Setup, count: usiz
 }
 
 impl System for Belfry {
-    type Messages = HttpLoad;
-
-    fn prepare(&self, sink: &Sink, numbers: Range<usize>) -> HttpLoad {
-        let addresses = self.installation.nodes.iter().map(|node| node.address.clone()).collect();
-        http_load(addresses, numbers, |number| {
-            if self.has_endpoint {
-                webhook_request("receipt", "endpoint:shop", number)
-            } else {
-                sink.notification(number)
-            }
-        })
-    }
-
-    async fn submit(&mut self, load: &HttpLoad) -> Result<Instant> {
-        Ok(load.run().await?.started)
+    fn addresses(&self) -> Vec<String> {
+        self.installation.nodes.iter().map(|node| node.address.clone()).collect()
     }
 
     async fn wait_for_background_work(&self, total_messages: usize) -> Result<()> {
+        // The sink does not see inbox messages.
+        if let deliveries @ 2.. = self.workload.deliveries_per_request() {
+            self.installation.wait_for_counter(ENDED, deliveries * total_messages).await?;
+        }
         if self.postgres.is_some() {
             self.installation.wait_for_counter(MOVED, total_messages).await?;
         }

@@ -2,20 +2,19 @@
 //! separate processes.
 
 use std::num::NonZeroUsize;
-use std::ops::Range;
 use std::str::FromStr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{fmt, fs};
 
 use anyhow::{Context, Result};
 use tokio::process::Command;
 
-use super::run::{CpuTimes, RunResult, Sink, System, find_fastest, http_load, measure};
+use super::run::{CpuTimes, RunResult, System, measure};
 use crate::child::{ChildServer, target_dir};
-use crate::http_load::HttpLoad;
 use crate::plan::BenchPlan;
 use crate::redis_server::{Persistence, RedisServer};
 use crate::webhook_sink::SIGNING_KEY;
+use crate::workload::{Sink, Workload};
 
 /// Connections to the mail server, summed over all workers.
 const SMTP_CONNECTIONS: usize = 32;
@@ -75,17 +74,14 @@ impl FromStr for TuningChoice {
 }
 
 /// Chooses the configuration. Each trial run sends `count` messages.
-pub(super) async fn choose_tuning(plan: &BenchPlan, sink: &Sink, count: usize) -> Result<Tuning> {
-    let path = target_dir().join(match sink {
-        Sink::Webhook(_) => "bench/bullmq-webhook.txt",
-        Sink::Smtp(_) => "bench/bullmq-smtp.txt",
-    });
+pub(super) async fn choose_tuning(plan: &BenchPlan, workload: Workload, count: usize) -> Result<Tuning> {
+    let path = target_dir().join(format!("bench/bullmq-{}.txt", workload.name()));
     let saved_tuning = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse::<Tuning>().ok());
     match (plan.bullmq, saved_tuning) {
         (TuningChoice::Explicit(tuning), _) | (TuningChoice::Saved, Some(tuning)) => Ok(tuning),
         (TuningChoice::Saved, None) if plan.is_quick => Ok(TUNINGS[0]),
         (TuningChoice::Saved | TuningChoice::Tune, _) => {
-            let fastest = find_fastest("BullMQ", &TUNINGS, async |tuning| run(sink, tuning, count).await).await?;
+            let fastest = find_fastest(workload, count).await?;
             // A quick run's result is not saved, because its trials are too short to be reliable.
             if !plan.is_quick {
                 fs::write(path, fastest.to_string())?;
@@ -95,13 +91,28 @@ pub(super) async fn choose_tuning(plan: &BenchPlan, sink: &Sink, count: usize) -
     }
 }
 
+async fn find_fastest(workload: Workload, count: usize) -> Result<Tuning> {
+    let mut fastest = TUNINGS[0];
+    let mut highest_rate = 0.0;
+    for tuning in TUNINGS {
+        let result = run(workload, tuning, count).await?;
+        eprintln!("  tried BullMQ, {tuning}: {result}");
+        if result.rate > highest_rate {
+            fastest = tuning;
+            highest_rate = result.rate;
+        }
+    }
+    Ok(fastest)
+}
+
 struct BullMq {
     /// The front end, followed by the workers.
     servers: Vec<ChildServer>,
     redis: RedisServer,
 }
 
-pub(super) async fn run(sink: &Sink, tuning: Tuning, count: usize) -> Result<RunResult> {
+pub(super) async fn run(workload: Workload, tuning: Tuning, count: usize) -> Result<RunResult> {
+    let sink = workload.start_sink().await?;
     let redis = RedisServer::start(Persistence::EverySecond).await?;
     let port = redis.port().to_string();
     let mut servers = vec![ChildServer::start("bullmq-api", node_command("api.js").arg(&port)).await?];
@@ -115,8 +126,8 @@ pub(super) async fn run(sink: &Sink, tuning: Tuning, count: usize) -> Result<Run
         };
         servers.push(ChildServer::start("bullmq-worker", &mut worker).await?);
     }
-    let mut bullmq = BullMq { servers, redis };
-    let result = measure(&mut bullmq, sink, count).await?;
+    let bullmq = BullMq { servers, redis };
+    let result = measure(&bullmq, workload, &sink, count).await?;
     for server in bullmq.servers {
         server.stop().await?;
     }
@@ -131,14 +142,8 @@ fn node_command(script: &str) -> Command {
 }
 
 impl System for BullMq {
-    type Messages = HttpLoad;
-
-    fn prepare(&self, sink: &Sink, numbers: Range<usize>) -> HttpLoad {
-        http_load(vec![self.servers[0].address.clone()], numbers, |number| sink.notification(number))
-    }
-
-    async fn submit(&mut self, load: &HttpLoad) -> Result<Instant> {
-        Ok(load.run().await?.started)
+    fn addresses(&self) -> Vec<String> {
+        vec![self.servers[0].address.clone()]
     }
 
     fn cpu_times(&self) -> Result<CpuTimes> {

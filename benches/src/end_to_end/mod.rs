@@ -1,15 +1,14 @@
 //! End-to-end benchmarks: each HTTP request creates one notification, which is sent as a signed webhook or an email.
 //!
 //! Belfry is the shipped binary with default settings. It is compared with what a team would build itself: BullMQ
-//! behind fastify, and Celery fed directly by a producer (Celery's fastest setup). Every system gets the same
-//! requests, a new Redis server with the same settings, and the same receiver, and signs its webhooks in the same way.
+//! behind fastify. Both get the same requests, a new Redis server with the same settings, and the same receiver. They
+//! sign webhooks in the same way, and render the same template files.
 //!
-//! The comparison favours BullMQ and Celery, which do less: requests are not authenticated or validated, an idempotency
-//! key is dropped after a thousand more jobs (BullMQ) or never recorded (Celery), and nothing is searchable.
+//! The comparison favours BullMQ, which does less: requests are not authenticated or validated, an idempotency key is
+//! dropped after a thousand more jobs, and nothing is searchable.
 
 mod belfry;
 mod bullmq;
-mod celery;
 mod run;
 
 use anyhow::{Result, ensure};
@@ -18,14 +17,15 @@ use crate::child::target_dir;
 use crate::plan::BenchPlan;
 use crate::report::{Report, ReportRow};
 use crate::stores::StoreKind;
+use crate::workload::Workload;
 use belfry::Setup;
 pub(crate) use bullmq::TuningChoice;
-use run::{RunResult, Sink};
+use run::RunResult;
 
 /// Messages sent per round, after a warm-up of a quarter as many.
 const MESSAGE_COUNT: usize = 24_000;
-/// Messages per round for Celery: fewer, because it is slower per message.
-const CELERY_MESSAGE_COUNT: usize = 8_000;
+/// Messages per round for emails and triggers, which take longer.
+const EMAIL_COUNT: usize = 6_000;
 /// Messages per round with a history store: more, because the measured time includes the one second that the last
 /// record waits before it moves to Postgres.
 const HISTORY_MESSAGE_COUNT: usize = 100_000;
@@ -82,30 +82,22 @@ impl Rounds {
     }
 }
 
-fn ensure_baselines_are_installed() -> Result<()> {
-    let is_installed =
-        ["bench/node/api.js", "bench/celery/tasks.py"].iter().all(|file| target_dir().join(file).exists());
-    ensure!(is_installed, "BullMQ and Celery are not installed; run scripts/prepare-bench");
+fn ensure_bullmq_is_installed() -> Result<()> {
+    ensure!(target_dir().join("bench/node/api.js").exists(), "BullMQ is not installed; run scripts/prepare-bench");
     Ok(())
 }
 
-/// Returns the rounds of Belfry against BullMQ, and a description of BullMQ's configuration.
-async fn run_against_bullmq(plan: &BenchPlan, sink: &Sink, label: &str) -> Result<(Rounds, String)> {
-    ensure_baselines_are_installed()?;
-    let count = plan.scaled(MESSAGE_COUNT);
-    let tuning = bullmq::choose_tuning(plan, sink, count / 2).await?;
-    let mut rounds = Rounds::new(label, Some("BullMQ"));
-    for _ in 0..plan.rounds {
-        let bullmq_result = bullmq::run(sink, tuning, count).await?;
-        rounds.push(belfry::run(plan, sink, Setup::DEFAULT, count).await?, Some(bullmq_result));
-    }
-    Ok((rounds, format!("--bullmq {tuning}")))
-}
-
 pub(crate) async fn compare_with_bullmq(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let (rounds, tuning_note) = run_against_bullmq(plan, &Sink::for_webhooks()?, "webhooks").await?;
+    ensure_bullmq_is_installed()?;
+    let count = plan.scaled(MESSAGE_COUNT);
+    let tuning = bullmq::choose_tuning(plan, Workload::Webhook, count / 2).await?;
+    let mut rounds = Rounds::new("webhooks", Some("BullMQ"));
+    for _ in 0..plan.rounds {
+        let bullmq_result = bullmq::run(Workload::Webhook, tuning, count).await?;
+        rounds.push(belfry::run(plan, Setup::DEFAULT, count).await?, Some(bullmq_result));
+    }
     report.add([
-        rounds.rate_row().at_least(3.0, 5.0).with_note(tuning_note),
+        rounds.rate_row().at_least(3.0, 5.0).with_note(format!("--bullmq {tuning}")),
         rounds.cpu_row().at_most(0.30, 0.20),
         rounds.redis_cpu_row().at_most(0.30, 0.20),
         rounds.claimed_at_accept_row(),
@@ -115,43 +107,66 @@ pub(crate) async fn compare_with_bullmq(plan: &BenchPlan, report: &mut Report) -
 }
 
 pub(crate) async fn compare_email_with_bullmq(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let (rounds, tuning_note) = run_against_bullmq(plan, &Sink::for_email().await?, "email over SMTP").await?;
-    report.add([rounds.rate_row().with_note(tuning_note), rounds.cpu_row(), rounds.redis_cpu_row()]);
+    ensure_bullmq_is_installed()?;
+    let count = plan.scaled(EMAIL_COUNT);
+    let tuning = bullmq::choose_tuning(plan, Workload::HtmlEmail, count / 4).await?;
+    let mut bullmq_rounds = Rounds::new("HTML email over SMTP", Some("BullMQ"));
+    let mut text_rounds = Rounds::new("HTML email over SMTP", Some("text email"));
+    for _ in 0..plan.rounds {
+        let bullmq_result = bullmq::run(Workload::HtmlEmail, tuning, count).await?;
+        let result = belfry::run(plan, Setup::of(Workload::HtmlEmail), count).await?;
+        bullmq_rounds.push(result, Some(bullmq_result));
+        text_rounds.push(result, Some(belfry::run(plan, Setup::of(Workload::TextEmail), count).await?));
+    }
+    report.add([
+        bullmq_rounds.rate_row().with_note(format!("--bullmq {tuning}")),
+        bullmq_rounds.cpu_row().at_most(0.25, 0.10),
+        bullmq_rounds.redis_cpu_row(),
+        text_rounds.rate_row(),
+        text_rounds.cpu_row().at_most(1.5, 1.2),
+        text_rounds.claimed_at_accept_row(),
+    ]);
     Ok(())
 }
 
-pub(crate) async fn compare_with_celery(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    ensure_baselines_are_installed()?;
-    let (sink, celery_count) = (Sink::for_webhooks()?, plan.scaled(CELERY_MESSAGE_COUNT));
-    let tuning = celery::choose_tuning(plan, &sink, celery_count / 2).await?;
-    let mut rounds = Rounds::new("webhooks", Some("Celery"));
+/// Compares a trigger with the same two messages sent directly, and with the `--baseline` program if there is one.
+pub(crate) async fn measure_trigger(plan: &BenchPlan, report: &mut Report) -> Result<()> {
+    let count = plan.scaled(EMAIL_COUNT);
+    let setup = Setup::of(Workload::Trigger);
+    let mut direct_rounds = Rounds::new("trigger, inbox and email", Some("no workflow"));
+    let mut baseline_rounds = plan.baseline.as_ref().map(|_| Rounds::new(&direct_rounds.label, Some("baseline")));
     for _ in 0..plan.rounds {
-        let celery_result = celery::run(&sink, tuning, celery_count).await?;
-        rounds.push(belfry::run(plan, &sink, Setup::DEFAULT, plan.scaled(MESSAGE_COUNT)).await?, Some(celery_result));
+        let direct_result = belfry::run(plan, Setup::of(Workload::InboxAndEmail), count).await?;
+        let result = belfry::run(plan, setup, count).await?;
+        direct_rounds.push(result, Some(direct_result));
+        if let Some(rounds) = &mut baseline_rounds {
+            rounds.push(result, Some(belfry::run(&plan.for_baseline(), setup, count).await?));
+        }
     }
-    report.add([rounds.rate_row().with_note(tuning.to_string()), rounds.cpu_row(), rounds.redis_cpu_row()]);
+    for rounds in std::iter::once(direct_rounds).chain(baseline_rounds) {
+        report.add([rounds.rate_row(), rounds.cpu_row(), rounds.redis_cpu_row()]);
+    }
     Ok(())
 }
 
 /// Compares plain sends with those of the `--baseline` program. Without that option, the result is the machine's noise.
+/// The targets are for version 0.2.0 as the baseline.
 pub(crate) async fn compare_with_baseline(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let count = plan.scaled(MESSAGE_COUNT);
-    let sink = Sink::for_webhooks()?;
     let mut rounds = Rounds::new("webhooks", Some("baseline"));
     for _ in 0..plan.rounds {
-        let baseline_result = belfry::run(&plan.for_baseline(), &sink, Setup::DEFAULT, count).await?;
-        rounds.push(belfry::run(plan, &sink, Setup::DEFAULT, count).await?, Some(baseline_result));
+        let baseline_result = belfry::run(&plan.for_baseline(), Setup::DEFAULT, count).await?;
+        rounds.push(belfry::run(plan, Setup::DEFAULT, count).await?, Some(baseline_result));
     }
-    report.add([rounds.rate_row(), rounds.cpu_row().at_most(1.05, 1.0)]);
+    report.add([rounds.rate_row().at_least(1.3, 2.6), rounds.cpu_row().at_most(0.75, 0.43), rounds.redis_cpu_row()]);
     Ok(())
 }
 
 /// Alternates between runs of the default setup and of `setup`.
 async fn run_against_default(plan: &BenchPlan, mut rounds: Rounds, setup: Setup, count: usize) -> Result<Rounds> {
-    let sink = Sink::for_webhooks()?;
     for _ in 0..plan.rounds {
-        let default_result = belfry::run(plan, &sink, Setup::DEFAULT, count).await?;
-        rounds.push(belfry::run(plan, &sink, setup, count).await?, Some(default_result));
+        let default_result = belfry::run(plan, Setup::DEFAULT, count).await?;
+        rounds.push(belfry::run(plan, setup, count).await?, Some(default_result));
     }
     Ok(rounds)
 }
@@ -177,23 +192,23 @@ pub(crate) async fn measure_sqlite(plan: &BenchPlan, report: &mut Report) -> Res
 
 pub(crate) async fn measure_endpoint(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let rounds = Rounds::new("registered endpoint", Some("plain URL"));
-    let setup = Setup { has_endpoint: true, ..Setup::DEFAULT };
+    let setup = Setup::of(Workload::Endpoint);
     let rounds = run_against_default(plan, rounds, setup, plan.scaled(MESSAGE_COUNT)).await?;
-    report.add([rounds.rate_row(), rounds.cpu_row(), rounds.claimed_at_accept_row()]);
+    report.add([rounds.rate_row().at_least(0.9, 0.95), rounds.cpu_row(), rounds.claimed_at_accept_row()]);
     Ok(())
 }
 
 pub(crate) async fn measure_nodes(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let (sink, count) = (Sink::for_webhooks()?, plan.scaled(MESSAGE_COUNT));
+    let count = plan.scaled(MESSAGE_COUNT);
     let mut single_node_rounds = Rounds::new("1 node", None);
     let mut multi_node_rounds =
         [2, 3].map(|node_count| (node_count, Rounds::new(format!("{node_count} nodes"), Some("1 node"))));
     for _ in 0..plan.rounds {
-        let single_result = belfry::run(plan, &sink, Setup::DEFAULT, count).await?;
+        let single_result = belfry::run(plan, Setup::DEFAULT, count).await?;
         single_node_rounds.push(single_result, None);
         for (node_count, rounds) in &mut multi_node_rounds {
             let setup = Setup { node_count: *node_count, ..Setup::DEFAULT };
-            rounds.push(belfry::run(plan, &sink, setup, count).await?, Some(single_result));
+            rounds.push(belfry::run(plan, setup, count).await?, Some(single_result));
         }
     }
     for rounds in std::iter::once(single_node_rounds).chain(multi_node_rounds.map(|(_, rounds)| rounds)) {

@@ -3,7 +3,7 @@
 mod fan_out;
 mod fill;
 mod latency;
-mod node;
+pub(crate) mod node;
 pub(crate) mod personalized;
 mod record_node;
 pub(crate) mod record_sizes;

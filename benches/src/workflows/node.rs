@@ -12,13 +12,13 @@ use crate::plan::BenchPlan;
 use crate::sampling::{run_concurrently, wait_for_count};
 use crate::stores::StoreKind;
 
-const INBOX_CONFIG: &str = "[channels.inbox]\nproviders = [\"bell\"]\n[providers.bell]\nkind = \"inbox\"\n";
+pub(crate) const INBOX_CONFIG: &str = "[channels.inbox]\nproviders = [\"bell\"]\n[providers.bell]\nkind = \"inbox\"\n";
 const SUBSCRIBERS_PER_REQUEST: usize = 1_000;
 
 pub(super) const INBOX_WORKFLOW: &str = "inbox";
 pub(super) const EMAIL_WORKFLOW: &str = "email";
 /// Has one step for each channel.
-pub(super) const INBOX_AND_EMAIL_WORKFLOW: &str = "both";
+pub(crate) const INBOX_AND_EMAIL_WORKFLOW: &str = "both";
 /// Sends to the inbox after 30 days.
 pub(super) const DELAYED_WORKFLOW: &str = "delayed";
 
@@ -28,12 +28,12 @@ pub(super) struct WorkflowNode {
 }
 
 /// Returns a UUID-shaped recipient id. The length is realistic, because it affects the size of a stored run.
-pub(super) fn recipient_id(number: usize) -> String {
+pub(crate) fn recipient_id(number: usize) -> String {
     format!("7c9e6679-7425-40de-944b-{number:012}")
 }
 
 /// The data of the built-in `comment` template.
-pub(super) fn comment_data() -> Value {
+pub(crate) fn comment_data() -> Value {
     json!({"author": "Bob", "title": "Budget", "text": "Looks good", "url": "https://app.example/docs/7"})
 }
 
@@ -41,10 +41,23 @@ pub(super) fn inbox_notification() -> Value {
     json!({"class": "transactional", "channels": ["inbox"], "template": "comment", "data": comment_data()})
 }
 
-pub(super) fn inbox_request(recipient: usize) -> Value {
+pub(crate) fn inbox_request(recipient: usize) -> Value {
     let mut request = inbox_notification();
     request["to"] = json!({"recipient": recipient_id(recipient)});
     request
+}
+
+pub(crate) async fn store_workflows(client: &mut ApiClient) -> Result<()> {
+    let send_step = |channel| json!({"name": channel, "send": {"channels": [channel], "template": "comment"}});
+    for (name, steps) in [
+        (INBOX_WORKFLOW, json!([send_step("inbox")])),
+        (EMAIL_WORKFLOW, json!([send_step("email")])),
+        (INBOX_AND_EMAIL_WORKFLOW, json!([send_step("inbox"), send_step("email")])),
+        (DELAYED_WORKFLOW, json!([{"name": "wait", "delay": "30d"}, send_step("inbox")])),
+    ] {
+        client.put(&format!("/v1/workflows/{name}"), &json!({"class": "transactional", "steps": steps})).await?;
+    }
+    Ok(())
 }
 
 impl WorkflowNode {
@@ -53,15 +66,7 @@ impl WorkflowNode {
         let installation =
             Installation::start(&plan.program, StoreKind::Redis, &format!("{INBOX_CONFIG}{config}"), &[]).await?;
         let mut client = installation.connect().await?;
-        let send_step = |channel| json!({"name": channel, "send": {"channels": [channel], "template": "comment"}});
-        for (name, steps) in [
-            (INBOX_WORKFLOW, json!([send_step("inbox")])),
-            (EMAIL_WORKFLOW, json!([send_step("email")])),
-            (INBOX_AND_EMAIL_WORKFLOW, json!([send_step("inbox"), send_step("email")])),
-            (DELAYED_WORKFLOW, json!([{"name": "wait", "delay": "30d"}, send_step("inbox")])),
-        ] {
-            client.put(&format!("/v1/workflows/{name}"), &json!({"class": "transactional", "steps": steps})).await?;
-        }
+        store_workflows(&mut client).await?;
         Ok(Self { installation, client })
     }
 
@@ -113,7 +118,7 @@ impl WorkflowNode {
 }
 
 /// Stores an email address for each of `count` recipients.
-pub(super) async fn store_recipients(address: &str, count: usize) -> Result<()> {
+pub(crate) async fn store_recipients(address: &str, count: usize) -> Result<()> {
     store_profiles(address, count, email_profile).await
 }
 

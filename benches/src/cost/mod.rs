@@ -1,0 +1,174 @@
+//! Counts instructions, allocations and system calls per request, under callgrind. Unlike CPU time, these hardly depend
+//! on what else the machine is doing.
+//!
+//! Requests arrive in waves of a fixed size, so that batches do not depend on the machine's speed. Start-up and warm-up
+//! are not counted, and what the processes use while idle is subtracted.
+
+pub(crate) mod callgrind;
+mod profile;
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+
+use crate::child::target_dir;
+use crate::http_load::read_response;
+use crate::installation::Installation;
+use crate::metrics::ENDED;
+use crate::plan::BenchPlan;
+use crate::program::Program;
+use crate::redis_server::{Persistence, RedisServer};
+use crate::report::{Report, ReportRow};
+use crate::sampling::per_item;
+use crate::stores::StoreBackend;
+use crate::workload::{Sink, Workload};
+use callgrind::Callgrind;
+use profile::Counts;
+
+const WAVE_SIZE: usize = 24;
+const WAVE_COUNT: usize = 16;
+/// Lets the node record a wave's outcomes before the next wave.
+const WAVE_PAUSE: Duration = Duration::from_millis(100);
+/// Covers one period of the node's most costly timer, which reads the queue depths.
+const IDLE_SAMPLE_TIME: Duration = Duration::from_secs(5);
+
+#[derive(Default)]
+struct Cost {
+    /// Includes the sandbox.
+    node: Counts,
+    redis: Counts,
+}
+
+impl Cost {
+    fn add(&mut self, other: &Self, factor: f64) {
+        self.node.add(&other.node, factor);
+        self.redis.add(&other.redis, factor);
+    }
+}
+
+pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()> {
+    for &workload in &plan.workloads {
+        let name = workload.name();
+        let cost = measure_workload(&plan.program, workload, "program").await.context(name)?;
+        let baseline = match &plan.baseline {
+            Some(program) => Some(measure_workload(program, workload, "baseline").await.context(name)?),
+            None => None,
+        };
+        let row = |label: &str, value: &dyn Fn(&Cost) -> f64| ReportRow {
+            baseline: baseline.as_ref().map(|_| "baseline".to_owned()),
+            rounds: vec![(value(&cost), baseline.as_ref().map_or(1.0, value))],
+            ..ReportRow::informational(&format!("{name}: {label}"), "per request")
+        };
+        report.add([
+            row("instructions", &|cost| cost.node.instructions() + cost.redis.instructions()),
+            row("instructions, Redis", &|cost| cost.redis.instructions()),
+            row("instructions, node", &|cost| cost.node.instructions()),
+        ]);
+        report.add(cost.node.instructions_by_stage.keys().map(|stage| {
+            row(&format!("  {stage}"), &|cost| cost.node.instructions_by_stage.get(stage).copied().unwrap_or(0.0))
+        }));
+        report.add([
+            row("allocations, node", &|cost| cost.node.allocations),
+            row("system calls, node", &|cost| cost.node.system_calls),
+            row("system calls, Redis", &|cost| cost.redis.system_calls),
+        ]);
+    }
+    Ok(())
+}
+
+async fn measure_workload(program: &Program, workload: Workload, side: &str) -> Result<Cost> {
+    let binary = program.path.file_name().unwrap_or_default().display();
+    let folder = target_dir().join(format!("bench/cost/{side}-{binary}/{}", workload.name()));
+    eprintln!("  writing profiles to {}", folder.display());
+    let profilers =
+        Profilers { node: Callgrind::new(folder.join("node"))?, redis: Callgrind::new(folder.join("redis"))? };
+    let mut load = WaveLoad::start(program, workload, &profilers).await?;
+    // The first wave starts the sandbox, if one is needed. During the next two, Valgrind translates the code again.
+    load.send_waves(1).await?;
+    profilers.send("instrumentation on").await?;
+    load.send_waves(2).await?;
+
+    profilers.send("zero").await?;
+    let started = Instant::now();
+    load.send_waves(WAVE_COUNT).await?;
+    tokio::time::sleep(5 * WAVE_PAUSE).await;
+    let load_time = started.elapsed();
+    let mut total = profilers.dump("load").await?;
+    ensure!(total.node.allocations > 0.0, "the profile has no calls of mimalloc: the binary needs its symbol table");
+    ensure!(total.redis.instructions() > 0.0, "the profile of Redis is empty");
+
+    load.installation.wait_for_counter(ENDED, load.sent_count * workload.deliveries_per_request()).await?;
+    profilers.send("zero").await?;
+    tokio::time::sleep(IDLE_SAMPLE_TIME).await;
+    total.add(&profilers.dump("idle").await?, -load_time.div_duration_f64(IDLE_SAMPLE_TIME));
+    load.installation.stop().await?;
+    let mut cost = Cost::default();
+    cost.add(&total, per_item(1.0, WAVE_COUNT * WAVE_SIZE));
+    Ok(cost)
+}
+
+struct Profilers {
+    node: Callgrind,
+    redis: Callgrind,
+}
+
+impl Profilers {
+    async fn send(&self, command: &str) -> Result<()> {
+        tokio::try_join!(self.node.send(command), self.redis.send(command)).map(drop)
+    }
+
+    async fn dump(&self, name: &str) -> Result<Cost> {
+        self.send("dump").await?;
+        Ok(Cost { node: self.node.collect(name)?, redis: self.redis.collect(name)? })
+    }
+}
+
+struct WaveLoad {
+    workload: Workload,
+    installation: Installation,
+    sink: Sink,
+    connections: Vec<TcpStream>,
+    sent_count: usize,
+}
+
+impl WaveLoad {
+    async fn start(program: &Program, workload: Workload, profilers: &Profilers) -> Result<Self> {
+        let sink = workload.start_sink().await?;
+        // A wave must fit in the provider's call slots. Otherwise the slowed node would queue deliveries that it claims
+        // at accept at full speed.
+        let limit = if matches!(sink, Sink::Webhook(_)) { "per_endpoint" } else { "connections" };
+        let config = format!("{}{limit} = {}\n", workload.config(&sink), 2 * WAVE_SIZE);
+        let redis = RedisServer::start_with(profilers.redis.command("redis-server"), Persistence::EverySecond).await?;
+        let store = StoreBackend { folder: tempfile::tempdir_in(target_dir())?, redis: Some(redis) };
+        let installation = Installation::start_on(&program.under(&profilers.node), store, &config, &[]).await?;
+        workload.set_up(&installation, &sink, (WAVE_COUNT + 3) * WAVE_SIZE).await?;
+        let mut connections = Vec::new();
+        for _ in 0..WAVE_SIZE {
+            connections.push(TcpStream::connect(installation.address()).await?);
+        }
+        Ok(Self { workload, installation, sink, connections, sent_count: 0 })
+    }
+
+    async fn send_waves(&mut self, count: usize) -> Result<()> {
+        let node = &self.installation.nodes[0];
+        for _ in 0..count {
+            let requests = self.workload.requests(&self.sink, self.sent_count..self.sent_count + WAVE_SIZE);
+            self.sent_count += WAVE_SIZE;
+            // The node finds the whole wave at once.
+            node.signal(Signal::STOP)?;
+            for (connection, request) in self.connections.iter_mut().zip(requests) {
+                connection.write_all(&request).await?;
+            }
+            node.signal(Signal::CONT)?;
+            for connection in &mut self.connections {
+                read_response(connection, &mut Vec::new(), "202").await?;
+            }
+            self.sink.wait_for_count(self.sent_count).await?;
+            tokio::time::sleep(WAVE_PAUSE).await;
+        }
+        Ok(())
+    }
+}
