@@ -1,11 +1,12 @@
-//! Stores new notifications. Each goes to its shard, and concurrent callers for one shard share a round trip: the next
-//! batch accumulates while the current one is in flight.
+//! Stores new notifications. Each goes to its shard, and concurrent callers share a round trip: the next batch
+//! accumulates while the current one is in flight.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
-use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, MAX_BATCH_ITEMS, NewNotification};
+use belfry_core::ports::deliveries::{AcceptResult, CollapseGroup, NewNotification};
 use belfry_core::ports::support::DuplicateRequest;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::notification::NotificationRecord;
@@ -14,17 +15,17 @@ use redis::Value;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::accept_claims::{Claimant, OFFERED_LANE_PREFIX, WaitingDelivery};
-use crate::client::WaitFor;
+use crate::arg_list::ArgList;
+use crate::client::{RedisClient, WaitFor};
 use crate::codec::{self, EncodedNotification, Result, corrupt};
 use crate::replies;
-use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg};
+use crate::shard_batches::{CallSize, ShardBatch};
+use crate::store::RedisStore;
 
-/// Maximum number of requests queued for a shard's next round trip. Further callers wait.
+/// Maximum number of requests per shard that are queued for the next round trip. Further callers wait.
 const QUEUE_CAPACITY: usize = 256;
-/// Maximum bytes per round trip, unless a single item is larger.
-const MAX_BATCH_BYTES: usize = 256 << 10;
 /// A batch of this many items does not wait for more.
-const FULL_BATCH_ITEMS: usize = 16;
+const FULL_BATCH_ITEMS: usize = 32;
 /// Maximum number of times that [`fill_batch`] yields so that other tasks can add requests.
 const MAX_FILL_ROUNDS: usize = 4;
 
@@ -42,6 +43,7 @@ pub(super) struct AcceptItem {
 
 /// One caller's items for one shard.
 pub(super) struct ShardAcceptRequest {
+    shard: u16,
     items: Vec<AcceptItem>,
     reply: oneshot::Sender<Result<Vec<AcceptItemResult>>>,
 }
@@ -55,28 +57,40 @@ pub(super) struct AcceptItemResult {
     waiting_deliveries: Vec<WaitingDelivery>,
 }
 
-/// The sending ends of the accept queues, one per shard.
-pub(super) type ShardSenders = Vec<mpsc::Sender<ShardAcceptRequest>>;
+/// The sending end of each shard's accept queue.
+pub(super) type AcceptSenders = Vec<mpsc::Sender<ShardAcceptRequest>>;
 
-pub(super) fn create_shard_queues(shard_count: u16) -> (ShardSenders, Vec<mpsc::Receiver<ShardAcceptRequest>>) {
-    (0..shard_count).map(|_| mpsc::channel(QUEUE_CAPACITY)).unzip()
+/// Shards share a queue, unless they may be on different servers or a round trip may wait a second for the disk.
+pub(super) fn create_queues(
+    client: &RedisClient,
+    shard_count: u16,
+) -> (AcceptSenders, Vec<mpsc::Receiver<ShardAcceptRequest>>) {
+    if client.is_cluster() || client.waits_for_disk() {
+        return (0..shard_count).map(|_| mpsc::channel(QUEUE_CAPACITY)).unzip();
+    }
+    let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY * usize::from(shard_count));
+    (vec![sender; usize::from(shard_count)], vec![receiver])
 }
 
-/// Writes a shard's queued requests in batches until the store is dropped.
-pub(super) async fn run_shard_batches(
+/// Writes queued requests in batches until the store is dropped.
+pub(super) async fn run_batches(
     store: Weak<RedisStore>,
-    shard: u16,
     receiver: Arc<tokio::sync::Mutex<mpsc::Receiver<ShardAcceptRequest>>>,
     context: WorkerContext,
 ) {
     let mut receiver = receiver.lock().await;
     let mut pending = Vec::new();
-    while context.idle(receiver.recv_many(&mut pending, MAX_BATCH_ITEMS)).await > 0 {
+    let max_pending = receiver.max_capacity();
+    while context.idle(receiver.recv_many(&mut pending, max_pending)).await > 0 {
         fill_batch(&mut receiver, &mut pending).await;
         let Some(store) = store.upgrade() else { return };
         while !pending.is_empty() {
-            let batch: Vec<ShardAcceptRequest> = pending.drain(..next_batch_len(&pending)).collect();
-            store.store_batch_and_reply(shard, batch).await;
+            store.store_and_reply(take_next_round(&mut pending, store.shards.len())).await;
+            if !pending.is_empty() {
+                // New requests must not wait for the backlog of another shard.
+                let room = max_pending.saturating_sub(pending.len());
+                pending.extend(std::iter::from_fn(|| receiver.try_recv().ok()).take(room));
+            }
         }
     }
 }
@@ -99,15 +113,16 @@ async fn fill_batch(receiver: &mut mpsc::Receiver<ShardAcceptRequest>, pending: 
     }
 }
 
-/// Returns how many requests fit into one round trip, at least one.
-fn next_batch_len(requests: &[ShardAcceptRequest]) -> usize {
-    let (mut item_count, mut byte_count) = (0, 0);
-    let fits = |request: &&ShardAcceptRequest| {
-        item_count += request.items.len();
-        byte_count += request.items.iter().map(|item| item.encoded.byte_len()).sum::<usize>();
-        item_count <= MAX_BATCH_ITEMS && byte_count <= MAX_BATCH_BYTES
+/// Takes each shard's oldest requests, as many as fit into a call, and returns them ordered by shard.
+fn take_next_round(pending: &mut Vec<ShardAcceptRequest>, shard_count: usize) -> Vec<ShardAcceptRequest> {
+    let mut sizes = vec![CallSize::default(); shard_count];
+    let fits = |request: &mut ShardAcceptRequest| {
+        let byte_count = request.items.iter().map(|item| item.encoded.byte_len()).sum();
+        sizes[usize::from(request.shard)].admit(request.items.len(), byte_count)
     };
-    requests.iter().take_while(fits).count().max(1)
+    let mut requests: Vec<_> = pending.extract_if(.., fits).collect();
+    requests.sort_by_key(|request| request.shard);
+    requests
 }
 
 impl AcceptItem {
@@ -129,26 +144,31 @@ impl AcceptItem {
     }
 
     /// Moves the item's encoded values into the script's arguments.
-    fn move_into_args(&mut self, args: &mut Vec<Vec<u8>>) {
+    fn move_into_args(&mut self, args: &mut ArgList) {
         let EncodedNotification { notification, index_entries: entries, deliveries, attachments } =
             std::mem::take(&mut self.encoded);
-        args.extend([decimal_arg(self.position), self.id.0.as_bytes().to_vec(), notification, entries]);
-        args.extend([std::mem::take(&mut self.duplicate_entry).into_bytes(), decimal_arg(deliveries.len() as u64)]);
-        args.push(self.claimant.as_mut().map(|claimant| std::mem::take(&mut claimant.script_arg)).unwrap_or_default());
+        args.push_display(self.position);
+        args.push(self.id.0.as_bytes());
+        args.push(notification);
+        args.push(entries);
+        args.push(&self.duplicate_entry);
+        args.push_display(deliveries.len());
+        match &self.claimant {
+            Some(claimant) => claimant.push_arg(args),
+            None => args.push(""),
+        }
         for mut delivery in deliveries {
             let is_offered = |waiting: &WaitingDelivery| waiting.offer_position.is_some() && waiting.id == delivery.id;
             if self.waiting_deliveries.iter().any(is_offered) {
                 delivery.lane[0] = OFFERED_LANE_PREFIX;
             }
-            args.extend([
-                delivery.id.0.as_bytes().to_vec(),
-                delivery.value,
-                delivery.lane,
-                delivery.tenant,
-                signed_arg(delivery.due_at.0),
-            ]);
+            args.push(delivery.id.0.as_bytes());
+            args.push(delivery.value);
+            args.push(delivery.lane);
+            args.push(delivery.tenant);
+            args.push_display(delivery.due_at.0);
         }
-        args.extend(attachments.iter().map(|attachment| attachment.content.to_vec()));
+        attachments.iter().for_each(|attachment| args.push(&attachment.content[..]));
     }
 }
 
@@ -159,103 +179,88 @@ impl RedisStore {
     /// [`StoreError`]. Part of the batch may have been stored anyway; a retry reports that part as duplicates.
     pub(super) async fn accept_all(
         &self,
-        batch: Vec<NewNotification>,
+        mut batch: Vec<NewNotification>,
         offer: Option<&ClaimOffer>,
     ) -> Result<AcceptedBatch> {
-        let (positions, now) = (self.allocate_positions(batch.len() as u64).., self.clock.now());
-        let mut by_shard: Vec<(u16, Vec<usize>, Vec<AcceptItem>)> = Vec::new();
-        let mut groups_per_notification = Vec::with_capacity(batch.len());
-        let mut offered_batch = Vec::with_capacity(offer.map_or(0, |_| batch.len()));
-        for (position, (index, mut new_notification)) in positions.zip(batch.into_iter().enumerate()) {
-            let waiting_deliveries = WaitingDelivery::list(&new_notification, index, offer, now);
-            let item = AcceptItem::new(&new_notification, position, waiting_deliveries, offer)?;
-            let groups = std::mem::take(&mut new_notification.collapse_groups);
-            groups_per_notification.push((groups, new_notification.notification.dedup_until));
-            // Only a claim offer needs the notification later. Otherwise drop it now, while it is still in the CPU
-            // cache.
-            if offer.is_some() {
-                offered_batch.push(new_notification);
-            }
-            let shard = self.key_names.shard_of(&item.id.0);
-            match by_shard.iter_mut().find(|(queued_shard, ..)| *queued_shard == shard) {
-                Some((_, indexes, items)) => {
-                    indexes.push(index);
-                    items.push(item);
-                }
-                None => by_shard.push((shard, vec![index], vec![item])),
-            }
+        let now = self.clock.now();
+        let positions = self.allocate_positions(batch.len() as u64)..;
+        let mut items = Vec::with_capacity(batch.len());
+        for (position, (index, new_notification)) in positions.zip(batch.iter().enumerate()) {
+            let waiting_deliveries = WaitingDelivery::list(new_notification, index, offer, now);
+            items.push(AcceptItem::new(new_notification, position, waiting_deliveries, offer)?);
         }
-        let mut input_indexes = Vec::with_capacity(groups_per_notification.len());
-        let mut calls = Vec::with_capacity(by_shard.len());
-        for (shard, indexes, items) in by_shard {
-            input_indexes.extend(indexes);
-            calls.push(self.enqueue_accept(shard, items));
-        }
-        let shard_results = futures::future::try_join_all(calls).await?;
-        let mut results: Vec<(usize, AcceptItemResult)> =
-            input_indexes.into_iter().zip(shard_results.into_iter().flatten()).collect();
-        results.sort_by_key(|(index, _)| *index);
+        let results = match items.as_slice() {
+            [item] => self.enqueue_accept(self.key_names.shard_of(&item.id.0), items).await?,
+            _ => self.enqueue_by_shard(items).await?,
+        };
         // Update each collapse group's newest version after storing the records. A caller that crashes in between
         // retries the accept, and duplicates reach this step too.
-        self.raise_collapse_versions(collapse_groups_to_update(&results, groups_per_notification)).await?;
+        let groups = collapse_groups_to_update(&results, &mut batch);
+        if !groups.is_empty() {
+            Box::pin(self.raise_collapse_versions(groups)).await?;
+        }
         let claims = offer.map_or_else(Vec::new, |offer| {
             let mut fences = vec![None; offer.deliveries.len()];
-            for delivery in results.iter().flat_map(|(_, result)| &result.waiting_deliveries) {
+            for delivery in results.iter().flat_map(|result| &result.waiting_deliveries) {
                 if let Some(position) = delivery.offer_position {
                     fences[position] = delivery.fence;
                 }
             }
-            offer.build_claims(offered_batch, &fences)
+            offer.build_claims(batch, &fences)
         });
-        Ok(AcceptedBatch { results: results.into_iter().map(|(_, result)| result.outcome).collect(), claims })
+        Ok(AcceptedBatch { results: results.into_iter().map(|result| result.outcome).collect(), claims })
+    }
+
+    /// Returns the results in the order of `items`.
+    async fn enqueue_by_shard(&self, items: Vec<AcceptItem>) -> Result<Vec<AcceptItemResult>> {
+        let mut by_shard: BTreeMap<u16, (Vec<usize>, Vec<AcceptItem>)> = BTreeMap::new();
+        for (index, item) in items.into_iter().enumerate() {
+            by_shard.entry(self.key_names.shard_of(&item.id.0)).or_default().extend([(index, item)]);
+        }
+        let calls = by_shard.into_iter().map(|(shard, (indexes, items))| async move {
+            self.enqueue_accept(shard, items).await.map(|results| indexes.into_iter().zip(results))
+        });
+        let mut results: Vec<_> = futures::future::try_join_all(calls).await?.into_iter().flatten().collect();
+        results.sort_by_key(|(index, _)| *index);
+        Ok(results.into_iter().map(|(_, result)| result).collect())
     }
 
     async fn enqueue_accept(&self, shard: u16, items: Vec<AcceptItem>) -> Result<Vec<AcceptItemResult>> {
         let closing_error = || StoreError::Unavailable("the store is closing".into());
         let (reply, response) = oneshot::channel();
         let sender = self.accept_senders.get(usize::from(shard)).ok_or_else(closing_error)?;
-        sender.send(ShardAcceptRequest { items, reply }).await.map_err(|_| closing_error())?;
+        sender.send(ShardAcceptRequest { shard, items, reply }).await.map_err(|_| closing_error())?;
         response.await.map_err(|_| closing_error())?
     }
 
-    async fn store_batch_and_reply(&self, shard: u16, mut requests: Vec<ShardAcceptRequest>) {
-        let result = self.run_accept_script(shard, &mut requests).await;
-        let mut results = match result {
-            Ok(results) => results.into_iter(),
-            Err(error) => {
-                for request in requests {
-                    // A caller that has stopped waiting will retry.
-                    drop(request.reply.send(Err(error.clone())));
-                }
-                return;
+    /// Stores `requests`, which are ordered by shard.
+    async fn store_and_reply(&self, mut requests: Vec<ShardAcceptRequest>) {
+        let batches: Vec<ShardBatch> =
+            requests.chunk_by_mut(|a, b| a.shard == b.shard).map(|requests| self.encode_batch(requests)).collect();
+        let replies = self.run_on_shards(&self.scripts.accept, &batches, WaitFor::Durable).await;
+        for (ShardBatch { shard, .. }, reply) in batches.into_iter().zip(replies) {
+            let request_count = requests.partition_point(|request| request.shard == shard);
+            let items: Vec<&mut AcceptItem> =
+                requests[..request_count].iter_mut().flat_map(|request| &mut request.items).collect();
+            if reply.is_err() && items.iter().any(|item| !item.waiting_deliveries.is_empty()) {
+                // The reply was lost, so the items may have been stored.
+                self.wake_shard(shard);
             }
-        };
-        for request in requests {
-            // An unreadable record fails only its own request. Take all of the request's results first: collecting into
-            // a `Result` stops at the first error and would leave the rest to the next request.
-            let request_results: Vec<Result<AcceptItemResult>> = results.by_ref().take(request.items.len()).collect();
-            drop(request.reply.send(request_results.into_iter().collect()));
+            let result = reply.and_then(|reply| self.process_accept_reply(shard, items, reply));
+            send_results(requests.drain(..request_count), result);
         }
     }
 
-    async fn run_accept_script(
-        &self,
-        shard: u16,
-        requests: &mut [ShardAcceptRequest],
-    ) -> Result<Vec<Result<AcceptItemResult>>> {
-        let mut items: Vec<&mut AcceptItem> = requests.iter_mut().flat_map(|request| &mut request.items).collect();
-        self.withdraw_offers_behind_backlog(shard, items.iter_mut().flat_map(|item| &mut item.waiting_deliveries));
-        let mut args = Vec::with_capacity(items.len() * 12 + 2);
-        args.extend([decimal_arg(0_u32), signed_arg(self.clock.now().0)]);
-        items.iter_mut().for_each(|item| item.move_into_args(&mut args));
-        let keys = items.iter().map(|item| self.key_names.notification(item.id)).collect();
-        let call = ShardCall { shard, script: &self.scripts.accept, keys, args, wait_for: WaitFor::Durable };
-        let reply = self.run_on_shard(call).await;
-        if reply.is_err() && items.iter().any(|item| !item.waiting_deliveries.is_empty()) {
-            // The reply was lost, so the items may have been stored.
-            self.wake_shard(shard);
+    /// Encodes one shard's requests, of which there is at least one.
+    fn encode_batch(&self, requests: &mut [ShardAcceptRequest]) -> ShardBatch {
+        let mut batch = ShardBatch::new(requests[0].shard, requests.iter().map(|request| request.items.len()).sum());
+        let items = requests.iter_mut().flat_map(|request| &mut request.items);
+        self.withdraw_offers_behind_backlog(batch.shard, items.flat_map(|item| &mut item.waiting_deliveries));
+        for item in requests.iter_mut().flat_map(|request| &mut request.items) {
+            self.key_names.push_notification(item.id, &mut batch.keys);
+            item.move_into_args(&mut batch.args);
         }
-        self.process_accept_reply(shard, items, reply?)
+        batch
     }
 
     /// Returns each item's result, records the granted claims and wakes workers for the queued deliveries.
@@ -297,16 +302,37 @@ impl RedisStore {
     }
 }
 
+fn send_results(requests: impl Iterator<Item = ShardAcceptRequest>, result: Result<Vec<Result<AcceptItemResult>>>) {
+    let mut results = match result {
+        Ok(results) => results.into_iter(),
+        Err(error) => {
+            for request in requests {
+                // A caller that has stopped waiting will retry.
+                drop(request.reply.send(Err(error.clone())));
+            }
+            return;
+        }
+    };
+    for request in requests {
+        // An unreadable record fails only its own request. Take all of the request's results first: collecting into
+        // a `Result` stops at the first error and would leave the rest to the next request.
+        let request_results: Vec<Result<AcceptItemResult>> = results.by_ref().take(request.items.len()).collect();
+        drop(request.reply.send(request_results.into_iter().collect()));
+    }
+}
+
 /// Returns the collapse groups of the new notifications and of the duplicates' originals, each with the end of its
-/// deduplication window. `requested_groups` has the same order as `results`.
+/// deduplication window. `batch` has the same order as `results`.
 fn collapse_groups_to_update(
-    results: &[(usize, AcceptItemResult)],
-    requested_groups: Vec<(Vec<Option<CollapseGroup>>, UnixMs)>,
+    results: &[AcceptItemResult],
+    batch: &mut [NewNotification],
 ) -> Vec<(CollapseGroup, UnixMs)> {
     let mut groups = Vec::new();
-    for ((_, result), (requested_groups, dedup_until)) in results.iter().zip(requested_groups) {
+    for (result, new_notification) in results.iter().zip(batch) {
+        let requested_groups = std::mem::take(&mut new_notification.collapse_groups);
         match &result.outcome {
             AcceptResult::Created => {
+                let dedup_until = new_notification.notification.dedup_until;
                 groups.extend(requested_groups.into_iter().flatten().map(|group| (group, dedup_until)));
             }
             AcceptResult::Duplicate(record) => {

@@ -9,6 +9,7 @@ use belfry_core::ports::claim_at_accept::ClaimOffer;
 use belfry_core::ports::deliveries::{ClaimToken, NewNotification};
 use belfry_domain::{DeliveryId, Lane, UnixMs};
 
+use crate::arg_list::ArgList;
 use crate::codec::{self, Result};
 use crate::store::RedisStore;
 
@@ -63,14 +64,18 @@ impl WaitingDelivery {
 pub(super) struct Claimant {
     worker: Arc<str>,
     nonce: u64,
-    /// The offer as the accept script expects it.
-    pub script_arg: Vec<u8>,
+    padded_worker: [u8; codec::WORKER_NAME_LEN],
 }
 
 impl Claimant {
     pub(super) fn new(offer: &ClaimOffer) -> Result<Self> {
-        let script_arg = [&offer.nonce.to_be_bytes()[..], &codec::encode_worker_name(&offer.worker)?[..]].concat();
-        Ok(Self { worker: offer.worker.clone(), nonce: offer.nonce, script_arg })
+        let padded_worker = codec::encode_worker_name(&offer.worker)?;
+        Ok(Self { worker: offer.worker.clone(), nonce: offer.nonce, padded_worker })
+    }
+
+    /// Adds the offer as the accept script expects it.
+    pub(super) fn push_arg(&self, args: &mut ArgList) {
+        args.push_joined(&[&self.nonce.to_be_bytes(), &self.padded_worker]);
     }
 }
 

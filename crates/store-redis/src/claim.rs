@@ -12,6 +12,7 @@ use crate::client::WaitFor;
 use crate::codec::{self, Result, corrupt};
 use crate::replies;
 use crate::shard::{LaneDueState, UnconfirmedClaim};
+use crate::shard_batches::ShardBatch;
 use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg};
 
 /// A claim script takes no more deliveries once it has read this many bytes.
@@ -382,31 +383,25 @@ impl RedisStore {
             return Err(corrupt("a script reply"));
         }
         let mut claims = Vec::with_capacity(fences.len());
-        let mut release = ShardCall {
-            shard,
-            script: &self.scripts.settle,
-            keys: Vec::new(),
-            args: Vec::new(),
-            wait_for: WaitFor::Executed,
-        };
+        let mut release = ShardBatch::new(shard, 0);
         for ((id, fence), [delivery, record]) in fences.into_iter().zip(rows) {
             let token = ClaimToken { fence, nonce };
             let delivery = replies::into_bytes(delivery)?;
             match decode_claim(id, token, &delivery, record) {
                 Err(StoreError::Newer(_)) => {
                     let due_at = self.clock.now().plus(newer_retry_delay(fence));
-                    release.keys.push(self.key_names.delivery(id));
-                    release.args.extend(codec::encode_release(&delivery, token, due_at)?);
+                    self.key_names.push_delivery(id, &mut release.keys);
+                    codec::encode_release(&delivery, token, due_at)?.iter().for_each(|arg| release.args.push(arg));
                 }
                 // Skip a corrupt delivery. Failing here would leave the others claimed with it stuck until their leases
                 // expire.
                 decoded => claims.extend(self.skip_unreadable(id, decoded)),
             }
         }
-        let has_postponed_newer = !release.keys.is_empty();
+        let has_postponed_newer = release.keys.len() > 0;
         if has_postponed_newer {
             self.mark_outdated();
-            Box::pin(self.run_on_shard(release)).await?;
+            Box::pin(self.run_on_shards(&self.scripts.settle, &[release], WaitFor::Executed)).await.remove(0)?;
             self.wake_shard(shard);
         }
         Ok(ShardClaims { claims, has_postponed_newer })

@@ -176,17 +176,16 @@ fn encode_flags(delivery: &Delivery) -> u8 {
 }
 
 /// Encodes a claim token in the form that scripts compare.
-pub fn encode_claim_token(token: ClaimToken) -> Vec<u8> {
+pub fn encode_claim_token(token: ClaimToken) -> [u8; layout::token::LEN] {
     let mut bytes = HeaderWriter::<{ layout::token::LEN }>::new();
     bytes.set(layout::token::FENCE, encode_u48(token.fence));
     bytes.set(layout::token::NONCE, token.nonce.to_be_bytes());
-    bytes.0.to_vec()
+    bytes.0
 }
 
 /// Encodes a new delivery, without the position prefix.
-fn encode_new_delivery(delivery: &Delivery, index: u8, group: Option<&CollapseGroup>) -> Result<Vec<u8>> {
+fn encode_new_delivery(delivery: &Delivery, lane: &str, index: u8, group: Option<&CollapseGroup>) -> Result<Vec<u8>> {
     use layout::delivery as field;
-    let lane = delivery.lane.to_text();
     let collapse = group.map(encode_collapse_group).unwrap_or_default();
     let body = encode_body(delivery);
     let queue = delivery.queue();
@@ -258,12 +257,13 @@ pub struct EncodedDelivery {
 
 impl EncodedDelivery {
     fn new(delivery: &Delivery, index: u8, group: Option<&CollapseGroup>) -> Result<Self> {
+        let lane = delivery.lane.to_text();
         let isolation_prefix = if delivery.must_run_alone() { "a" } else { "n" };
         Ok(Self {
             id: delivery.id,
-            value: encode_new_delivery(delivery, index, group)?,
+            value: encode_new_delivery(delivery, &lane, index, group)?,
             lane: if delivery.state.is_waiting() {
-                format!("{isolation_prefix}{}", delivery.lane).into_bytes()
+                [isolation_prefix, &lane].concat().into_bytes()
             } else {
                 Vec::new()
             },

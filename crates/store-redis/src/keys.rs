@@ -6,6 +6,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::store_rules::devices::hash_parts;
 use belfry_domain::{BroadcastId, DeliveryId, Key, NotificationId, sha256};
 
+use crate::arg_list::ArgList;
 use crate::wipe::escape_glob;
 
 /// Returns the digest that identifies an owner in key names.
@@ -57,12 +58,12 @@ impl KeyNames {
 
     #[must_use]
     pub fn notification(&self, id: NotificationId) -> Vec<u8> {
-        self.record_key(b'n', &id.0)
+        self.key_with_id(b"n", &id.0)
     }
 
     #[must_use]
     pub fn delivery(&self, id: DeliveryId) -> Vec<u8> {
-        self.record_key(b'd', &id.0)
+        self.key_with_id(b"d", &id.0)
     }
 
     /// Key of a recipient, by a digest of the owner and the recipient's name.
@@ -231,13 +232,21 @@ impl KeyNames {
         key
     }
 
-    fn record_key(&self, kind: u8, id: &Key) -> Vec<u8> {
-        self.key_with_id(&[kind], id)
+    pub(super) fn push_notification(&self, id: NotificationId, keys: &mut ArgList) {
+        keys.push_joined(&self.key_parts(b"n", &id.0));
+    }
+
+    pub(super) fn push_delivery(&self, id: DeliveryId, keys: &mut ArgList) {
+        keys.push_joined(&self.key_parts(b"d", &id.0));
     }
 
     /// Returns the key of an id, in the id's shard.
     pub(super) fn key_with_id(&self, kind: &[u8], id: &Key) -> Vec<u8> {
-        [self.shard_prefixes[usize::from(self.shard_of(id))].as_bytes(), kind, id.as_bytes()].concat()
+        self.key_parts(kind, id).concat()
+    }
+
+    fn key_parts<'a>(&'a self, kind: &'a [u8], id: &'a Key) -> [&'a [u8]; 3] {
+        [self.shard_prefixes[usize::from(self.shard_of(id))].as_bytes(), kind, id.as_bytes()]
     }
 
     pub(super) fn key_in_shard(&self, shard: u16, name: &[u8]) -> Vec<u8> {

@@ -243,7 +243,7 @@ impl RedisStore {
                 key: self.key_names.delivery(*id),
                 args: [
                     b"c".to_vec(),
-                    codec::encode_claim_token(token),
+                    codec::encode_claim_token(token).to_vec(),
                     codec::encode_u48(claim.rev).to_vec(),
                     worker,
                     attempted_flag,
@@ -269,7 +269,7 @@ impl RedisStore {
             key: self.key_names.delivery(settle.id),
             args: [
                 b"s".to_vec(),
-                codec::encode_claim_token(settle.token),
+                codec::encode_claim_token(settle.token).to_vec(),
                 codec::encode_u48(settle.rev).to_vec(),
                 settle.header.clone(),
                 settle.lane.clone(),

@@ -2,7 +2,10 @@
 
 use crate::script::Script;
 
-const COMMON: &str = include_str!("lua/common.lua");
+const COMMON: &str = concat!(include_str!("lua/common.lua"), include_str!("lua/one_shard.lua"));
+/// Replaces `COMMON` and `INDEX` in scripts that run on several shards.
+const EACH_SHARD: &str =
+    concat!(include_str!("lua/common.lua"), include_str!("lua/index.lua"), include_str!("lua/each_shard.lua"));
 const INDEX: &str = include_str!("lua/index.lua");
 const ATTACHMENTS: &str = include_str!("lua/attachments.lua");
 const RECORD: &str = include_str!("lua/record.lua");
@@ -49,14 +52,14 @@ macro_rules! scripts {
 }
 
 scripts! {
-    accept new retry_flag 6: COMMON INDEX RECORD ATTACHMENTS PHONE_INDEX;
+    accept new retry_flag 1: EACH_SHARD RECORD ATTACHMENTS PHONE_INDEX;
     claim allow_oom retry_flag 6: COMMON INDEX;
     announce allow_oom: ;
-    renew allow_oom: COMMON INDEX;
-    mark_attempted allow_oom: COMMON INDEX;
-    settle allow_oom: COMMON INDEX RECORD PUT;
-    apply allow_oom: COMMON INDEX RECORD PUT;
-    reclaim allow_oom: COMMON INDEX RECORD PUT;
+    renew allow_oom: EACH_SHARD;
+    mark_attempted allow_oom: EACH_SHARD;
+    settle allow_oom: EACH_SHARD RECORD PUT;
+    apply allow_oom: EACH_SHARD RECORD PUT;
+    reclaim allow_oom: EACH_SHARD RECORD PUT;
     held_claims new: COMMON;
     load new: COMMON;
     read new: COMMON RECORD;

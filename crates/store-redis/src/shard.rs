@@ -121,6 +121,11 @@ impl Shard {
         self.era.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    #[must_use]
+    pub fn has_era(&self) -> bool {
+        self.era.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+    }
+
     pub fn set_era(&self, era: String) {
         *self.era.lock().unwrap_or_else(PoisonError::into_inner) = Some(era);
     }

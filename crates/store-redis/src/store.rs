@@ -20,8 +20,8 @@ use redis::Value;
 use thiserror::Error;
 use tokio::task::JoinSet;
 
-use crate::accept::{self, ShardSenders};
-use crate::client::{RedisClient, ScriptCall, WaitFor, Wake, wakes};
+use crate::accept::{self, AcceptSenders};
+use crate::client::{RedisClient, RedisErrorKind, ScriptCall, WaitFor, Wake, wakes};
 use crate::codec::{Result, corrupt};
 use crate::keys::KeyNames;
 use crate::lookup_batcher::LookupBatcher;
@@ -91,7 +91,7 @@ pub struct RedisStore {
     /// The newest search index position that this node has allocated or seen.
     newest_position: AtomicU64,
     recent_claim_requests: Mutex<VecDeque<(String, u64)>>,
-    pub(super) accept_senders: ShardSenders,
+    pub(super) accept_senders: AcceptSenders,
     pub(super) suppression_lookups: LookupBatcher<Vec<SuppressionEntry>>,
     pub(super) preference_lookups: LookupBatcher<Option<PreferenceRecord>>,
     pub(super) document_lookups: LookupBatcher<Vec<u8>>,
@@ -132,12 +132,12 @@ pub struct RedisStore {
 
 /// The sequence number and era that this node has seen for a shard. Scripts compare them to detect a rollback.
 pub(super) struct ShardWatermark {
-    sequence: u64,
-    era: String,
+    pub sequence: u64,
+    pub era: String,
 }
 
 impl ShardWatermark {
-    fn from_shard(shard: &Shard) -> Self {
+    pub(super) fn from_shard(shard: &Shard) -> Self {
         Self { sequence: shard.sequence(), era: shard.era().unwrap_or_else(|| "?".into()) }
     }
 
@@ -172,7 +172,7 @@ impl RedisStore {
         health_listener: Arc<dyn StoreHealthListener>,
         instance_id: u64,
     ) -> Arc<Self> {
-        let (accept_senders, accept_receivers) = accept::create_shard_queues(key_names.shard_count());
+        let (accept_senders, accept_receivers) = accept::create_queues(&client, key_names.shard_count());
         let Clocks { node: clock, store: store_clock } = clocks;
         let (mut tasks, queue_count) = (JoinSet::new(), if client.is_cluster() { key_names.shard_count() } else { 1 });
         let store = Arc::new_cyclic(|weak_self| Self {
@@ -215,10 +215,10 @@ impl RedisStore {
             markers_at_join: OnceLock::new(),
             announcement_listener: OnceLock::new(),
         });
-        for (shard, receiver) in (0..).zip(accept_receivers) {
+        for receiver in accept_receivers {
             let receiver = Arc::new(tokio::sync::Mutex::new(receiver));
             store.supervisor.spawn("redis accepts", Arc::downgrade(&store), move |store, context| {
-                accept::run_shard_batches(store, shard, receiver.clone(), context)
+                accept::run_batches(store, receiver.clone(), context)
             });
         }
         store.subscribe_wakes();
@@ -285,39 +285,63 @@ impl RedisStore {
 
     /// Runs a script on a shard and records the sequence number that starts the reply. Returns the rest of the reply.
     pub(super) async fn run_on_shard(&self, request: ShardCall<'_>) -> Result<Vec<Value>> {
-        self.ensure_same_installation()?;
         let shard = &self.shards[usize::from(request.shard)];
         let generation = self.client.generation();
-        if shard.era().is_none() {
-            self.load_shard_era(request.shard).await?;
-        }
-        shard.observe_generation(generation);
+        self.prepare_shard(request.shard, generation).await?;
         let (keys, args) =
             self.with_common_args(request.shard, &ShardWatermark::from_shard(shard), request.keys, request.args);
         let mut call =
             ScriptCall { script: request.script, keys, args, wait_for: request.wait_for, generation: Some(generation) };
-        let mut reply = self.client.try_run(&call).await;
+        let mut reply = self.client.try_run(&call.borrowed()).await;
         if reply.as_ref().is_err_and(recovery::is_rollback_error) {
-            if self.has_history.load(Ordering::SeqCst) && self.verify_installation().await.is_ok() {
-                self.ensure_same_installation()?;
-            }
-            call.generation = Some(self.client.generation());
-            shard.observe_generation(self.client.generation());
-            self.recover_shard(request.shard).await?;
+            call.generation = Some(Box::pin(self.recover_after_rollback(request.shard)).await?);
             let watermark = ShardWatermark::from_shard(shard);
             call.args[0] = decimal_arg(watermark.sequence);
             call.args[1] = watermark.era.into_bytes();
-            reply = self.client.try_run(&call).await;
+            reply = self.client.try_run(&call.borrowed()).await;
         }
-        let mut reply = replies::into_list(reply.map_err(|error| self.client.to_store_error(&call, &error))?)?;
+        self.read_shard_reply(request.shard, reply)
+    }
+
+    /// Makes the shard's watermark ready for a call on the servers of `generation`.
+    pub(super) async fn prepare_shard(&self, shard: u16, generation: u64) -> Result<()> {
+        self.ensure_same_installation()?;
+        let shard_state = &self.shards[usize::from(shard)];
+        if !shard_state.has_era() {
+            Box::pin(self.load_shard_era(shard)).await?;
+        }
+        shard_state.observe_generation(generation);
+        Ok(())
+    }
+
+    /// Recovers a shard that refused a call, and returns the generation on which to repeat the call.
+    pub(super) async fn recover_after_rollback(&self, shard: u16) -> Result<u64> {
+        if self.has_history.load(Ordering::SeqCst) && self.verify_installation().await.is_ok() {
+            self.ensure_same_installation()?;
+        }
+        let generation = self.client.generation();
+        self.shards[usize::from(shard)].observe_generation(generation);
+        self.recover_shard(shard).await?;
+        Ok(generation)
+    }
+
+    /// Records the sequence number that starts a shard's reply, and returns the rest.
+    pub(super) fn read_shard_reply(
+        &self,
+        shard: u16,
+        reply: std::result::Result<Value, RedisErrorKind>,
+    ) -> Result<Vec<Value>> {
+        let reply = reply.map_err(|error| self.client.to_store_error(&self.key_names.sequence(shard), &error))?;
+        let mut reply = replies::into_list(reply)?;
         if reply.is_empty() {
             return Err(corrupt("a script reply"));
         }
-        shard.observe_sequence(u64::try_from(replies::parse_i64(&reply.remove(0))?).unwrap_or(0));
+        self.shards[usize::from(shard)]
+            .observe_sequence(u64::try_from(replies::parse_i64(&reply.remove(0))?).unwrap_or(0));
         Ok(reply)
     }
 
-    /// Prepends the keys and arguments that every shard script expects.
+    /// Prepends the keys and arguments that `one_shard.lua` expects.
     pub(super) fn with_common_args(
         &self,
         shard: u16,

@@ -9,36 +9,32 @@ use belfry_core::ports::deliveries::{
 use belfry_domain::{Delivery, DeliveryId, Lane, State, UnixMs};
 use redis::Value;
 
+use crate::arg_list::ArgList;
 use crate::client::WaitFor;
 use crate::codec::{self, Result, corrupt, reply};
 use crate::recent_writes::{EncodedSettle, RecentWrites};
 use crate::replies;
 use crate::script::Script;
-use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_replies};
+use crate::shard_batches::ShardBatch;
+use crate::store::{RedisStore, ShardCall, decimal_arg, successful_replies};
 
 /// A revision that no delivery has, used to make the comparison fail.
 const IMPOSSIBLE_REV: [u8; 6] = [0xff; 6];
 
-/// One item of a batch: the delivery id and its script arguments.
-struct WriteItem {
-    id: DeliveryId,
-    args: Vec<Vec<u8>>,
-}
-
-/// The items of a batch that belong to one shard, with their indices in the batch.
-#[derive(Default)]
-struct ShardWriteBatch {
-    indices: Vec<usize>,
-    keys: Vec<Vec<u8>>,
-    args: Vec<Vec<u8>>,
+/// The items of a write, grouped by shard.
+struct WriteItems {
+    batches: Vec<ShardBatch>,
+    /// For each item, the index of its batch.
+    batch_indexes: Vec<usize>,
 }
 
 impl RedisStore {
     pub(super) async fn renew_all(&self, claims: &[(DeliveryId, ClaimToken)]) -> Result<Vec<RenewResult>> {
-        let items = claims
-            .iter()
-            .map(|(id, token)| WriteItem { id: *id, args: vec![codec::encode_claim_token(*token)] })
-            .collect();
+        let items = self.group_by_shard(
+            claims.iter(),
+            |(id, _)| *id,
+            |(_, token), args| args.push(codec::encode_claim_token(*token)),
+        );
         let replies = self.run_write_batch(&self.scripts.renew, items, WaitFor::Executed).await?;
         let now = self.clock.now();
         let results = claims.iter().zip(replies).filter_map(|((id, token), reply)| Some((id, token, reply?))).map(
@@ -52,13 +48,13 @@ impl RedisStore {
     }
 
     pub(super) async fn mark_all_attempted(&self, batch: &[MarkAttemptedRequest]) -> Result<Vec<WriteResult>> {
-        let to_item = |request: &MarkAttemptedRequest| {
-            let revs = [request.rev, request.rev.saturating_add(1)].map(|rev| codec::encode_u48(rev).to_vec());
-            WriteItem { id: request.id, args: [vec![codec::encode_claim_token(request.token)], revs.into()].concat() }
+        let push_args = |request: &MarkAttemptedRequest, args: &mut ArgList| {
+            args.push(codec::encode_claim_token(request.token));
+            args.push(codec::encode_u48(request.rev));
+            args.push(codec::encode_u48(request.rev.saturating_add(1)));
         };
-        let replies = self
-            .run_write_batch(&self.scripts.mark_attempted, batch.iter().map(to_item).collect(), WaitFor::Durable)
-            .await?;
+        let items = self.group_by_shard(batch.iter(), |request| request.id, push_args);
+        let replies = self.run_write_batch(&self.scripts.mark_attempted, items, WaitFor::Durable).await?;
         let results = batch.iter().zip(replies).map(|(request, reply)| {
             let result = self.parse_write_result(request.id, reply)?;
             match result {
@@ -81,21 +77,18 @@ impl RedisStore {
             EncodedSettle { id: request.next.id, token: request.token, rev: request.next.rev, header, lane, body }
         };
         let encoded: Vec<EncodedSettle> = batch.iter().map(encode_settle).collect();
-        let to_item = |(request, encoded): (&SettleRequest, &EncodedSettle)| {
+        let push_args = |(request, encoded): (&SettleRequest, &EncodedSettle), args: &mut ArgList| {
             let expected_rev = match request.next.state {
                 // The delivery may remain `Sending` only with this claim's fence. Otherwise, force the comparison to
                 // fail.
                 State::Sending { fence } if fence != request.token.fence => IMPOSSIBLE_REV,
                 _ => codec::encode_u48(request.next.rev.wrapping_sub(1)),
             };
-            let EncodedSettle { id, token, rev, header, lane, body } = encoded;
-            let token_and_rev = [codec::encode_claim_token(*token).as_slice(), &codec::encode_u48(*rev)].concat();
-            WriteItem {
-                id: *id,
-                args: vec![token_and_rev, expected_rev.to_vec(), header.clone(), lane.clone(), body.clone()],
-            }
+            args.push_joined(&[&codec::encode_claim_token(encoded.token), &codec::encode_u48(encoded.rev)]);
+            args.push(expected_rev);
+            [&encoded.header, &encoded.lane, &encoded.body].iter().for_each(|arg| args.push(arg));
         };
-        let items = batch.iter().zip(&encoded).map(to_item).collect();
+        let items = self.group_by_shard(batch.iter().zip(&encoded), |(_, encoded)| encoded.id, push_args);
         let replies = self.run_write_batch(&self.scripts.settle, items, WaitFor::Executed).await;
         let replies = self.notify_workers_of_enqueued(batch.iter().map(|request| &*request.next), replies)?;
         let now = self.clock.now();
@@ -120,17 +113,16 @@ impl RedisStore {
 
     /// Writes each delivery if the stored revision is the one before the delivery's own.
     pub(super) async fn compare_and_set_all(&self, batch: &[Delivery]) -> Result<Vec<WriteResult>> {
-        let to_item = |updated: &Delivery| {
-            let fence_arg = if let State::Sending { fence } = updated.state {
-                codec::encode_u48(fence).to_vec()
+        let push_args = |updated: &Delivery, args: &mut ArgList| {
+            args.push(codec::encode_u48(updated.rev.wrapping_sub(1)));
+            if let State::Sending { fence } = updated.state {
+                args.push(codec::encode_u48(fence));
             } else {
-                Vec::new()
-            };
-            let mut args = vec![codec::encode_u48(updated.rev.wrapping_sub(1)).to_vec(), fence_arg];
-            args.extend(encode_delivery_args(updated));
-            WriteItem { id: updated.id, args }
+                args.push("");
+            }
+            encode_delivery_args(updated).iter().for_each(|arg| args.push(arg));
         };
-        let items = batch.iter().map(to_item).collect();
+        let items = self.group_by_shard(batch.iter(), |updated| updated.id, push_args);
         let replies = self.run_write_batch(&self.scripts.apply, items, WaitFor::Durable).await;
         let replies = self.notify_workers_of_enqueued(batch.iter(), replies)?;
         // Invalidate the cached due times of lanes that a delivery has left. Claims, the only other way out of a queue,
@@ -159,17 +151,13 @@ impl RedisStore {
     }
 
     pub(super) async fn reclaim_all(&self, batch: &[ReclaimRequest]) -> Result<Vec<WriteResult>> {
-        let to_item = |request: &ReclaimRequest| {
-            let expected_rev = codec::encode_u48(request.next.rev.wrapping_sub(1)).to_vec();
-            let mut args = vec![
-                codec::encode_claim_token(request.observed.token),
-                signed_arg(request.observed.lease_until.0),
-                expected_rev,
-            ];
-            args.extend(encode_delivery_args(&request.next));
-            WriteItem { id: request.next.id, args }
+        let push_args = |request: &ReclaimRequest, args: &mut ArgList| {
+            args.push(codec::encode_claim_token(request.observed.token));
+            args.push_display(request.observed.lease_until.0);
+            args.push(codec::encode_u48(request.next.rev.wrapping_sub(1)));
+            encode_delivery_args(&request.next).iter().for_each(|arg| args.push(arg));
         };
-        let items = batch.iter().map(to_item).collect();
+        let items = self.group_by_shard(batch.iter(), |request| request.next.id, push_args);
         let replies = self.run_write_batch(&self.scripts.reclaim, items, WaitFor::Executed).await;
         let replies = self.notify_workers_of_enqueued(batch.iter().map(|request| &request.next), replies)?;
         let results = batch.iter().zip(replies).map(|(request, reply)| match reply {
@@ -221,39 +209,49 @@ impl RedisStore {
         Ok(active_claims)
     }
 
-    /// Runs `script` once per shard and returns each item's reply in batch order. Items of an unavailable shard get
+    fn group_by_shard<T: Copy>(
+        &self,
+        items: impl ExactSizeIterator<Item = T>,
+        id_of: impl Fn(T) -> DeliveryId,
+        push_args: impl Fn(T, &mut ArgList),
+    ) -> WriteItems {
+        let items_per_shard = items.len().div_ceil(self.shards.len());
+        let mut batches: Vec<ShardBatch> = Vec::new();
+        let mut batch_indexes = Vec::with_capacity(items.len());
+        for item in items {
+            let id = id_of(item);
+            let shard = self.key_names.shard_of(&id.0);
+            let index = batches.iter().position(|batch| batch.shard == shard).unwrap_or(batches.len());
+            if index == batches.len() {
+                batches.push(ShardBatch::new(shard, items_per_shard));
+            }
+            self.key_names.push_delivery(id, &mut batches[index].keys);
+            push_args(item, &mut batches[index].args);
+            batch_indexes.push(index);
+        }
+        WriteItems { batches, batch_indexes }
+    }
+
+    /// Runs `script` on each shard and returns each item's reply in batch order. Items of an unavailable shard get
     /// `None` if any other shard replied, so that one shard does not block the rest.
     async fn run_write_batch(
         &self,
         script: &Script,
-        items: Vec<WriteItem>,
+        items: WriteItems,
         wait_for: WaitFor,
     ) -> Result<Vec<Option<Value>>> {
-        let mut by_shard: BTreeMap<u16, ShardWriteBatch> = BTreeMap::new();
-        let item_count = items.len();
-        for (index, item) in items.into_iter().enumerate() {
-            let shard_batch = by_shard.entry(self.key_names.shard_of(&item.id.0)).or_default();
-            shard_batch.indices.push(index);
-            shard_batch.keys.push(self.key_names.delivery(item.id));
-            shard_batch.args.extend(item.args);
+        let replies = self.run_on_shards(script, &items.batches, wait_for).await;
+        let parse = |(reply, batch): (Result<Vec<Value>>, &ShardBatch)| match <[Value; 1]>::try_from(reply?) {
+            Ok([Value::Array(answers)]) if answers.len() == batch.keys.len() => Ok(answers.into_iter()),
+            _ => Err(corrupt("a script reply")),
+        };
+        let mut answers: Vec<_> = replies.into_iter().zip(&items.batches).map(parse).collect();
+        if answers.iter().all(Result::is_err)
+            && let Some(Err(error)) = answers.pop()
+        {
+            return Err(error);
         }
-        let calls = by_shard.into_iter().map(|(shard, ShardWriteBatch { indices, keys, args })| async move {
-            let reply = self.run_on_shard(ShardCall { shard, script, keys, args, wait_for }).await?;
-            let [replies] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
-            let replies = replies::into_list(replies)?;
-            if replies.len() != indices.len() {
-                return Err(corrupt("a script reply"));
-            }
-            Ok(indices.into_iter().zip(replies))
-        });
-        let replies = futures::future::join_all(calls).await;
-        let mut ordered_replies: Vec<Option<Value>> = vec![None; item_count];
-        if item_count > 0 {
-            for (index, reply) in successful_replies(replies)?.into_iter().flatten() {
-                ordered_replies[index] = Some(reply);
-            }
-        }
-        Ok(ordered_replies)
+        Ok(items.batch_indexes.iter().map(|index| answers[*index].as_mut().ok()?.next()).collect())
     }
 
     fn parse_write_result(&self, id: DeliveryId, reply: Option<Value>) -> Result<WriteResult> {

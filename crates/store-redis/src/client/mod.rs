@@ -54,23 +54,43 @@ pub enum WaitFor {
     Durable,
 }
 
-/// One script call. All keys share the hash tag of `keys[0]`. The script may run twice if the connection drops, so it
-/// must return the same reply for the same arguments.
-pub struct ScriptCall<'a> {
+/// One script call. On a Cluster, all keys share the hash tag of `keys[0]`. The script may run twice if the connection
+/// drops, so it must return the same reply for the same arguments.
+pub struct ScriptCall<'a, Arg = Vec<u8>> {
     pub script: &'a Script,
-    pub keys: Vec<Vec<u8>>,
-    pub args: Vec<Vec<u8>>,
+    pub keys: Vec<Arg>,
+    pub args: Vec<Arg>,
     pub wait_for: WaitFor,
     /// If set, the call only runs while [`RedisClient::generation`] still has this value.
     pub generation: Option<u64>,
 }
 
+/// A call whose keys and arguments are borrowed.
+pub type BorrowedCall<'a> = ScriptCall<'a, &'a [u8]>;
+
 impl ScriptCall<'_> {
+    #[must_use]
+    pub fn borrowed(&self) -> BorrowedCall<'_> {
+        ScriptCall {
+            script: self.script,
+            keys: self.keys.iter().map(Vec::as_slice).collect(),
+            args: self.args.iter().map(Vec::as_slice).collect(),
+            wait_for: self.wait_for,
+            generation: self.generation,
+        }
+    }
+}
+
+impl BorrowedCall<'_> {
+    fn first_key(&self) -> &[u8] {
+        self.keys.first().copied().unwrap_or_default()
+    }
+
     /// Returns a copy for a retry, with the script's retry flag set if it takes one.
     fn for_retry(&self) -> Self {
         let mut args = self.args.clone();
         if let Some(retry_flag) = self.script.retry_flag_index.and_then(|index| args.get_mut(index)) {
-            *retry_flag = b"1".to_vec();
+            *retry_flag = b"1";
         }
         Self {
             script: self.script,
@@ -90,7 +110,7 @@ impl ScriptCall<'_> {
     }
 
     fn build_command(&self, name: &str, script: &str) -> redis::Cmd {
-        let byte_count: usize = self.keys.iter().chain(&self.args).map(Vec::len).sum();
+        let byte_count: usize = self.keys.iter().chain(&self.args).map(|arg| arg.len()).sum();
         let mut command =
             redis::Cmd::with_capacity(self.keys.len() + self.args.len() + 3, byte_count + script.len() + 16);
         command.arg(name).arg(script).arg(self.keys.len()).arg(&self.keys).arg(&self.args);
@@ -204,6 +224,7 @@ impl RedisClient {
     /// # Errors
     /// [`StoreError::Unavailable`]. The script may have run anyway.
     pub async fn run(&self, call: ScriptCall<'_>) -> Result<Value, StoreError> {
+        let call = call.borrowed();
         let reply = match self.try_run(&call).await {
             // A call without a generation does not depend on the old server's state, so retry it.
             Err(RedisErrorKind::Script(text)) if call.generation.is_none() && text == SERVER_CHANGED_ERROR => {
@@ -211,13 +232,12 @@ impl RedisClient {
             }
             reply => reply,
         };
-        reply.map_err(|failure| self.to_store_error(&call, &failure))
+        reply.map_err(|failure| self.to_store_error(call.first_key(), &failure))
     }
 
     /// Converts a failure into an error for operators that names the server and the problem.
     #[must_use]
-    pub fn to_store_error(&self, call: &ScriptCall<'_>, failure: &RedisErrorKind) -> StoreError {
-        let key = call.keys.first().map_or(&[][..], Vec::as_slice);
+    pub fn to_store_error(&self, key: &[u8], failure: &RedisErrorKind) -> StoreError {
         let target = &self.servers.settings.target;
         let location = match self.servers.snapshot().node_for_key(key) {
             Some(node) => node.server.address.to_string(),
@@ -241,7 +261,7 @@ impl RedisClient {
     ///
     /// # Errors
     /// See [`RedisErrorKind`].
-    pub fn try_run<'a>(&'a self, call: &'a ScriptCall<'_>) -> BoxFuture<'a, Result<Value, RedisErrorKind>> {
+    pub fn try_run<'a>(&'a self, call: &'a BorrowedCall<'_>) -> BoxFuture<'a, Result<Value, RedisErrorKind>> {
         Box::pin(async move {
             self.ensure_topology_watch();
             let deadline = Instant::now() + CALL_TIMEOUT;
@@ -259,6 +279,12 @@ impl RedisClient {
         matches!(self.servers.settings.durability, Durability::Replicas(_))
     }
 
+    /// Whether durable calls wait for the disk.
+    #[must_use]
+    pub fn waits_for_disk(&self) -> bool {
+        matches!(self.servers.settings.durability, Durability::Fsync)
+    }
+
     /// Whether this is a Cluster, where a call's keys must share one slot.
     #[must_use]
     pub fn is_cluster(&self) -> bool {
@@ -271,9 +297,12 @@ impl RedisClient {
         self.servers.generation()
     }
 
-    async fn node_for_call(&self, call: &ScriptCall<'_>, deadline: Instant) -> Result<Arc<RedisNode>, RedisErrorKind> {
-        let key = call.keys.first().map_or(&[][..], Vec::as_slice);
-        let node = self.servers.node_for_key(key, deadline).await?;
+    async fn node_for_call(
+        &self,
+        call: &BorrowedCall<'_>,
+        deadline: Instant,
+    ) -> Result<Arc<RedisNode>, RedisErrorKind> {
+        let node = self.servers.node_for_key(call.first_key(), deadline).await?;
         // Check after resolving the node, so that a server discovered later cannot receive this call.
         match call.generation {
             Some(generation) if generation != self.servers.generation() => {
@@ -283,7 +312,7 @@ impl RedisClient {
         }
     }
 
-    async fn run_with_retry(&self, call: &ScriptCall<'_>, deadline: Instant) -> Result<Value, RedisErrorKind> {
+    async fn run_with_retry(&self, call: &BorrowedCall<'_>, deadline: Instant) -> Result<Value, RedisErrorKind> {
         let node = self.node_for_call(call, deadline).await?;
         let first_error = match node.run(call, deadline).await {
             Ok(reply) => return Ok(reply),

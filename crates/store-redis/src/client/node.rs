@@ -12,7 +12,7 @@ use super::dial::{Connection, Dialer, check_reply};
 use super::durable_batcher::DurableBatcher;
 use super::errors::RedisErrorKind;
 use super::settings::{Address, Durability};
-use super::{SERVER_CHANGED_ERROR, ScriptCall, WaitFor, identity};
+use super::{BorrowedCall, SERVER_CHANGED_ERROR, WaitFor, identity};
 
 /// Timeout for connecting, including authentication and the role check. Short enough to leave the call time to run.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(800);
@@ -257,7 +257,7 @@ impl RedisNode {
     ///
     /// # Errors
     /// Any failure. See [`RedisErrorKind`] for whether the script may have run.
-    pub async fn run(&self, call: &ScriptCall<'_>, deadline: Instant) -> Result<Value, RedisErrorKind> {
+    pub async fn run(&self, call: &BorrowedCall<'_>, deadline: Instant) -> Result<Value, RedisErrorKind> {
         if let Some(generation) = call.generation {
             // Connecting may reveal a restart after this call has passed the earlier generation check.
             self.plain_connection.get_or_connect(&self.server, deadline).await?;
@@ -282,11 +282,11 @@ impl RedisNode {
 
     async fn run_in_batch(
         &self,
-        call: &ScriptCall<'_>,
+        call: &BorrowedCall<'_>,
         method: DurabilityMethod,
         deadline: Instant,
     ) -> Result<Value, RedisErrorKind> {
-        let hash_tag = super::slot::hash_tag(call.keys.first().map_or(&[][..], Vec::as_slice));
+        let hash_tag = super::slot::hash_tag(call.first_key());
         match self.batcher.run(Some(call.evalsha_command()), hash_tag, method, deadline).await {
             // Only the call whose script was missing is resent, not the whole batch.
             Err(RedisErrorKind::NoScript) => {

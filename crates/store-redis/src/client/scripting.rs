@@ -21,7 +21,7 @@ pub(super) async fn find_refusal(node: &RedisNode, hash_tag: &[u8], deadline: In
         wait_for: WaitFor::Executed,
         generation: None,
     };
-    match node.run(&call, deadline).await.err()?.resolve_script_line(TEST_SCRIPT) {
+    match node.run(&call.borrowed(), deadline).await.err()?.resolve_script_line(TEST_SCRIPT) {
         RedisErrorKind::Other(_) => {}
         RedisErrorKind::Unsupported(reason) => return Some(reason.to_owned()),
         error => return error.is_refusal().then(|| error.to_string()),

@@ -91,7 +91,8 @@ pub fn index_entries(new_notification: &NewNotification) -> (u64, Vec<u8>) {
     let entry_for =
         |kind: IndexKind, value: &str| encode_index_entry(kind, index_hash(kind, &[owner[0], owner[1], value]));
     let owner_hash = index_hash(IndexKind::Owner, &owner);
-    let mut entries = vec![encode_index_entry(IndexKind::Owner, owner_hash)];
+    let mut entries = Vec::with_capacity(8);
+    entries.push(encode_index_entry(IndexKind::Owner, owner_hash));
     entries.extend(notification.reference.as_deref().map(|value| entry_for(IndexKind::Reference, value)));
     entries.extend(notification.group.as_deref().map(|value| entry_for(IndexKind::Group, value)));
     entries.extend(new_notification.recipient_hash.as_deref().map(|value| entry_for(IndexKind::Recipient, value)));
@@ -104,5 +105,5 @@ pub fn index_entries(new_notification: &NewNotification) -> (u64, Vec<u8>) {
         }
     }
     entries.extend(phone_terms(&new_notification.deliveries));
-    (owner_hash, entries.concat())
+    (owner_hash, entries.into_flattened())
 }

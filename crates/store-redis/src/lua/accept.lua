@@ -1,20 +1,17 @@
 -- Stores new notifications and detects duplicates. Deliveries that the node offers to send are stored as claimed.
--- KEYS[2..]: the notifications. ARGV[6]: 1 on a retry after a lost reply. ARGV[7]: the node's time, for due times.
--- ARGV[8..], per item: a position above all earlier ones from this node, the id, the value after the ordinal, the index
+-- Keys: the notifications.
+-- Arguments, per item: a position above all earlier ones from this node, the id, the value after the ordinal, the index
 -- terms, the line to record if it is a duplicate, the number of deliveries, and the offer (the nonce and the padded
 -- worker name, or empty). Then per delivery: id, value after the position, lane prefixed with its side (with 'o'
 -- instead of 'n' if it is offered; empty if it is not waiting), tenant and due time. Then the attachment contents that
 -- the inputs refer to.
 -- Returns per item: DONE (created), a tombstone, or the existing record with its deliveries. Then one string with each
 -- claim's id and fence, in the order of the arguments.
-local position = tonumber(shard_state[4] or '0')
-local ordinal = tonumber(shard_state[5] or '0')
-local first = ordinal
-local buckets = tombstone_buckets()
--- Each stored value is replaced with its item's answer.
-local answers = call('MGET', unpack(KEYS, 2))
-local live = {}
-local at = 8
+
+-- State of the open shard. `index_keys` has the index key of each term, within the current chunk of ordinals: most
+-- records in a batch have the same owner. `lane_is_free` says by lane whether a new delivery may skip the queue, and is
+-- nil until the lane is first checked.
+local position, ordinal, live, index_keys, fence_floor, first_fence, claims, lane_is_free
 local MAX_DUPLICATE_LINES, PHONE_KIND = 16, byte('n')
 
 -- Marks a completed epoch for compaction if most of its records are already gone.
@@ -22,9 +19,6 @@ local function seal(epoch)
   local left = call('HGET', root .. 'live', int(epoch))
   if left and tonumber(left) + (live[epoch] or 0) <= SPARSE_EPOCH then call('HSET', root .. 'thin', int(epoch), 0) end
 end
-
--- The index key of each term, within the current chunk of ordinals. Most records in a batch have the same owner.
-local index_keys = {}
 
 -- Creates a notification and returns its position.
 local function create(key, given, nid, new_value, entries)
@@ -56,11 +50,8 @@ local function create(key, given, nid, new_value, entries)
 end
 
 local OFFERED, NONCE_LEN = byte('o'), ${token.NONCE.len}
-local due_by, fence_floor = tonumber(ARGV[7]), tonumber(shard_state[3] or '0')
+local due_by = tonumber(ARGV[2])
 local now
-local claims = {}
--- By lane: whether a new delivery may skip the queue. Nil until the lane is first checked.
-local lane_is_free = {}
 
 local function may_claim(lane)
   if lane_is_free[lane] == nil then
@@ -73,7 +64,6 @@ end
 
 -- Length of the position, which a new delivery's value lacks.
 local POSITION_LEN = ${delivery.POSITION.len}
-local first_fence = pack(${delivery.FENCE.format}, fence_floor + 1)
 
 -- Returns a new delivery's value as the claim script would leave it.
 local function claim(id, pos, value, offer)
@@ -138,7 +128,7 @@ end
 -- Whether this call's first attempt, whose reply was lost, stored the record: all immutable bytes (from
 -- REMEMBERED_UNTIL on) are equal.
 local function is_own_retry(raw, new_value)
-  return ARGV[6] == '1'
+  return ARGV[1] == '1'
     and sub(raw, ${notification.REMEMBERED_UNTIL}) == sub(new_value, ${new_notification.REMEMBERED_UNTIL})
 end
 
@@ -164,33 +154,43 @@ local function record_duplicate(key, raw, new_value, line)
   return answer
 end
 
-for item = 2, #KEYS do
-  local key, nid, new_value, deliveries = KEYS[item], ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 5])
-  local contents, first_content = attachment_digests(new_value,
-    unpack_struct(${notification.INPUTS_LEN.format}, new_value, ${new_notification.INPUTS_LEN}))
-  local raw, offer = written[key] or answers[item - 1], ARGV[at + 6]
-  if raw and not written[key] and is_own_retry(raw, new_value) then
-    -- As in the first attempt, a later item with this key is a duplicate.
-    write(key, raw)
-    answers[item - 1] = ${reply.DONE}
-    for i = 0, deliveries - 1 do recover_claim(ARGV[at + 7 + i * 5], offer) end
-  elseif raw then
-    answers[item - 1] = record_duplicate(key, raw, new_value, ARGV[at + 4])
-  else
-    local tombstone = call('HGET', tombstone_key(nid, buckets), nid)
-    answers[item - 1] = tombstone or ${reply.DONE}
-    if not tombstone then
-      local pos = create(key, tonumber(ARGV[at]), nid, new_value, ARGV[at + 3])
-      for i = 0, deliveries - 1 do create_delivery(pos, at + 7 + i * 5, offer) end
-      if contents > 0 then attach(nid, new_value, contents, first_content, at + 7 + deliveries * 5) end
+return each_shard(function(first_key, last_key, at)
+  position, ordinal = tonumber(shard_state[4] or 0), tonumber(shard_state[5] or 0)
+  fence_floor = tonumber(shard_state[3] or 0)
+  first_fence = pack(${delivery.FENCE.format}, fence_floor + 1)
+  live, index_keys, claims, lane_is_free = {}, {}, {}, {}
+  local first, buckets = ordinal, tombstone_buckets()
+  -- Each stored value is replaced with its item's answer.
+  local answers = call('MGET', unpack(KEYS, first_key, last_key))
+  for item = 1, #answers do
+    local key = KEYS[first_key + item - 1]
+    local nid, new_value, deliveries = ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 5])
+    local contents, first_content = attachment_digests(new_value,
+      unpack_struct(${notification.INPUTS_LEN.format}, new_value, ${new_notification.INPUTS_LEN}))
+    local raw, offer = written[key] or answers[item], ARGV[at + 6]
+    if raw and not written[key] and is_own_retry(raw, new_value) then
+      -- As in the first attempt, a later item with this key is a duplicate.
+      write(key, raw)
+      answers[item] = ${reply.DONE}
+      for i = 0, deliveries - 1 do recover_claim(ARGV[at + 7 + i * 5], offer) end
+    elseif raw then
+      answers[item] = record_duplicate(key, raw, new_value, ARGV[at + 4])
+    else
+      local tombstone = call('HGET', tombstone_key(nid, buckets), nid)
+      answers[item] = tombstone or ${reply.DONE}
+      if not tombstone then
+        local pos = create(key, tonumber(ARGV[at]), nid, new_value, ARGV[at + 3])
+        for i = 0, deliveries - 1 do create_delivery(pos, at + 7 + i * 5, offer) end
+        if contents > 0 then attach(nid, new_value, contents, first_content, at + 7 + deliveries * 5) end
+      end
     end
+    at = at + 7 + deliveries * 5 + contents
   end
-  at = at + 7 + deliveries * 5 + contents
-end
-if ordinal > first then
-  write(root .. 'pos', int(position))
-  write(root .. 'ord', int(ordinal))
-  count_phone_indexed(first, ordinal)
-  for epoch, by in pairs(live) do call('HINCRBY', root .. 'live', int(epoch), int(by)) end
-end
-return { finish(), position, answers, table.concat(claims) }
+  if ordinal > first then
+    write(root .. 'pos', int(position))
+    write(root .. 'ord', int(ordinal))
+    count_phone_indexed(first, ordinal)
+    for epoch, by in pairs(live) do call('HINCRBY', root .. 'live', int(epoch), int(by)) end
+  end
+  return { finish(), position, answers, table.concat(claims) }
+end)

@@ -1,10 +1,8 @@
 -- Writes deliveries without a claim.
--- KEYS[2..]: the deliveries. ARGV[6..], per item: the expected rev, the fence in the next state (empty if none),
+-- Keys: the deliveries. Arguments, per item: the expected rev, the fence in the next state (empty if none),
 -- update, lane, body.
 -- Returns per item: DONE (written), NOT_FOUND, or the stored value.
-local answers = {}
-for item = 2, #KEYS do
-  local key, at = KEYS[item], 6 + (item - 2) * 5
+return each_item(5, function(key, at)
   local named, update = ARGV[at + 1], ARGV[at + 2]
   local raw = read_head(key)
   local answer = ${reply.DONE}
@@ -19,6 +17,5 @@ for item = 2, #KEYS do
     put(key, sub(key, #root + 2), raw, update, ARGV[at + 3], ARGV[at + 4],
       sub(raw, ${delivery.SETTLED_FENCE}, ${delivery.SETTLED_REV.last}))
   end
-  answers[item - 1] = answer
-end
-return { finish(), answers }
+  return answer
+end)

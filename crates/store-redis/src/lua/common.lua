@@ -1,29 +1,37 @@
 -- Prelude of every shard script. Times are Unix milliseconds. Placeholders are replaced with numbers from
 -- codec/layout.rs; codec/placeholders.rs has the syntax.
--- KEYS[1]: the shard's sequence. The shard's other keys share its name up to "seq", and so its slot.
--- ARGV[1]: the highest sequence this node has seen. ARGV[2]: the era it knows, or "?".
--- ARGV[3]: the time, or -1 for the server's. ARGV[4], ARGV[5]: channel and message for waking workers.
-local root = string.sub(KEYS[1], 1, -4)
+-- ARGV[3]: the time, or -1 for the server's. ARGV[4]: the channel for waking workers.
+local KEYS, ARGV, tonumber = KEYS, ARGV, tonumber
 local call, pack, unpack_struct, sub, floor = redis.call, struct.pack, struct.unpack, string.sub, math.floor
 local byte, char = string.byte, string.char
 
--- Reads the small values that many scripts need in one call. The last key never exists: while a slot is migrating, a
--- missing key may already have moved, so the script fails here, before any write, instead of halfway.
-local shard_state = call('MGET', KEYS[1], root .. 'era', root .. 'floor', root .. 'pos', root .. 'ord',
-  root .. 'buckets', root .. 'hold', root .. 'quiet', root .. 'sinks', root .. 'mover', root .. 'never')
-local seq, era = tonumber(shard_state[1] or '0'), shard_state[2] or ''
-if tonumber(ARGV[1]) > seq or (ARGV[2] ~= '?' and ARGV[2] ~= era) then
-  -- This server has lost writes that another one acknowledged. Refuse reads and writes until this node has replayed
-  -- what it knows.
-  return redis.error_reply('BELFRYPAST the shard has gone back to ' .. seq)
-end
-
+-- The open shard.
+local root, shard_state, seq, era, wake_message
 -- After a restore from backup, deliveries due at or before this time are held. Usually unset.
-local hold = shard_state[7]
-local after_hold = hold and '(' .. hold or '-inf'
-
+local hold, after_hold
+-- The names of the sinks' journals. Usually unset.
+local sinks
 -- When a node last looked for records to move to the history store. Unset without history.
-local mover_seen_at = shard_state[10]
+local mover_seen_at
+
+-- `sequence_key`: the shard's other keys share its name up to "seq", and so its slot. `seen_sequence`: the highest that
+-- this node has seen. `known_era`: the era it knows, or "?". `wake`: the message for waking workers.
+-- Returns the text of an error if the shard must not be used.
+local function open_shard(sequence_key, seen_sequence, known_era, wake)
+  root, wake_message = sub(sequence_key, 1, -4), wake
+  -- Reads the small values that many scripts need in one call. The last key never exists: while a slot is migrating, a
+  -- missing key may already have moved, so the script fails here, before any write, instead of halfway.
+  shard_state = call('MGET', sequence_key, root .. 'era', root .. 'floor', root .. 'pos', root .. 'ord',
+    root .. 'buckets', root .. 'hold', root .. 'quiet', root .. 'sinks', root .. 'mover', root .. 'never')
+  seq, era = tonumber(shard_state[1] or '0'), shard_state[2] or ''
+  hold, sinks, mover_seen_at = shard_state[7], shard_state[9], shard_state[10]
+  after_hold = hold and '(' .. hold or '-inf'
+  if tonumber(seen_sequence) > seq or (known_era ~= '?' and known_era ~= era) then
+    -- This server has lost writes that another one acknowledged. Refuse reads and writes until this node has replayed
+    -- what it knows.
+    return 'BELFRYPAST the shard has gone back to ' .. seq
+  end
+end
 
 -- Returns the store's time. Few scripts need it.
 local function clock()

@@ -1,12 +1,20 @@
 -- Queues, leases, counters and expiry lists that several scripts update. Changes are buffered while the items are
 -- processed, and `finish` writes them once.
-local queued, unqueued, leased, released, counted, listed, wake_suffix = {}, {}, {}, {}, {}, {}, false
+local queued, unqueued, leased, released, counted, listed, wake_suffix
 
 -- New entries of the search index, by key.
-local indexed = {}
+local indexed
 
 -- With history: the notifications that may be finished, each with the time of its last change.
-local changed = {}
+local changed
+
+local function reset_buffers()
+  queued, unqueued, leased, released, counted, listed, indexed, changed = {}, {}, {}, {}, {}, {}, {}, {}
+  wake_suffix = false
+  -- Only a shard that failed leaves values behind.
+  if values[1] then written, values = {}, {} end
+end
+reset_buffers()
 
 local function count(name, by)
   counted[name] = (counted[name] or 0) + by
@@ -88,7 +96,6 @@ end
 
 -- Appends a change (the `journal_entry` layout) to each sink's journal. Usually there are no sinks.
 -- `seen` receipts, opens and clicks go to the journals whose name ends in ":seen", and state changes to the others.
-local sinks = shard_state[9]
 local function journal(change, is_seen)
   for sink in string.gmatch(sinks, '%S+') do
     if (string.sub(sink, -5) == ':seen') == (is_seen == true) then append('j:' .. sink, change) end
@@ -165,7 +172,7 @@ end
 -- Writes all buffered changes, then returns the incremented sequence. Wakes workers if something may be due sooner than
 -- they expect.
 local function finish()
-  write(KEYS[1], int(seq + 1))
+  write(root .. 'seq', int(seq + 1))
   flush()
   for key, queue in pairs(unqueued) do
     call_chunked('ZREM', root .. 'q:' .. key, names(queue.members))
@@ -187,6 +194,6 @@ local function finish()
     -- Track which content expiry lists exist.
     if sub(name, 1, 1) == 'c' then call('SADD', root .. 'keeps', sub(name, 2)) end
   end
-  if wake_suffix then call('PUBLISH', ARGV[4], ARGV[5] .. wake_suffix) end
+  if wake_suffix then call('PUBLISH', ARGV[4], wake_message .. wake_suffix) end
   return seq + 1
 end

@@ -1,9 +1,7 @@
 -- Records that the provider is about to be called.
--- KEYS[2..]: the deliveries. ARGV[6..], per item: token, expected rev, new rev (six bytes each).
+-- Keys: the deliveries. Arguments, per item: token, expected rev, new rev (six bytes each).
 -- Returns per item: DONE (written), STALE, NOT_FOUND, or the stored value if its rev has changed.
-local answers = {}
-for item = 2, #KEYS do
-  local key, at = KEYS[item], 6 + (item - 2) * 3
+return each_item(3, function(key, at)
   local raw = read_head(key)
   local answer = ${reply.DONE}
   if not raw then
@@ -21,6 +19,5 @@ for item = 2, #KEYS do
       answer = call('GET', key)
     end
   end
-  answers[item - 1] = answer
-end
-return { finish(), answers }
+  return answer
+end)

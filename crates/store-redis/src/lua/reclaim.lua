@@ -1,12 +1,10 @@
 -- Ends expired claims.
--- KEYS[2..]: the deliveries. ARGV[6..], per item: the token and lease expiry that were seen, the expected rev, update,
+-- Keys: the deliveries. Arguments, per item: the token and lease expiry that were seen, the expected rev, update,
 -- lane, body.
 -- Returns as mark_attempted does. If there is no claim, returns STALE with the stored value: this may be a retry of a
 -- reclaim whose reply was lost.
 local now = clock()
-local answers = {}
-for item = 2, #KEYS do
-  local key, at = KEYS[item], 6 + (item - 2) * 6
+return each_item(6, function(key, at)
   local update = ARGV[at + 3]
   local raw = read_head(key)
   local answer = ${reply.DONE}
@@ -23,6 +21,5 @@ for item = 2, #KEYS do
     put(key, sub(key, #root + 2), raw, update, ARGV[at + 4], ARGV[at + 5],
       sub(raw, ${delivery.SETTLED_FENCE}, ${delivery.SETTLED_REV.last}))
   end
-  answers[item - 1] = answer
-end
-return { finish(), answers }
+  return answer
+end)

@@ -76,10 +76,11 @@ local function tombstone_buckets()
   return tonumber(shard_state[6] or '1')
 end
 
--- The largest power of two that does not exceed the number of buckets, which only grows.
+-- The largest power of two that does not exceed the number of buckets, cached between calls.
 local half = 1
 
 local function tombstone_key(nid, buckets)
+  if half > buckets then half = 1 end
   while half * 2 <= buckets do half = half * 2 end
   local hash = unpack_struct('>I4', nid, 5)
   local bucket = hash % (half * 2)

@@ -1,11 +1,9 @@
 -- Extends the leases of claims that still hold, even if they have expired.
--- KEYS[2..]: the deliveries. ARGV[6..]: one token per item. Returns per item whether the claim holds.
+-- Keys: the deliveries. Arguments: one token per item. Returns per item whether the claim holds.
 local now = clock()
-local answers = {}
-for item = 2, #KEYS do
-  local key = KEYS[item]
+return each_item(1, function(key, at)
   local raw = read_head(key)
-  local held = raw and held_by(raw, ARGV[item + 4])
+  local held = raw and held_by(raw, ARGV[at])
   if held then
     local lease_until = now + read_u48(raw, ${delivery.LEASE_MS})
     -- Always change the expiry, so that a renewal can be detected.
@@ -13,6 +11,5 @@ for item = 2, #KEYS do
     call('SETRANGE', key, ${delivery.LEASE_UNTIL.offset}, pack(${delivery.LEASE_UNTIL.format}, lease_until))
     lease(sub(key, #root + 2), lease_until)
   end
-  answers[item - 1] = held and 1 or 0
-end
-return { finish(), answers }
+  return held and 1 or 0
+end)

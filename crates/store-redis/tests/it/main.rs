@@ -21,6 +21,7 @@ mod restore_hold;
 mod script_client;
 mod scripting;
 mod search_index;
+mod shared_calls;
 mod tls;
 mod tombstones;
 mod unreadable;
