@@ -36,12 +36,13 @@ impl Callgrind {
         command.arg(format!("--callgrind-out-file={}/dump.%p", self.folder.display())).arg(program);
         // Valgrind runs one thread at a time, so more workers would only make the order of tasks random.
         command.env("TOKIO_WORKER_THREADS", "1");
+        command.env("LD_PRELOAD", crate::child::target_dir().join("bench/empty_vdso.so"));
         command
     }
 
     fn tool(&self, name: &str) -> Command {
         let mut command = Command::new(name);
-        // The pipes' names depend on the environment, which the sandbox does not inherit.
+        // The pipes' names depend on the environment, so both tools need the same.
         command.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
         command.arg(format!("--vgdb-prefix={}/pipe", self.folder.display()));
         command
@@ -72,13 +73,21 @@ impl Callgrind {
     /// Sums the profiles that the last `dump` wrote, and keeps them under `name`.
     pub(super) fn collect(&self, name: &str) -> Result<Counts> {
         let mut counts = Counts::default();
+        for path in self.rename_dumps(name)? {
+            counts.add(&Profile::parse(&fs::read_to_string(path)?)?.counts(), 1.0);
+        }
+        Ok(counts)
+    }
+
+    pub(super) fn rename_dumps(&self, name: &str) -> Result<Vec<PathBuf>> {
+        let mut paths = Vec::new();
         let dumps = self.list("dump.")?;
         // A dump is named `<pid>.<number>`. The file without a number stays empty until the process exits.
         for (pid, number) in dumps.iter().filter_map(|dump| dump.split_once('.')) {
             let path = self.folder.join(format!("{name}.{pid}.out"));
             fs::rename(self.folder.join(format!("dump.{pid}.{number}")), &path)?;
-            counts.add(&Profile::parse(&fs::read_to_string(&path)?)?.counts(), 1.0);
+            paths.push(path);
         }
-        Ok(counts)
+        Ok(paths)
     }
 }

@@ -1,4 +1,4 @@
-//! Counts instructions, allocations and system calls per request, under callgrind. Unlike CPU time, these hardly depend
+//! Counts instructions, allocations and system calls per request, under callgrind. Unlike CPU time, these depend little
 //! on what else the machine is doing.
 //!
 //! Requests arrive in waves of a fixed size, so that batches do not depend on the machine's speed. Start-up and warm-up
@@ -30,6 +30,7 @@ use profile::Counts;
 
 const WAVE_SIZE: usize = 24;
 const WAVE_COUNT: usize = 16;
+const WARM_UP_RETRIES: usize = 5;
 /// Lets the node record a wave's outcomes before the next wave.
 const WAVE_PAUSE: Duration = Duration::from_millis(100);
 /// Covers one period of the node's most costly timer, which reads the queue depths.
@@ -37,7 +38,6 @@ const IDLE_SAMPLE_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 struct Cost {
-    /// Includes the sandbox.
     node: Counts,
     redis: Counts,
 }
@@ -86,14 +86,14 @@ async fn measure_workload(program: &Program, workload: Workload, side: &str) -> 
     let profilers =
         Profilers { node: Callgrind::new(folder.join("node"))?, redis: Callgrind::new(folder.join("redis"))? };
     let mut load = WaveLoad::start(program, workload, &profilers).await?;
-    // The first wave starts the sandbox, if one is needed. During the next two, Valgrind translates the code again.
-    load.send_waves(1).await?;
     profilers.send("instrumentation on").await?;
-    load.send_waves(2).await?;
+    load.warm_up().await?;
 
-    profilers.send("zero").await?;
+    profilers.reset().await?;
     let started = Instant::now();
-    load.send_waves(WAVE_COUNT).await?;
+    for _ in 0..WAVE_COUNT {
+        load.send_wave(WAVE_SIZE, 0).await?;
+    }
     tokio::time::sleep(5 * WAVE_PAUSE).await;
     let load_time = started.elapsed();
     let mut total = profilers.dump("load").await?;
@@ -101,7 +101,7 @@ async fn measure_workload(program: &Program, workload: Workload, side: &str) -> 
     ensure!(total.redis.instructions() > 0.0, "the profile of Redis is empty");
 
     load.installation.wait_for_counter(ENDED, load.sent_count * workload.deliveries_per_request()).await?;
-    profilers.send("zero").await?;
+    profilers.reset().await?;
     tokio::time::sleep(IDLE_SAMPLE_TIME).await;
     total.add(&profilers.dump("idle").await?, -load_time.div_duration_f64(IDLE_SAMPLE_TIME));
     load.installation.stop().await?;
@@ -118,6 +118,13 @@ struct Profilers {
 impl Profilers {
     async fn send(&self, command: &str) -> Result<()> {
         tokio::try_join!(self.node.send(command), self.redis.send(command)).map(drop)
+    }
+
+    /// Callgrind's `zero` command would keep the counts of system calls.
+    async fn reset(&self) -> Result<()> {
+        self.send("dump").await?;
+        self.node.rename_dumps("discarded")?;
+        self.redis.rename_dumps("discarded").map(drop)
     }
 
     async fn dump(&self, name: &str) -> Result<Cost> {
@@ -145,30 +152,39 @@ impl WaveLoad {
         let store = StoreBackend { folder: tempfile::tempdir_in(target_dir())?, redis: Some(redis) };
         let installation = Installation::start_on(&program.under(&profilers.node), store, &config, &[]).await?;
         workload.set_up(&installation, &sink, (WAVE_COUNT + 3) * WAVE_SIZE).await?;
-        let mut connections = Vec::new();
-        for _ in 0..WAVE_SIZE {
-            connections.push(TcpStream::connect(installation.address()).await?);
-        }
-        Ok(Self { workload, installation, sink, connections, sent_count: 0 })
+        Ok(Self { workload, installation, sink, connections: Vec::new(), sent_count: 0 })
     }
 
-    async fn send_waves(&mut self, count: usize) -> Result<()> {
-        let node = &self.installation.nodes[0];
-        for _ in 0..count {
-            let requests = self.workload.requests(&self.sink, self.sent_count..self.sent_count + WAVE_SIZE);
-            self.sent_count += WAVE_SIZE;
-            // The node finds the whole wave at once.
-            node.signal(Signal::STOP)?;
-            for (connection, request) in self.connections.iter_mut().zip(requests) {
-                connection.write_all(&request).await?;
-            }
-            node.signal(Signal::CONT)?;
-            for connection in &mut self.connections {
-                read_response(connection, &mut Vec::new(), "202").await?;
-            }
-            self.sink.wait_for_count(self.sent_count).await?;
-            tokio::time::sleep(WAVE_PAUSE).await;
+    /// Valgrind translates code when it first runs, which can take longer than the node waits for its store.
+    async fn warm_up(&mut self) -> Result<()> {
+        for size in [1, 1, WAVE_SIZE / 4, WAVE_SIZE, WAVE_SIZE] {
+            self.send_wave(size, WARM_UP_RETRIES).await?;
         }
+        Ok(())
+    }
+
+    async fn send_wave(&mut self, size: usize, max_retries: usize) -> Result<()> {
+        while self.connections.len() < size {
+            self.connections.push(TcpStream::connect(self.installation.address()).await?);
+        }
+        let node = &self.installation.nodes[0];
+        let requests = self.workload.requests(&self.sink, self.sent_count..self.sent_count + size);
+        self.sent_count += size;
+        // The node finds the whole wave at once.
+        node.signal(Signal::STOP)?;
+        for (connection, request) in self.connections.iter_mut().zip(&requests) {
+            connection.write_all(request).await?;
+        }
+        node.signal(Signal::CONT)?;
+        for (connection, request) in self.connections.iter_mut().zip(&requests) {
+            let mut retries = 0..max_retries;
+            while let Err(error) = read_response(connection, &mut Vec::new(), "202").await {
+                retries.next().ok_or(error)?;
+                connection.write_all(request).await?;
+            }
+        }
+        self.sink.wait_for_count(self.sent_count).await?;
+        tokio::time::sleep(WAVE_PAUSE).await;
         Ok(())
     }
 }
