@@ -1,6 +1,7 @@
-//! Webhooks to registered endpoints. The URL, signing keys and credentials are read before each call, so that a
+//! Webhooks to registered endpoints. The URL, signing keys and credentials are looked up before each call, so that a
 //! change observed or made on any node applies on all of them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::message::{Address, OutgoingMessage, webhook_headers};
@@ -21,7 +22,7 @@ const MAX_ENDPOINT_AGE: Duration = Duration::from_millis(2);
 
 /// An endpoint and the time it was read.
 pub(super) struct ResolvedEndpoint {
-    endpoint: Endpoint,
+    endpoint: Arc<Endpoint>,
     read_at: MonotonicTime,
 }
 
@@ -52,10 +53,13 @@ impl Attempt<'_> {
     ) -> Result<Option<ResolvedEndpoint>, DeliveryEvent> {
         let deps = &self.engine.deps;
         let (Some(name), Some(endpoints)) = (delivery.endpoint_name(), &deps.endpoints) else { return Ok(None) };
-        let stored_endpoint = endpoints
-            .get_endpoint(&self.owner(), name)
-            .await
-            .map_err(|error| self.defer_for_unreadable("endpoint", error))?;
+        let owner = self.owner();
+        let defer = |error| self.defer_for_unreadable("endpoint", error);
+        let mut stored_endpoint = endpoints.get_cached_endpoint(&owner, name).await.map_err(defer)?;
+        if stored_endpoint.as_ref().is_some_and(|cached| cached.blocking_event(delivery, deps.clock.now()).is_some()) {
+            // Another node may have bound the delivery to a newer URL than the cached one.
+            stored_endpoint = endpoints.get_endpoint(&owner, name).await.map_err(defer)?.map(Arc::new);
+        }
         let endpoint = stored_endpoint.ok_or(Endpoint::removed_event())?;
         let now = deps.clock.now();
         match endpoint.blocking_event(delivery, now) {

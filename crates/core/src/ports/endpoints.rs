@@ -1,5 +1,6 @@
 //! Access to registered webhook endpoints and recipients' destinations for delivery workers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -22,6 +23,9 @@ pub struct EndpointCallResult<'a> {
 pub trait EndpointStore: Send + Sync + 'static {
     /// Returns the endpoint. Sees all writes acknowledged before the call.
     async fn get_endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Endpoint>, StoreError>;
+
+    /// Like [`Self::get_endpoint`], but may miss a write that others can already see and that is not yet acknowledged.
+    async fn get_cached_endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Arc<Endpoint>>, StoreError>;
 
     /// Returns a recipient's destinations. Sees all writes acknowledged before the call.
     async fn get_destinations(&self, owner: &Owner, recipient: &str) -> Result<DestinationMap, StoreError>;

@@ -48,9 +48,9 @@ impl Intake {
         if endpoint_keys.is_empty() {
             return Ok(());
         }
-        let endpoints = self.deps.vault.get_all::<Endpoint>(endpoint_keys.into_iter().collect()).await?;
-        let generations: BTreeMap<String, u64> =
-            endpoints.into_iter().flatten().map(|endpoint| (endpoint.name, endpoint.generation)).collect();
+        let endpoints = self.cached_endpoints(endpoint_keys).await?;
+        let generations: BTreeMap<&str, u64> =
+            endpoints.iter().map(|endpoint| (endpoint.name.as_str(), endpoint.generation)).collect();
         for candidate in candidates {
             let mut names_unknown_endpoint = false;
             for delivery in candidate.plan.iter_mut().flatten().flat_map(|planned| &mut planned.deliveries) {

@@ -20,6 +20,8 @@ pub mod plan;
 mod prepare;
 mod provider_limits;
 pub mod push_schema;
+pub mod recent_renders;
+pub mod references;
 pub mod regions;
 mod render_cache;
 pub mod replacement;
@@ -60,11 +62,13 @@ use belfry_templates::stored::StoredTemplates;
 
 use crate::deliveries::engagement_queue::EngagementQueue;
 use crate::workflows::Workflows;
+use crate::webhook_endpoints::cache::ReadCache;
 pub use candidate::Candidate;
 use canonical::Secret;
 use content_check::ContentCheck;
 use links::LinkSealer;
 pub use prepare::StepIntent;
+use recent_renders::RecentRenders;
 use urgent_traffic::UrgentTraffic;
 
 /// Returns the current policy, which a reload replaces as a whole.
@@ -103,6 +107,8 @@ pub struct Intake {
     worker: OnceLock<Weak<dyn LocalWorker>>,
     pub(crate) rollout: rollout::RolloutHandle,
     urgent_traffic: UrgentTraffic,
+    pub(crate) endpoint_cache: ReadCache<Arc<belfry_domain::endpoint::Endpoint>>,
+    recent_renders: Arc<RecentRenders>,
 }
 
 impl Intake {
@@ -126,6 +132,8 @@ impl Intake {
             worker: OnceLock::new(),
             rollout: rollout::RolloutHandle::default(),
             urgent_traffic: UrgentTraffic::default(),
+            endpoint_cache: ReadCache::new(),
+            recent_renders: Arc::default(),
         }
     }
 
@@ -186,6 +194,11 @@ impl Intake {
     #[must_use]
     pub const fn wake_queue(&self) -> &Arc<WakeQueue> {
         &self.wake_queue
+    }
+
+    #[must_use]
+    pub const fn recent_renders(&self) -> &Arc<RecentRenders> {
+        &self.recent_renders
     }
 
     #[must_use]

@@ -1,5 +1,6 @@
 //! Updates an endpoint's health from its responses.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -56,6 +57,10 @@ impl EndpointStore for WebhookEndpointService {
         self.intake.deps.vault.get(endpoint_document_key(owner, name).key).await
     }
 
+    async fn get_cached_endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Arc<Endpoint>>> {
+        Ok(self.intake.cached_endpoints([endpoint_document_key(owner, name).key]).await?.pop())
+    }
+
     async fn get_destinations(&self, owner: &Owner, recipient: &str) -> Result<DestinationMap> {
         self.intake.destinations(owner, recipient).await
     }
@@ -93,11 +98,10 @@ impl EndpointStore for WebhookEndpointService {
             endpoint.health = endpoint.health.with_outcome(outcome, disable_after, now);
             Some(endpoint.health)
         };
-        let Some(health) =
-            self.intake.deps.vault.update(endpoint_document_key(owner, &called_endpoint.name), update).await?
-        else {
-            return Ok(());
-        };
+        let document_key = endpoint_document_key(owner, &called_endpoint.name);
+        let health = self.intake.deps.vault.update(document_key, update).await?;
+        self.intake.endpoint_cache.invalidate(document_key.key, self.intake.deps.clock.monotonic());
+        let Some(health) = health else { return Ok(()) };
         if let Some((reason, _)) = health.disabled {
             self.intake.deps.telemetry.record(&TelemetryEvent::EndpointDisabled {
                 tenant: owner.tenant.clone(),
@@ -114,7 +118,12 @@ impl EndpointStore for WebhookEndpointService {
             .deps
             .vault
             .replace(LastFailure::key(owner, &called_endpoint.name).into(), |stored| *stored = Some(failure.clone()))
-            .await
+            .await?;
+        if health.disabled.is_some() || health.not_before != called_endpoint.health.not_before {
+            // By the time the delivery shows this response, every node obeys it.
+            self.intake.expire_endpoint_reads(document_key.key).await;
+        }
+        Ok(())
     }
 }
 

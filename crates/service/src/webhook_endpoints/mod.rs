@@ -1,5 +1,6 @@
 //! Registered webhook endpoints. Every fallible operation returns a [`StoreError`] and is safe to retry.
 
+pub(crate) mod cache;
 mod health;
 
 use std::sync::Arc;
@@ -141,11 +142,16 @@ impl WebhookEndpointService {
             endpoint.credentials = credentials;
             PutEndpointResult::Updated(endpoint.clone())
         };
-        self.intake.deps.vault.replace(endpoint_document_key(owner, name).logged(), upsert).await
+        let document_key = endpoint_document_key(owner, name).logged();
+        let result = self.intake.deps.vault.replace(document_key, upsert).await?;
+        self.intake.expire_endpoint_reads(document_key.key).await;
+        Ok(result)
     }
 
     pub async fn remove(&self, owner: &Owner, name: &str) -> Result<()> {
-        self.intake.deps.vault.remove(endpoint_document_key(owner, name).logged()).await?;
+        let document_key = endpoint_document_key(owner, name).logged();
+        self.intake.deps.vault.remove(document_key).await?;
+        self.intake.expire_endpoint_reads(document_key.key).await;
         self.intake.deps.vault.remove(LastFailure::key(owner, name).into()).await
     }
 
@@ -166,7 +172,10 @@ impl WebhookEndpointService {
             endpoint.health = transition(endpoint.health, self.intake.deps.clock.now());
             Some(endpoint.clone())
         };
-        self.intake.deps.vault.update(endpoint_document_key(owner, name).logged(), update).await
+        let document_key = endpoint_document_key(owner, name).logged();
+        let result = self.intake.deps.vault.update(document_key, update).await?;
+        self.intake.expire_endpoint_reads(document_key.key).await;
+        Ok(result)
     }
 
     /// Rotates the signing key once per idempotency `key`: a retry must not evict the secret that the receiver still
@@ -201,7 +210,10 @@ impl WebhookEndpointService {
             }
             RotateKeyResult::Done(Box::new(endpoint.clone()))
         };
-        self.intake.deps.vault.update(endpoint_document_key(&caller.owner(), name).logged(), rotate).await
+        let document_key = endpoint_document_key(&caller.owner(), name).logged();
+        let result = self.intake.deps.vault.update(document_key, rotate).await?;
+        self.intake.expire_endpoint_reads(document_key.key).await;
+        Ok(result)
     }
 
     /// Redrives the endpoint's parked and failed deliveries, newest first, each once per idempotency `key`. Deliveries

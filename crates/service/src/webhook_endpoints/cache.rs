@@ -1,0 +1,127 @@
+//! Lets the messages to a busy endpoint share reads of it. A read may be used for [`READ_LEASE`] from its start, and a
+//! write is acknowledged only when every earlier read has expired, on any node.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use belfry_core::ports::clock::MonotonicTime;
+use belfry_domain::Key;
+use belfry_domain::endpoint::Endpoint;
+
+use super::Result;
+use crate::accept::Intake;
+
+/// Must never grow, because nodes of this version wait only for [`WRITE_DELAY`].
+const READ_LEASE: Duration = Duration::from_millis(25);
+/// The lease, and a margin for the time between a worker's check and its call.
+const WRITE_DELAY: Duration = Duration::from_millis(30);
+const MAX_ENTRIES: usize = 1_024;
+
+pub(crate) struct ReadCache<T>(Mutex<CacheState<T>>);
+
+struct CacheState<T> {
+    entries: BTreeMap<Key, Entry<T>>,
+    last_write_at: MonotonicTime,
+}
+
+struct Entry<T> {
+    value: T,
+    requested_at: MonotonicTime,
+    is_being_renewed: bool,
+}
+
+impl<T: Clone> ReadCache<T> {
+    pub(crate) const fn new() -> Self {
+        Self(Mutex::new(CacheState { entries: BTreeMap::new(), last_write_at: MonotonicTime::ZERO }))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, CacheState<T>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Halfway through a lease, one caller gets nothing and so renews it before the others have to wait.
+    fn get(&self, key: Key, now: MonotonicTime) -> Option<T> {
+        let mut state = self.lock();
+        let entry = state.entries.get_mut(&key)?;
+        let age = now.saturating_sub(entry.requested_at);
+        let must_renew = age >= READ_LEASE / 2 && !std::mem::replace(&mut entry.is_being_renewed, true);
+        (age < READ_LEASE && !must_renew).then(|| entry.value.clone())
+    }
+
+    fn insert(&self, key: Key, value: T, requested_at: MonotonicTime) {
+        let mut state = self.lock();
+        if state.entries.len() >= MAX_ENTRIES {
+            state.entries.clear();
+        }
+        if requested_at > state.last_write_at {
+            state.entries.insert(key, Entry { value, requested_at, is_being_renewed: false });
+        }
+    }
+
+    /// Makes a write visible on this node at once, even if an earlier read is still in flight.
+    pub(super) fn invalidate(&self, key: Key, now: MonotonicTime) {
+        let mut state = self.lock();
+        state.entries.remove(&key);
+        state.last_write_at = state.last_write_at.max(now);
+    }
+}
+
+impl Intake {
+    /// Returns those of the endpoints that exist, in any order. Writes that are not yet acknowledged may be missed.
+    pub(crate) async fn cached_endpoints(
+        &self,
+        keys: impl IntoIterator<Item = Key> + Send,
+    ) -> Result<Vec<Arc<Endpoint>>> {
+        let now = self.deps.clock.monotonic();
+        let mut endpoints = Vec::new();
+        let mut missing_keys = Vec::new();
+        for key in keys {
+            match self.endpoint_cache.get(key, now) {
+                Some(endpoint) => endpoints.push(endpoint),
+                None => missing_keys.push(key),
+            }
+        }
+        if missing_keys.is_empty() {
+            return Ok(endpoints);
+        }
+        let stored = self.deps.vault.get_all::<Endpoint>(missing_keys.clone()).await?;
+        // Version 0.2 acknowledges its writes without waiting.
+        let may_cache = !self.rollout.has_older_nodes();
+        for (key, endpoint) in missing_keys.into_iter().zip(stored) {
+            let Some(endpoint) = endpoint.map(Arc::new) else { continue };
+            if may_cache {
+                self.endpoint_cache.insert(key, endpoint.clone(), now);
+            }
+            endpoints.push(endpoint);
+        }
+        Ok(endpoints)
+    }
+
+    /// Waits until no node uses what it read before the write to this endpoint that has just ended.
+    pub(super) async fn expire_endpoint_reads(&self, key: Key) {
+        let now = self.deps.clock.monotonic();
+        self.endpoint_cache.invalidate(key, now);
+        self.deps.clock.sleep_until(now + WRITE_DELAY).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_is_renewed_once_and_ends_with_its_lease_or_a_local_write() {
+        let cache = ReadCache::new();
+        let key = Key::from_bytes([1; 12]);
+        let at = Duration::from_millis;
+        cache.insert(key, 'a', at(100));
+        let reads = [112, 113, 113, 124, 125].map(|now| cache.get(key, at(now)));
+        assert_eq!(reads, [Some('a'), None, Some('a'), Some('a'), None]);
+
+        cache.insert(key, 'b', at(200));
+        cache.invalidate(key, at(202));
+        cache.insert(key, 'b', at(201));
+        assert_eq!(cache.get(key, at(203)), None);
+    }
+}
