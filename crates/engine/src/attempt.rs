@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 use belfry_core::message::OutgoingMessage;
 use belfry_core::observe::TelemetryEvent;
-use belfry_core::policy::routing::RouteSubject;
+use belfry_core::policy::routing::{RouteSubject, capable_substitute};
 use belfry_core::policy::{ConfiguredProvider, DeviceScope, Policy, Route};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{Claim, MarkAttemptedRequest, Owner, WriteResult};
-use belfry_core::ports::provider::{CallContext, UpstreamService};
+use belfry_core::ports::provider::CallContext;
 use belfry_core::stored::newer_retry_delay;
 use belfry_domain::admission::{AdmissionVerdict, check_expiry_and_stop_requests};
 use belfry_domain::caps::Cap;
@@ -32,8 +32,9 @@ use crate::health::CallAllowance;
 use crate::leases::{HeldLease, LeaseGuard};
 use crate::permits::ClaimPermit;
 use crate::rate_limiter::RatePermit;
+use crate::services::ServiceSlotGuard;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, SettleResult, SharedState};
-use crate::{EngineState, IsolatedAttemptGuard, services, suppressions};
+use crate::{EngineState, IsolatedAttemptGuard, suppressions};
 
 /// How long to defer a delivery whose class or provider is not, or no longer, configured.
 const UNCONFIGURED_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(30);
@@ -87,10 +88,12 @@ async fn run(
         class: &class,
         provider,
     };
+    let capable_peers;
     let pending_settle = match (engine.check_escalation(&claim).await, provider) {
         (Some(event), _) => Some((claimed, event)),
         (None, Some(provider)) if configured_class.is_some() && !must_reroute => {
             let peers = policy.peers(claim.delivery.channel, &claim.delivery.lane.provider, subject);
+            capable_peers = engine.capable_peers(&policy, &claim, peers).await;
             let caps = policy.caps.get(&claim.delivery.class).map(Vec::as_slice);
             let attempt = Attempt {
                 engine: &engine,
@@ -99,7 +102,8 @@ async fn run(
                 class: &class,
                 caps,
                 provider,
-                peers,
+                route: peers,
+                peers: capable_peers.as_deref().unwrap_or(peers),
                 lane_has_peers: policy.peers_in_any_route(&claim.delivery.lane.provider).next().is_some(),
                 lease: &lease_guard.lease,
             };
@@ -210,7 +214,9 @@ pub(super) struct Attempt<'a> {
     /// The caps of the class, if it has any.
     pub(super) caps: Option<&'a [Cap]>,
     pub(super) provider: &'a ConfiguredProvider,
-    /// The providers between which this delivery can fail over, including this one.
+    /// The providers of the delivery's route, including this one. Empty if there is no other.
+    pub(super) route: &'a [Route],
+    /// Those of them that can send the message, between which it fails over.
     pub(super) peers: &'a [Route],
     /// Whether the provider has peers in any route. Its lanes are then claimed even while its circuit is open.
     pub(super) lane_has_peers: bool,
@@ -222,6 +228,9 @@ type PendingSettle<'a> = Option<(ClaimedDelivery<'a>, DeliveryEvent)>;
 
 impl<'a> Attempt<'a> {
     async fn run(&self, claimed: ClaimedDelivery<'a>, rate_permit: Option<RatePermit>) -> PendingSettle<'a> {
+        if let Err(event) = self.require_provider_in(self.peers) {
+            return Some((claimed, event));
+        }
         // Wait for the claim to be durable before taking a call slot, so that the provider is not idle while the claim
         // replicates.
         if self.claim.awaits_durability
@@ -301,7 +310,7 @@ impl<'a> Attempt<'a> {
         {
             return Some((claimed, event));
         }
-        let service = service_guard.as_ref().map(|service_guard| &service_guard.service);
+        let service = service_guard.as_ref();
         reservations.iter_mut().for_each(CapReservations::mark_call_started);
         let event = self
             .call_provider(&outgoing, &claimed, (device.as_ref(), service), endpoint.as_ref(), reservations.as_ref())
@@ -317,9 +326,13 @@ impl<'a> Attempt<'a> {
         claimed: &mut ClaimedDelivery<'a>,
         consents: &BatchConsent,
         device: Option<&ResolvedDevice>,
-    ) -> Result<(OutgoingMessage, Option<ResolvedEndpoint>, Option<services::ServiceSlotGuard<'_>>), DeliveryEvent>
-    {
+    ) -> Result<(OutgoingMessage, Option<ResolvedEndpoint>, Option<ServiceSlotGuard<'_>>), DeliveryEvent> {
         let mut outgoing = self.check_sender_stop(self.render_message(claimed).await?, consents)?;
+        if self.peers.is_empty() && !self.route.is_empty() {
+            // The first render failed, so the capable providers were unknown.
+            let capable = self.engine.policy().capable_routes(self.route, &outgoing.message, &outgoing.address);
+            self.require_provider_in(&capable)?;
+        }
         if let Some(device) = device {
             outgoing.address = device.address().clone();
         }
@@ -334,6 +347,13 @@ impl<'a> Attempt<'a> {
             (None, _) => None,
         };
         Ok((outgoing, endpoint, service_guard))
+    }
+
+    /// Reroutes the delivery if only other providers can send it.
+    fn require_provider_in(&self, capable: &[Route]) -> Result<(), DeliveryEvent> {
+        let lane = &self.claim.delivery.lane;
+        let substitute = capable_substitute(capable, &lane.provider, self.claim.notification.id);
+        substitute.map_or(Ok(()), |provider| Err(DeliveryEvent::Rerouted(Lane::new(provider, lane.priority))))
     }
 
     /// Whether a store write precedes the call: the at-most-once mark or cap reservations.
@@ -434,7 +454,7 @@ impl<'a> Attempt<'a> {
         &self,
         outgoing: &OutgoingMessage,
         claimed: &ClaimedDelivery<'_>,
-        (device, service): (Option<&ResolvedDevice>, Option<&UpstreamService>),
+        (device, service): (Option<&ResolvedDevice>, Option<&ServiceSlotGuard<'_>>),
         endpoint: Option<&ResolvedEndpoint>,
         reservations: Option<&CapReservations<'_>>,
     ) -> DeliveryEvent {
@@ -449,7 +469,7 @@ impl<'a> Attempt<'a> {
             endpoint.iter().for_each(|endpoint| endpoint.add_credentials(&mut call));
         }
         call.is_high_priority = claimed.delivery.lane.priority == Priority::High;
-        let needs_notification = outgoing.channel == ChannelKind::Inbox || claimed.delivery.is_for_slack_app();
+        let needs_notification = outgoing.channel == ChannelKind::Inbox || self.provider.adapter.uses_brand_accounts();
         call.notification = needs_notification.then(|| self.claim.notification.clone().into());
         let mut abort_calls = self.engine.abort_calls.subscribe();
         let send_future = AssertUnwindSafe(self.send_with_deadline(outgoing, &call, reservations)).catch_unwind();
@@ -473,7 +493,7 @@ impl<'a> Attempt<'a> {
             return event;
         }
         let duration = clock.monotonic().saturating_sub(started_at);
-        if let Some(event) = self.workspace_event(&call, &outcome, claimed, duration) {
+        if let Some(event) = self.brand_account_event(&call, &outcome, claimed, duration) {
             return event;
         }
         tracer.inspect(|tracer| tracer.record_call(self.claim, duration, &outcome));
@@ -495,16 +515,18 @@ impl<'a> Attempt<'a> {
         DeliveryEvent::Called { claim, outcome, duration }
     }
 
-    /// Returns the event if a Slack workspace is throttled, revoked or slow. That concerns one customer, so it bypasses
+    /// Returns the event if a brand's account is throttled, revoked or slow. That concerns one customer, so it bypasses
     /// the circuits and delays that tenants share.
-    fn workspace_event(
+    fn brand_account_event(
         &self,
         call: &CallContext,
         outcome: &Outcome,
         claimed: &ClaimedDelivery<'_>,
         duration: std::time::Duration,
     ) -> Option<DeliveryEvent> {
-        self.provider.adapter.slack_app()?;
+        if !self.provider.adapter.uses_brand_accounts() {
+            return None;
+        }
         match outcome {
             Outcome::Throttled { retry_after, scope, .. } if !call.is_committed() => Some(match scope {
                 ThrottleScope::Sender => self.defer_with_backoff(&claimed.delivery, *retry_after, DeferReason::Sender),
@@ -547,7 +569,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// Records the outcome in the circuit breaker of the provider, or of the upstream service that was called.
-    fn record_health(&self, provider: &str, service: Option<&UpstreamService>, outcome: &Outcome) {
+    fn record_health(&self, provider: &str, service: Option<&ServiceSlotGuard<'_>>, outcome: &Outcome) {
         let (engine, now) = (self.engine, self.engine.deps.clock.monotonic());
         if let Some(service) = service {
             engine.services.record_outcome(provider, service, outcome, now);
@@ -556,9 +578,10 @@ impl<'a> Attempt<'a> {
             return;
         }
         let cause = outcome.reason().code;
-        if !self.peers.is_empty() && matches!(cause, ReasonCode::ProviderFailed | ReasonCode::CutAfter) {
+        if self.peers.len() > 1 && matches!(cause, ReasonCode::ProviderFailed | ReasonCode::CutAfter) {
             return engine.on_circuit_change(provider, None, (engine.health.record_failure(provider, now), cause));
         }
+        let service = service.map(|guard| &guard.service);
         let update = engine.health.record(provider, service, outcome, now);
         for evicted_service in update.evicted_services {
             engine.emit_circuit_closed(provider, Some(evicted_service));

@@ -23,6 +23,7 @@ const PRIORITY_COUNT: usize = Priority::ALL.len();
 /// Priority-aware semaphore for one provider's calls.
 #[derive(Default)]
 struct PrioritySemaphore {
+    name: Arc<str>,
     concurrency: u16,
     in_use: [u16; PRIORITY_COUNT],
     waiters: [VecDeque<oneshot::Sender<CallSlot>>; PRIORITY_COUNT],
@@ -32,18 +33,20 @@ struct PrioritySemaphore {
 
 #[derive(Clone, Default)]
 pub(super) struct CallLimiter {
-    semaphores: Arc<Mutex<BTreeMap<String, PrioritySemaphore>>>,
+    semaphores: Arc<Mutex<BTreeMap<Arc<str>, PrioritySemaphore>>>,
 }
 
 /// Permission to make one call. Released on drop.
 pub(super) struct CallSlot {
     limiter: CallLimiter,
-    lane: Lane,
+    /// The name of its semaphore.
+    pub name: Arc<str>,
+    priority: Priority,
 }
 
 impl Drop for CallSlot {
     fn drop(&mut self) {
-        self.limiter.release(&self.lane);
+        self.limiter.release(&self.name, self.priority);
     }
 }
 
@@ -77,21 +80,33 @@ impl PrioritySemaphore {
 }
 
 impl CallLimiter {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, PrioritySemaphore>> {
+    /// Calls `action` with the named semaphore, which is created if necessary.
+    fn with_semaphore<T>(&self, name: &str, action: impl FnOnce(&mut PrioritySemaphore) -> T) -> T {
+        let mut semaphores = self.lock();
+        if let Some(semaphore) = semaphores.get_mut(name) {
+            return action(semaphore);
+        }
+        let name = Arc::<str>::from(name);
+        action(semaphores.entry(name.clone()).or_insert(PrioritySemaphore { name, ..PrioritySemaphore::default() }))
+    }
+
+    fn take_slot(&self, semaphore: &mut PrioritySemaphore, priority: Priority) -> CallSlot {
+        semaphore.in_use[priority_index(priority)] += 1;
+        CallSlot { limiter: self.clone(), name: semaphore.name.clone(), priority }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, PrioritySemaphore>> {
         self.semaphores.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits for one of the `concurrency` call slots of the lane's provider.
     pub(super) async fn acquire(&self, lane: &Lane, concurrency: u16) -> CallSlot {
-        let receiver = {
-            let mut semaphores = self.lock();
-            let semaphore = semaphores.entry(lane.provider.clone()).or_default();
+        let slot_or_receiver = self.with_semaphore(&lane.provider, |semaphore| {
             semaphore.concurrency = concurrency;
             let index = priority_index(lane.priority);
             // Slots are granted in FIFO order within a lane.
             if semaphore.waiters[index].is_empty() && semaphore.has_capacity(lane.priority) {
-                semaphore.in_use[index] += 1;
-                return CallSlot { limiter: self.clone(), lane: lane.clone() };
+                return Ok(self.take_slot(semaphore, lane.priority));
             }
             // Cancelled waiters are at the front. They would pile up if no slot were ever released.
             while semaphore.waiters[index].front().is_some_and(oneshot::Sender::is_closed) {
@@ -99,38 +114,29 @@ impl CallLimiter {
             }
             let (sender, receiver) = oneshot::channel();
             semaphore.waiters[index].push_back(sender);
-            receiver
-        };
-        match receiver.await {
+            Err(receiver)
+        });
+        match slot_or_receiver {
             Ok(slot) => slot,
-            // Unreachable, as senders are never dropped. Exceed the limit by one call rather than wait forever.
-            Err(_) => {
-                self.lock().entry(lane.provider.clone()).or_default().in_use[priority_index(lane.priority)] += 1;
-                CallSlot { limiter: self.clone(), lane: lane.clone() }
-            }
+            Err(receiver) => receiver.await.unwrap_or_else(|_| {
+                // Unreachable, as senders are never dropped. Exceed the limit by one call rather than wait forever.
+                self.with_semaphore(&lane.provider, |semaphore| self.take_slot(semaphore, lane.priority))
+            }),
         }
     }
 
     /// Takes a slot only if the provider has no slot in use and no waiter.
     pub(super) fn try_acquire_exclusive(&self, lane: &Lane) -> Option<CallSlot> {
-        let mut semaphores = self.lock();
-        let semaphore = semaphores.entry(lane.provider.clone()).or_default();
-        if semaphore.is_in_use() {
-            return None;
-        }
-        semaphore.in_use[priority_index(lane.priority)] += 1;
-        Some(CallSlot { limiter: self.clone(), lane: lane.clone() })
+        self.with_semaphore(&lane.provider, |semaphore| {
+            (!semaphore.is_in_use()).then(|| self.take_slot(semaphore, lane.priority))
+        })
     }
 
     /// Takes a slot only if fewer than `limit` are in use, regardless of priority.
-    pub(super) fn try_acquire_below(&self, lane: &Lane, limit: u16) -> Option<CallSlot> {
-        let mut semaphores = self.lock();
-        let in_use = &mut semaphores.entry(lane.provider.clone()).or_default().in_use;
-        if in_use.iter().sum::<u16>() >= limit {
-            return None;
-        }
-        in_use[priority_index(lane.priority)] += 1;
-        Some(CallSlot { limiter: self.clone(), lane: lane.clone() })
+    pub(super) fn try_acquire_below(&self, name: &str, priority: Priority, limit: u16) -> Option<CallSlot> {
+        self.with_semaphore(name, |semaphore| {
+            (semaphore.in_use.iter().sum::<u16>() < limit).then(|| self.take_slot(semaphore, priority))
+        })
     }
 
     /// Returns the number of calls in flight.
@@ -142,7 +148,7 @@ impl CallLimiter {
     pub(super) fn waiter_count(&self, lane: &Lane) -> usize {
         let semaphores = self.lock();
         let waiters = semaphores
-            .get(&lane.provider)
+            .get(lane.provider.as_str())
             .into_iter()
             .flat_map(|semaphore| &semaphore.waiters[priority_index(lane.priority)]);
         waiters.filter(|waiter| !waiter.is_closed()).count()
@@ -158,19 +164,16 @@ impl CallLimiter {
         is_idle
     }
 
-    fn release(&self, lane: &Lane) {
+    fn release(&self, name: &Arc<str>, priority: Priority) {
         let mut semaphores = self.lock();
-        let Some(semaphore) = semaphores.get_mut(&lane.provider) else { return };
-        let in_use = &mut semaphore.in_use[priority_index(lane.priority)];
+        let Some(semaphore) = semaphores.get_mut(name) else { return };
+        let in_use = &mut semaphore.in_use[priority_index(priority)];
         *in_use = in_use.saturating_sub(1);
-        let mut grants = Vec::new();
-        while let Some((priority, waiter)) = semaphore.grant_next_waiter() {
-            grants.push((Lane::new(lane.provider.clone(), priority), waiter));
-        }
+        let grants: Vec<_> = std::iter::from_fn(|| semaphore.grant_next_waiter()).collect();
         drop(semaphores);
-        for (lane, waiter) in grants {
+        for (priority, waiter) in grants {
             // If the waiter was cancelled, the slot is dropped here and released again.
-            drop(waiter.send(CallSlot { limiter: self.clone(), lane }));
+            drop(waiter.send(CallSlot { limiter: self.clone(), name: name.clone(), priority }));
         }
     }
 

@@ -4,7 +4,8 @@
 //! unresponsive service gives up its claim.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Poll;
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
@@ -35,19 +36,28 @@ pub(super) struct ServiceLimiter {
     /// For each service being called, when it last responded or was first called.
     last_response_times: Mutex<BTreeMap<String, MonotonicTime>>,
     /// Services that are not well known but have responded, and when.
-    proven_services: Mutex<BTreeMap<String, MonotonicTime>>,
+    proven_services: Mutex<BTreeMap<Arc<str>, MonotonicTime>>,
 }
 
 /// The call slots held for one service. Released on drop.
 pub(super) struct ServiceSlotGuard<'a> {
     limiter: &'a ServiceLimiter,
-    slots: Vec<(String, CallSlot)>,
+    /// The service's own slot, then those that it shares with others.
+    slots: Vec<CallSlot>,
     pub service: UpstreamService,
+}
+
+impl ServiceSlotGuard<'_> {
+    /// Returns the service's [`service_key`].
+    fn key(&self) -> &Arc<str> {
+        &self.slots[0].name
+    }
 }
 
 impl Drop for ServiceSlotGuard<'_> {
     fn drop(&mut self) {
-        for (key, slot) in self.slots.drain(..) {
+        for slot in self.slots.drain(..) {
+            let key = slot.name.clone();
             drop(slot);
             self.limiter.remove_if_idle(&key);
         }
@@ -68,7 +78,7 @@ impl ServiceLimiter {
         self.last_response_times.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock_proven_services(&self) -> MutexGuard<'_, BTreeMap<String, MonotonicTime>> {
+    fn lock_proven_services(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, MonotonicTime>> {
         self.proven_services.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -85,15 +95,15 @@ impl ServiceLimiter {
         times.get(key).copied().unwrap_or_else(|| *times.entry(key.to_owned()).or_insert(now))
     }
 
-    fn is_unproven(&self, provider: &str, service: &UpstreamService) -> bool {
-        !service.is_well_known && !self.lock_proven_services().contains_key(&service_key(provider, service))
+    fn is_unproven(&self, guard: &ServiceSlotGuard<'_>) -> bool {
+        !guard.service.is_well_known && !self.lock_proven_services().contains_key(guard.key())
     }
 
     /// Records whether the service responded to a call.
     pub(super) fn record_outcome(
         &self,
         provider: &str,
-        service: &UpstreamService,
+        guard: &ServiceSlotGuard<'_>,
         outcome: &Outcome,
         now: MonotonicTime,
     ) {
@@ -102,22 +112,22 @@ impl ServiceLimiter {
             OutcomeKind::NotAccepted => outcome.reason().code == ReasonCode::TimedOutBefore,
             OutcomeKind::Accepted | OutcomeKind::Refused | OutcomeKind::RecipientGone | OutcomeKind::Throttled => false,
         };
-        let key = service_key(provider, service);
+        let key = guard.key();
         if timed_out {
-            self.lock_proven_services().remove(&key);
+            self.lock_proven_services().remove(key);
             return;
         }
-        for tracked_key in [&key, &unproven_key(provider)] {
+        for tracked_key in [&**key, unproven_key(provider).as_str()] {
             if let Some(responded_at) = self.lock_last_response_times().get_mut(tracked_key) {
                 *responded_at = now;
             }
         }
-        if !service.is_well_known {
-            self.mark_proven(key, now);
+        if !guard.service.is_well_known {
+            self.mark_proven(key.clone(), now);
         }
     }
 
-    fn mark_proven(&self, key: String, now: MonotonicTime) {
+    fn mark_proven(&self, key: Arc<str>, now: MonotonicTime) {
         let mut proven_services = self.lock_proven_services();
         if proven_services.len() >= MAX_PROVEN_SERVICES && !proven_services.contains_key(&key) {
             let oldest_key =
@@ -158,19 +168,20 @@ impl Attempt<'_> {
             }
             CallAllowance::Unlimited => self.wait_for_slot_unless_congested(delivery, &lane, call_limit).await?,
         };
-        let mut guard = ServiceSlotGuard { limiter: services, slots: vec![(lane.provider, slot)], service };
+        let mut guard = ServiceSlotGuard { limiter: services, slots: Vec::with_capacity(2), service };
+        guard.slots.push(slot);
         if endpoint_rules.is_some() {
             return self.acquire_shared_receiver_slots(delivery, guard);
         }
         // Acquired after the service's own slot, so that waiting for one service does not block all other unproven
         // ones.
-        if services.is_unproven(provider, &guard.service) {
+        if services.is_unproven(&guard) {
             let lane = Lane::new(unproven_key(provider), priority);
             let slot = self
                 .wait_for_service_slot(&lane, (concurrency / 4).max(1))
                 .await
                 .map_err(|ServiceUnresponsive| defer(Duration::ZERO))?;
-            guard.slots.push((lane.provider, slot));
+            guard.slots.push(slot);
         }
         Ok(guard)
     }
@@ -186,8 +197,11 @@ impl Attempt<'_> {
         }
         let pending_slot = services.slots.acquire(lane, limit);
         tokio::pin!(pending_slot);
+        // A free slot needs no timer.
+        if let Poll::Ready(slot) = futures::poll!(&mut pending_slot) {
+            return Ok(slot);
+        }
         loop {
-            // Poll the slot first, so that a free slot is taken without waiting.
             tokio::select! {
                 biased;
                 slot = &mut pending_slot => return Ok(slot),

@@ -7,12 +7,11 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
-use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::endpoint::EndpointRules;
 use belfry_domain::{Delivery, DeliveryEvent, Lane};
 
-use super::{ServiceSlotGuard, ServiceUnresponsive, UNRESPONSIVE_TIMEOUT, service_key};
+use super::{ServiceSlotGuard, ServiceUnresponsive, UNRESPONSIVE_TIMEOUT};
 use crate::attempt::Attempt;
 use crate::calls::CallSlot;
 
@@ -45,10 +44,10 @@ impl ExpiringSet {
     }
 
     /// Inserts `key` with the expiry `until`, or removes it if `until` is `None`.
-    fn set(&self, key: String, until: Option<MonotonicTime>) {
+    fn set(&self, key: &str, until: Option<MonotonicTime>) {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        entries.remove(&key);
-        entries.extend(until.map(|until| (key, until)));
+        entries.remove(key);
+        entries.extend(until.map(|until| (key.to_owned(), until)));
         if entries.len() > MAX_TRACKED_RECEIVERS {
             let earliest_expiry = entries.values().min().copied();
             entries.retain(|_, until| Some(*until) != earliest_expiry);
@@ -57,10 +56,10 @@ impl ExpiringSet {
 }
 
 impl Attempt<'_> {
-    pub(crate) fn record_receiver_latency(&self, service: &UpstreamService, duration: Duration) {
+    pub(crate) fn record_receiver_latency(&self, guard: &ServiceSlotGuard<'_>, duration: Duration) {
         if self.provider.adapter.endpoint_rules().is_some() {
             let until = (duration > UNRESPONSIVE_TIMEOUT).then(|| self.engine.deps.clock.monotonic() + SLOW_TTL);
-            self.engine.services.receivers.slow.set(service_key(&self.claim.delivery.lane.provider, service), until);
+            self.engine.services.receivers.slow.set(guard.key(), until);
         }
     }
 
@@ -68,7 +67,7 @@ impl Attempt<'_> {
         let services = &self.engine.services;
         let calls_to_others =
             services.slots.in_flight(ALL_RECEIVERS_KEY).saturating_sub(services.slots.in_flight(&lane.provider));
-        let has_responded = services.lock_proven_services().contains_key(&lane.provider);
+        let has_responded = services.lock_proven_services().contains_key(lane.provider.as_str());
         if has_responded && calls_to_others < self.provider.concurrency / 2 {
             rules.max_concurrent_calls
         } else {
@@ -84,17 +83,11 @@ impl Attempt<'_> {
         mut guard: ServiceSlotGuard<'s>,
     ) -> Result<ServiceSlotGuard<'s>, DeliveryEvent> {
         let services = &self.engine.services;
-        let is_slow = services
-            .receivers
-            .slow
-            .contains(&service_key(&delivery.lane.provider, &guard.service), self.engine.deps.clock.monotonic());
+        let is_slow = services.receivers.slow.contains(guard.key(), self.engine.deps.clock.monotonic());
         let slow_limit = is_slow.then_some((SLOW_RECEIVERS_KEY, self.provider.concurrency.div_ceil(3)));
         for (key, limit) in slow_limit.into_iter().chain([(ALL_RECEIVERS_KEY, u16::MAX)]) {
-            let slot = services.slots.try_acquire_below(&Lane::new(key, delivery.lane.priority), limit);
-            guard.slots.push((
-                key.to_owned(),
-                slot.ok_or_else(|| self.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Pace))?,
-            ));
+            let slot = services.slots.try_acquire_below(key, delivery.lane.priority, limit);
+            guard.slots.push(slot.ok_or_else(|| self.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Pace))?);
         }
         Ok(guard)
     }
@@ -125,7 +118,7 @@ impl Attempt<'_> {
             tokio::select! {
                 biased;
                 result = pending_slot => return result,
-                () = clock.sleep_until(now + CONGESTION_THRESHOLD) => congested.set(lane.provider.clone(), Some(now + CONGESTED_TTL)),
+                () = clock.sleep_until(now + CONGESTION_THRESHOLD) => congested.set(&lane.provider, Some(now + CONGESTED_TTL)),
             }
         }
         Err(self.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Pace))

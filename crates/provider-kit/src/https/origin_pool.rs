@@ -110,7 +110,8 @@ impl OriginPool {
                     slot.connection.close_and_wait().await;
                 }
                 AcquireStep::Open(permit) => {
-                    if let Some(slot) = permit.open().await? {
+                    // Boxed, so that every request does not carry the state of a TLS handshake.
+                    if let Some(slot) = Box::pin(permit.open()).await? {
                         return Ok(slot);
                     }
                 }

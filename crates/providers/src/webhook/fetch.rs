@@ -23,8 +23,9 @@ impl WebhookProvider {
         let method = if fetch.body.is_some() { Method::POST } else { Method::GET };
         // Standard Webhooks signs only the id, the time and the body, so the id carries the method and the URL.
         let signed_id = format!("{}_{}", fetch.id, hex(&sha256(format!("{method} {uri}"))));
-        let mut request =
-            self.signed_post(uri, signed_id, fetch.body.unwrap_or_default(), keys).ok_or(FetchFailure::NoSigningKey)?;
+        let mut request = self
+            .signed_post(uri, &signed_id, &fetch.body.unwrap_or_default(), keys)
+            .ok_or(FetchFailure::NoSigningKey)?;
         if method == Method::GET {
             *request.method_mut() = method;
             request.headers_mut().remove(CONTENT_TYPE);

@@ -23,7 +23,7 @@ use belfry_provider_kit::https::{
 };
 use belfry_provider_kit::setting::{ConfigError, config_error, zero_value_errors};
 use bytes::Bytes;
-use http::{HeaderName, Request, Uri};
+use http::{HeaderName, HeaderValue, Request, Uri};
 use secrecy::ExposeSecret;
 
 use self::config::WebhookConfig;
@@ -125,16 +125,22 @@ impl WebhookProvider {
         } else {
             format!("{}_{}", outgoing.delivery, outgoing.send)
         };
-        self.signed_post(uri, webhook_id, body.clone(), keys).ok_or_else(|| Reason::new(ReasonCode::RenderFailed))
+        self.signed_post(uri, &webhook_id, body, keys).ok_or_else(|| Reason::new(ReasonCode::RenderFailed))
     }
 
-    fn signed_post(&self, uri: Uri, id: String, body: String, keys: &[SigningKey]) -> Option<Request<Bytes>> {
-        let timestamp = (self.clock.now().0 / 1000).to_string();
-        let signing_input = [id.as_str(), timestamp.as_str(), body.as_str()].join(".");
-        let signatures = keys.iter().map(|key| key.sign(signing_input.as_bytes())).collect::<Vec<_>>().join(" ");
-        let mut request = common::post_request(uri, "application/json", body);
-        for (name, value) in [(ID_HEADER, id), (TIMESTAMP_HEADER, timestamp), (SIGNATURE_HEADER, signatures)] {
-            request.headers_mut().insert(name, value.try_into().ok()?);
+    fn signed_post(&self, uri: Uri, id: &str, body: &str, keys: &[SigningKey]) -> Option<Request<Bytes>> {
+        // The body and two headers are slices of the signed text.
+        let signed = Bytes::from([id, &(self.clock.now().0 / 1000).to_string(), body].join("."));
+        let body_start = signed.len() - body.len();
+        let signatures = keys.iter().map(|key| key.sign(&signed)).reduce(|all, next| all + " " + &next);
+        let mut request = common::post_request(uri, "application/json", String::new());
+        *request.body_mut() = signed.slice(body_start..);
+        for (name, value) in [
+            (ID_HEADER, signed.slice(..id.len())),
+            (TIMESTAMP_HEADER, signed.slice(id.len() + 1..body_start - 1)),
+            (SIGNATURE_HEADER, signatures.unwrap_or_default().into()),
+        ] {
+            request.headers_mut().insert(name, HeaderValue::from_maybe_shared(value).ok()?);
         }
         Some(request)
     }
