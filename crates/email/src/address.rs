@@ -44,7 +44,11 @@ impl EmailAddress {
         }
         let ascii_domain = to_ascii_domain(domain).ok_or(ParseAddressError::InvalidDomain)?;
         let wire_domain = if local_part.is_ascii() { ascii_domain.clone() } else { to_unicode_domain(&ascii_domain) };
-        Ok(Self { local_part: local_part.to_owned(), wire_form: format!("{local_part}@{wire_domain}"), ascii_domain })
+        Ok(Self {
+            local_part: local_part.to_owned(),
+            wire_form: [local_part, "@", &wire_domain].concat(),
+            ascii_domain,
+        })
     }
 
     /// Returns the address as it appears in headers and SMTP commands.

@@ -7,6 +7,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_domain::{UnixMs, sha256};
+use memchr::{memchr, memmem};
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, RSA_PKCS1_SHA256, RsaKeyPair};
 use rustls::pki_types::PrivateKeyDer;
@@ -109,9 +110,7 @@ impl DkimSigner {
             // nothing to the input.
             let earlier_mention_count =
                 signed_names[..index].iter().filter(|earlier_name| *earlier_name == name).count();
-            if let Some(field) =
-                headers.iter().rev().filter(|field| field_name(field) == *name).nth(earlier_mention_count)
-            {
+            if let Some(field) = headers.iter().rev().filter(|field| has_name(field, name)).nth(earlier_mention_count) {
                 append_relaxed_header(field, &mut signing_input);
                 signing_input.extend_from_slice(b"\r\n");
             }
@@ -138,7 +137,7 @@ impl DkimSigner {
 fn signed_header_names(headers: &[&[u8]]) -> Vec<&'static str> {
     let mut names = Vec::new();
     for (name, oversign) in SIGNED_HEADERS {
-        let occurrence_count = headers.iter().filter(|field| field_name(field) == name).count();
+        let occurrence_count = headers.iter().filter(|field| has_name(field, name)).count();
         let mention_count =
             if occurrence_count > 0 || name == "from" { occurrence_count + usize::from(oversign) } else { 0 };
         names.extend(std::iter::repeat_n(name, mention_count));
@@ -147,7 +146,7 @@ fn signed_header_names(headers: &[&[u8]]) -> Vec<&'static str> {
 }
 
 fn split_head_and_body(mail: &[u8]) -> (&[u8], &[u8]) {
-    match mail.windows(4).position(|window| window == b"\r\n\r\n") {
+    match memmem::find(mail, b"\r\n\r\n") {
         Some(index) => (&mail[..index + 2], &mail[index + 4..]),
         None => (mail, &[]),
     }
@@ -169,14 +168,17 @@ fn split_header_fields(head: &[u8]) -> Vec<&[u8]> {
     fields
 }
 
-fn field_name(field: &[u8]) -> String {
-    let end = field.iter().position(|byte| *byte == b':').unwrap_or(field.len());
-    String::from_utf8_lossy(&field[..end]).trim_end().to_ascii_lowercase()
+fn field_name(field: &[u8]) -> &[u8] {
+    field[..memchr(b':', field).unwrap_or(field.len())].trim_ascii_end()
+}
+
+fn has_name(field: &[u8], name: &str) -> bool {
+    field_name(field).eq_ignore_ascii_case(name.as_bytes())
 }
 
 /// Appends a header in relaxed canonical form (RFC 6376 3.4.2), without its line ending.
 fn append_relaxed_header(field: &[u8], out: &mut Vec<u8>) {
-    out.extend_from_slice(field_name(field).as_bytes());
+    out.extend(field_name(field).iter().map(u8::to_ascii_lowercase));
     out.push(b':');
     let value = field.iter().position(|byte| *byte == b':').map_or(&[][..], |colon| &field[colon + 1..]);
     let mut words = value.split(|byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n')).filter(|word| !word.is_empty());
@@ -191,25 +193,22 @@ fn append_relaxed_header(field: &[u8], out: &mut Vec<u8>) {
 
 /// Returns the body in relaxed canonical form (RFC 6376 3.4.4).
 fn canonicalize_body_relaxed(body: &[u8]) -> Vec<u8> {
-    let mut canonical = Vec::with_capacity(body.len());
-    let mut line_start = 0;
-    while line_start < body.len() {
-        let line_end = body[line_start..]
-            .windows(2)
-            .position(|window| window == b"\r\n")
-            .map_or(body.len(), |offset| line_start + offset);
-        let line = &body[line_start..line_end];
-        let trimmed_len = line.len() - line.iter().rev().take_while(|byte| matches!(byte, b' ' | b'\t')).count();
-        let mut previous_was_space = false;
-        for &byte in &line[..trimmed_len] {
-            let is_space = matches!(byte, b' ' | b'\t');
-            if !(is_space && previous_was_space) {
-                canonical.push(if is_space { b' ' } else { byte });
-            }
-            previous_was_space = is_space;
+    let line_ending = memmem::Finder::new(b"\r\n");
+    let double_space = memmem::Finder::new(b"  ");
+    let is_space = |byte: &u8| matches!(byte, b' ' | b'\t');
+    let mut canonical = Vec::with_capacity(body.len() + 2);
+    let mut rest = body;
+    while !rest.is_empty() {
+        let line = &rest[..line_ending.find(rest).unwrap_or(rest.len())];
+        rest = rest.get(line.len() + 2..).unwrap_or_default();
+        let line = &line[..line.iter().rposition(|byte| !is_space(byte)).map_or(0, |last| last + 1)];
+        if memchr(b'\t', line).is_none() && double_space.find(line).is_none() {
+            canonical.extend_from_slice(line);
+        } else {
+            let runs = line.chunk_by(|left, right| is_space(left) && is_space(right));
+            canonical.extend(runs.map(|run| if is_space(&run[0]) { b' ' } else { run[0] }));
         }
         canonical.extend_from_slice(b"\r\n");
-        line_start = line_end + 2;
     }
     while canonical.ends_with(b"\r\n\r\n") {
         canonical.truncate(canonical.len() - 2);
@@ -283,5 +282,20 @@ mod tests {
         append_relaxed_header(format!("{unsigned_header}b=").as_bytes(), &mut signing_input);
         let public_key = UnparsedPublicKey::new(&ED25519, key.public_key().as_ref());
         public_key.verify(&sha256(&signing_input), &signature).unwrap();
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn bodies_are_canonicalised_like_the_reference(body in "(a{1,30}|[ \t\r\n]| |\r\n){0,20}") {
+            let mut expected = format!("{body}\r\n").replace('\t', " ");
+            while expected.contains("  ") {
+                expected = expected.replace("  ", " ");
+            }
+            expected = expected.replace(" \r\n", "\r\n").trim_end_matches("\r\n").to_owned();
+            if !expected.is_empty() {
+                expected += "\r\n";
+            }
+            assert_eq!(canonicalize_body_relaxed(body.as_bytes()), expected.as_bytes());
+        }
     }
 }

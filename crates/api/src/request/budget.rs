@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
+use belfry_core::text::scan;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The default size of the budget, which leaves half of a 512 MiB container to the rest of the server.
@@ -56,11 +57,7 @@ impl BodySize {
 
     pub fn add_chunk(&mut self, chunk: &[u8]) {
         self.bytes += chunk.len();
-        // Count in blocks small enough for the sum to fit in a `u8`, so that the compiler can vectorize the loop.
-        for block in chunk.chunks(128) {
-            let count: u8 = block.iter().map(|byte| u8::from(matches!(*byte, b',' | b'{' | b'[' | b'\n'))).sum();
-            self.element_count += usize::from(count);
-        }
+        self.element_count += scan::count(chunk, |byte| matches!(byte, b',' | b'{' | b'[' | b'\n'));
     }
 
     /// Estimates the memory that processing the body takes, in bytes.

@@ -1,6 +1,7 @@
 //! Encodes text bodies: normalises line endings and picks an encoding in which no line exceeds 76 octets and no relay
 //! has a reason to modify the text.
 
+use belfry_core::text::scan;
 use lettre::message::header::ContentTransferEncoding;
 use lettre::message::{Body, IntoBody as _};
 
@@ -8,18 +9,15 @@ use lettre::message::{Body, IntoBody as _};
 /// a line ending, so it is made part of the text here.
 #[must_use]
 pub fn normalise_line_endings(text: &str) -> String {
-    let mut out = String::with_capacity(text.len() + 16);
-    let mut chars = text.chars().peekable();
-    while let Some(c) = chars.next() {
-        match c {
-            '\r' => {
-                chars.next_if_eq(&'\n');
-                out.push_str("\r\n");
-            }
-            '\n' => out.push_str("\r\n"),
-            c => out.push(c),
-        }
+    let mut out = String::with_capacity(text.len() + text.len() / 16 + 2);
+    let mut rest = text;
+    while let Some(index) = memchr::memchr2(b'\r', b'\n', rest.as_bytes()) {
+        let (line, ending) = rest.split_at(index);
+        out.push_str(line);
+        out.push_str("\r\n");
+        rest = ending.strip_prefix("\r\n").unwrap_or(&ending[1..]);
     }
+    out.push_str(rest);
     if !out.ends_with("\r\n") {
         out.push_str("\r\n");
     }
@@ -29,12 +27,12 @@ pub fn normalise_line_endings(text: &str) -> String {
 /// Encodes a text part. The final line ending is omitted because lettre writes it.
 #[must_use]
 pub fn encode_text(text: &str) -> Body {
-    let text = normalise_line_endings(text);
+    let mut text = normalise_line_endings(text);
     if is_safe_as_7bit(&text) {
-        let body = text.as_bytes()[..text.len() - 2].to_vec();
-        return Body::dangerous_pre_encoded(body, ContentTransferEncoding::SevenBit);
+        text.truncate(text.len() - 2);
+        return Body::dangerous_pre_encoded(text.into_bytes(), ContentTransferEncoding::SevenBit);
     }
-    let escaped_byte_count = text.bytes().filter(|byte| needs_escape(*byte)).count();
+    let escaped_byte_count = scan::count(text.as_bytes(), needs_escape);
     if escaped_byte_count * 6 > text.len() {
         return encode_binary(text.into_bytes());
     }
@@ -44,50 +42,70 @@ pub fn encode_text(text: &str) -> Body {
 /// Whether the text can be sent unencoded: its lines are short, ASCII and without trailing spaces, and none starts with
 /// `From ` or `.` (which a relay may rewrite) or `--` (which looks like a boundary).
 fn is_safe_as_7bit(text: &str) -> bool {
-    text.split("\r\n").all(|line| {
+    lines(text).all(|line| {
         line.len() <= 76
-            && line.bytes().all(|byte| (b' '..=b'~').contains(&byte))
-            && !line.ends_with(' ')
-            && !line.starts_with("From ")
-            && !line.starts_with("--")
-            && !line.starts_with('.')
+            && scan::position(line, is_unprintable).is_none()
+            && !line.ends_with(b" ")
+            && !line.starts_with(b"From ")
+            && !line.starts_with(b"--")
+            && !line.starts_with(b".")
     })
+}
+
+/// Returns the lines of normalised text, without their endings.
+fn lines(text: &str) -> impl Iterator<Item = &[u8]> {
+    let mut start = 0;
+    memchr::memchr_iter(b'\r', text.as_bytes())
+        .map(move |end| &text.as_bytes()[std::mem::replace(&mut start, end + 2)..end])
+}
+
+fn is_unprintable(byte: u8) -> bool {
+    !(b' '..=b'~').contains(&byte)
 }
 
 /// Whether quoted-printable must escape this byte wherever it occurs in a line.
 fn needs_escape(byte: u8) -> bool {
-    byte == b'=' || !(b' '..=b'~').contains(&byte) && byte != b'\r' && byte != b'\n'
+    (byte == b'=') | (is_unprintable(byte) & (byte != b'\r') & (byte != b'\n'))
 }
 
 /// Encodes as quoted-printable (RFC 2045 6.7). Besides the required bytes, it escapes a `.`, `-` or `F` (as in `From `)
 /// at the start of a line.
 fn encode_quoted_printable(text: &str) -> Vec<u8> {
-    const HEX: &[u8; 16] = b"0123456789ABCDEF";
-    let mut out = Vec::with_capacity(text.len() + text.len() / 8);
-    for (line_index, line) in text[..text.len() - 2].split("\r\n").enumerate() {
-        if line_index > 0 {
-            out.extend_from_slice(b"\r\n");
-        }
-        let mut column = 0;
-        let bytes = line.as_bytes();
-        for (byte_index, &byte) in bytes.iter().enumerate() {
-            let is_last = byte_index + 1 == bytes.len();
-            let must_escape = needs_escape(byte) || is_last && byte == b' ';
-            // Reserve one column for the soft line break's `=`, unless the line ends here.
-            if column + if must_escape { 3 } else { 1 } > if is_last { 76 } else { 75 } {
-                out.extend_from_slice(b"=\r\n");
-                column = 0;
-            }
-            if must_escape || column == 0 && matches!(byte, b'.' | b'-' | b'F') {
-                out.extend_from_slice(&[b'=', HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]]);
-                column += 3;
-            } else {
-                out.push(byte);
-                column += 1;
-            }
-        }
+    let mut out = Vec::with_capacity(text.len() + text.len() / 4);
+    for line in lines(text) {
+        append_quoted_line(line, &mut out);
+        out.extend_from_slice(b"\r\n");
     }
+    out.truncate(out.len() - 2);
     out
+}
+
+fn append_quoted_line(mut line: &[u8], out: &mut Vec<u8>) {
+    const HEX: &[u8; 16] = b"0123456789ABCDEF";
+    let mut column = 0_usize;
+    while let Some((&byte, rest)) = line.split_first() {
+        let is_last = rest.is_empty();
+        let must_escape = needs_escape(byte) || is_last && byte == b' ';
+        // Reserve one column for the soft line break's `=`, unless the line ends here.
+        if column + if must_escape { 3 } else { 1 } > if is_last { 76 } else { 75 } {
+            out.extend_from_slice(b"=\r\n");
+            column = 0;
+        }
+        if must_escape || column == 0 && matches!(byte, b'.' | b'-' | b'F') {
+            out.extend_from_slice(&[b'=', HEX[usize::from(byte >> 4)], HEX[usize::from(byte & 15)]]);
+            column += 3;
+        } else {
+            out.push(byte);
+            column += 1;
+        }
+        // Copy up to the next escape, soft line break or last byte. The search covers whole blocks, which is faster.
+        let max_len = 75_usize.saturating_sub(column).min(rest.len().saturating_sub(1));
+        let next_escape = scan::position(&rest[..rest.len().min(80)], needs_escape);
+        let run_len = next_escape.map_or(max_len, |index| index.min(max_len));
+        out.extend_from_slice(&rest[..run_len]);
+        column += run_len;
+        line = &rest[run_len..];
+    }
 }
 
 /// Encodes a binary part as base64 in lines of 76 characters.
@@ -147,5 +165,52 @@ mod tests {
             }
         }
         String::from_utf8(out).unwrap()
+    }
+
+    /// The specification of [`encode_text`], one byte at a time.
+    fn reference_encoding(text: &str) -> Body {
+        let text = text.replace("\r\n", "\n").replace('\r', "\n");
+        let lines: Vec<&str> = text.strip_suffix('\n').unwrap_or(&text).split('\n').collect();
+        let text = lines.join("\r\n");
+        let is_plain = |line: &&str| {
+            line.len() <= 76
+                && line.bytes().all(|byte| matches!(byte, 32..=126))
+                && !line.ends_with(' ')
+                && !["From ", "--", "."].iter().any(|start| line.starts_with(start))
+        };
+        let is_special = |byte: &u8| !matches!(byte, 32..=60 | 62..=126);
+        if lines.iter().all(is_plain) {
+            return Body::dangerous_pre_encoded(text.into(), ContentTransferEncoding::SevenBit);
+        }
+        if lines.concat().bytes().filter(is_special).count() * 6 > text.len() + 2 {
+            return encode_binary(format!("{text}\r\n").into());
+        }
+        let mut rows = Vec::new();
+        for line in lines {
+            let mut row = String::new();
+            for (index, byte) in line.bytes().enumerate() {
+                let is_last = index + 1 == line.len();
+                let is_escaped = is_special(&byte) || is_last && byte == b' ';
+                if row.len() + 2 * usize::from(is_escaped) >= 75 + usize::from(is_last) {
+                    rows.push(std::mem::take(&mut row) + "=");
+                }
+                if is_escaped || row.is_empty() && b".-F".contains(&byte) {
+                    row += &format!("={byte:02X}");
+                } else {
+                    row.push(byte.into());
+                }
+            }
+            rows.push(row);
+        }
+        Body::dangerous_pre_encoded(rows.join("\r\n").into(), ContentTransferEncoding::QuotedPrintable)
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn text_is_encoded_like_the_reference(text in "([a .F~-]{70,78}|a{0,20}|From |[=é\t\x7f ]{1,3}|[\r\n]{1,2}){0,12}") {
+            let body = encode_text(&text);
+            let expected = reference_encoding(&text);
+            assert_eq!((body.encoding(), body.into_vec()), (expected.encoding(), expected.into_vec()));
+        }
     }
 }

@@ -49,7 +49,7 @@ impl MailSender {
     /// Returns the provider's settings fingerprint, which changes with the sender. The sender also determines the
     /// domain of the Message-ID.
     pub(crate) fn fingerprint(&self) -> String {
-        format!("{} <{}>", self.name.as_deref().unwrap_or_default(), self.address.as_str())
+        [self.name.as_deref().unwrap_or_default(), " <", self.address.as_str(), ">"].concat()
     }
 }
 
@@ -110,13 +110,11 @@ pub fn build(
     let builder = builder_with_headers(mail, outgoing, &address_headers, provider_headers);
     let message_key = outgoing.message_key.to_string();
     let mime_message = assemble_mime(builder, mail, &message_key)?;
-    let mut bytes = Vec::with_capacity(1024);
-    let unsigned_bytes = mime_message.formatted();
+    let mut bytes = mime_message.formatted();
     if let Some(signer) = signer {
-        let signature = signer.sign(&unsigned_bytes, outgoing.created_at).map_err(|_| MailBuildError::Signing)?;
-        bytes.extend_from_slice(signature.as_bytes());
+        let signature = signer.sign(&bytes, outgoing.created_at).map_err(|_| MailBuildError::Signing)?;
+        bytes = [signature.as_bytes(), &bytes].concat();
     }
-    bytes.extend_from_slice(&unsigned_bytes);
     Ok(BuiltMail { from: sender.address.clone(), to: envelope_to, needs_smtputf8, bytes })
 }
 
@@ -279,7 +277,7 @@ fn build_content_part(
     message_key: &str,
     inline_files: Vec<(&Attachment, Vec<u8>)>,
 ) -> Result<MimePart, MailBuildError> {
-    let text = text_part("text/plain; charset=utf-8", &mail.text)?;
+    let text = text_part("text/plain; charset=utf-8", &mail.text);
     if mail.html.is_none() && mail.alternatives.is_empty() {
         return Ok(MimePart::Single(text));
     }
@@ -302,7 +300,7 @@ fn build_html_part(
     message_key: &str,
     inline_files: Vec<(&Attachment, Vec<u8>)>,
 ) -> Result<MimePart, MailBuildError> {
-    let html = MimePart::Single(text_part("text/html; charset=utf-8", html)?);
+    let html = MimePart::Single(text_part("text/html; charset=utf-8", html));
     if inline_files.is_empty() {
         return Ok(html);
     }
@@ -359,8 +357,8 @@ fn new_multipart(subtype: &str, message_key: &str, boundary_number: u8) -> Resul
     Ok(MultiPart::builder().header(parse_content_type(&media_type)?).build())
 }
 
-fn text_part(media_type: &str, text: &str) -> Result<SinglePart, MailBuildError> {
-    Ok(SinglePart::builder().header(parse_content_type(media_type)?).body(body::encode_text(text)))
+fn text_part(media_type: &str, text: &str) -> SinglePart {
+    SinglePart::builder().header(PartContentType(media_type.to_owned())).body(body::encode_text(text))
 }
 
 fn parse_content_type(text: &str) -> Result<ContentType, MailBuildError> {

@@ -6,6 +6,7 @@
 
 mod handshake;
 
+use std::borrow::Cow;
 use std::fmt::Display;
 use std::future::Future;
 use std::io;
@@ -180,8 +181,7 @@ impl SmtpConnection {
                 .await);
         }
         call.commit().map_err(|_| SmtpError::new(SmtpPhase::Body, SmtpStepResult::LeaseLost))?;
-        let mut final_block = data[last_block_start..].to_vec();
-        final_block.extend_from_slice(b".\r\n");
+        let final_block = [&data[last_block_start..], b".\r\n"].concat();
         if let Err(error) = self.write_final_block(&final_block, timeouts.block.0).await {
             return Err(if error.phase == SmtpPhase::Body {
                 self.read_closing_reply(error, timeouts).await
@@ -298,17 +298,19 @@ async fn with_timeout<T>(
 }
 
 /// Dot-stuffing (RFC 5321 4.5.2): a line that begins with a dot gets a second one.
-fn dot_stuff(text: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(text.len() + 64);
-    let mut at_line_start = true;
-    for &byte in text {
-        if at_line_start && byte == b'.' {
-            out.push(b'.');
-        }
-        out.push(byte);
-        at_line_start = byte == b'\n';
+fn dot_stuff(text: &[u8]) -> Cow<'_, [u8]> {
+    let first_dot = text.starts_with(b".").then_some(0);
+    let mut out = Vec::new();
+    let mut copied_len = 0;
+    for dot in first_dot.into_iter().chain(memchr::memmem::find_iter(text, b"\n.").map(|index| index + 1)) {
+        out.extend_from_slice(&text[copied_len..=dot]);
+        copied_len = dot;
     }
-    out
+    if out.is_empty() {
+        return Cow::Borrowed(text);
+    }
+    out.extend_from_slice(&text[copied_len..]);
+    Cow::Owned(out)
 }
 
 #[cfg(test)]
@@ -317,6 +319,13 @@ mod tests {
 
     #[test]
     fn leading_dots_are_doubled() {
-        assert_eq!(dot_stuff(b".\r\n..\r\na.b\r\n.x\r\n"), b"..\r\n...\r\na.b\r\n..x\r\n");
+        assert_eq!(&*dot_stuff(b".\r\n..\r\na.b\r\n.x\r\n"), b"..\r\n...\r\na.b\r\n..x\r\n");
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn dots_are_stuffed_like_the_reference(text in "[a.\r\n]{0,100}") {
+            assert_eq!(*dot_stuff(text.as_bytes()), format!("\n{text}").replace("\n.", "\n..").as_bytes()[1..]);
+        }
     }
 }

@@ -198,7 +198,8 @@ impl SmtpProvider {
                 }
             }
         }
-        let mut new_connection = self.open_connection(login).await?;
+        // Boxed, because the TLS handshake would make the future of every call large.
+        let mut new_connection = Box::pin(self.open_connection(login)).await?;
         let result = new_connection.deliver(mail, timeouts, call).await;
         self.pool.release(new_connection).await;
         Ok(result?)

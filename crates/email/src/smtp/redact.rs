@@ -62,8 +62,9 @@ fn redact_text(text: &str, redactions: &Redactions<'_>) -> String {
     if let Some(mail) = redactions.mail {
         text = mask_codes_and_tokens(&text, mail);
     }
-    let text =
-        address_encodings(redactions.recipient).iter().fold(text, |text, encoding| mask_substring(&text, encoding));
+    let text = address_encodings(redactions.recipient, &text)
+        .iter()
+        .fold(text, |text, encoding| mask_substring(&text, encoding));
     let text: String = text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     let mut out = String::with_capacity(text.len());
     let mut rest = text.as_str();
@@ -78,9 +79,13 @@ fn redact_text(text: &str, redactions: &Redactions<'_>) -> String {
 }
 
 /// Returns the forms in which servers may write an address without `@`: in a link, in a bounce address (VERP), as
-/// base64.
-fn address_encodings(address: &str) -> Vec<String> {
+/// base64. Omits forms that cannot occur in `text`.
+fn address_encodings(address: &str, text: &str) -> Vec<String> {
     let Some((local, domain)) = address.rsplit_once('@') else { return Vec::new() };
+    let base64_variants = [&STANDARD_NO_PAD, &URL_SAFE_NO_PAD].map(|engine| engine.encode(address));
+    if !text.to_ascii_lowercase().contains(&domain.to_ascii_lowercase()) {
+        return base64_variants.into_iter().filter(|encoding| encoding.len() <= text.len()).collect();
+    }
     let encoded_local: String = local
         .bytes()
         .map(|byte| match byte {
@@ -90,7 +95,6 @@ fn address_encodings(address: &str) -> Vec<String> {
         .collect();
     let separator_variants =
         ["=", "%40", "#", " at ", "(at)", "[at]"].map(|separator| format!("{local}{separator}{domain}"));
-    let base64_variants = [&STANDARD_NO_PAD, &URL_SAFE_NO_PAD].map(|engine| engine.encode(address));
     separator_variants.into_iter().chain([format!("{encoded_local}%40{domain}")]).chain(base64_variants).collect()
 }
 
@@ -116,7 +120,8 @@ fn mask_codes_and_tokens(text: &str, mail: &EmailMessage) -> String {
     let parts: Vec<&str> = [mail.subject.as_str(), &mail.text].into_iter().chain(bodies).chain(header_values).collect();
     let ungrouped_parts = LazyCell::new(|| parts.iter().map(|part| ungroup_digits(part)).collect::<Vec<_>>());
     let is_in_mail = |word: &str| {
-        parts.iter().any(|part| part.contains(word)) || ungrouped_parts.iter().any(|part| part.contains(word))
+        parts.iter().any(|part| may_contain(part, word))
+            && (parts.iter().any(|part| part.contains(word)) || ungrouped_parts.iter().any(|part| part.contains(word)))
     };
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
@@ -158,16 +163,27 @@ fn leading_word_len(text: &str) -> usize {
 /// Removes spaces and hyphens between two digits.
 fn ungroup_digits(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
-    let mut chars = text.chars().peekable();
-    while let Some(c) = chars.next() {
-        let is_digit_separator = matches!(c, ' ' | '-' | '\u{a0}')
-            && out.ends_with(|c: char| c.is_numeric())
-            && chars.peek().is_some_and(|next| next.is_numeric());
-        if !is_digit_separator {
-            out.push(c);
+    let mut copied_len = 0;
+    // 0xC2 is the first byte of a no-break space.
+    for index in memchr::memchr3_iter(b' ', b'-', 0xc2, text.as_bytes()) {
+        if text[..index].ends_with(char::is_numeric)
+            && let Some(rest) = text[index..].strip_prefix([' ', '-', '\u{a0}'])
+            && rest.starts_with(char::is_numeric)
+        {
+            out.push_str(&text[copied_len..index]);
+            copied_len = text.len() - rest.len();
         }
     }
+    out.push_str(&text[copied_len..]);
     out
+}
+
+/// Whether `word` may occur in `text` once its digits are ungrouped. This rules out most queue ids cheaply.
+fn may_contain(text: &str, word: &str) -> bool {
+    // Ungrouping joins only digits, so every other pair of adjacent characters must already be in the text.
+    let mut fragments =
+        word.as_bytes().chunk_by(|left, right| left.is_ascii_alphabetic() || right.is_ascii_alphabetic());
+    fragments.all(|fragment| memchr::memmem::find(text.as_bytes(), fragment).is_some())
 }
 
 /// Returns the start index of the local part at the end of the text.
@@ -412,6 +428,17 @@ mod tests {
             ("queued as ", None),
         ] {
             assert_eq!(queue_id(text), expected, "{text}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn digits_are_ungrouped_like_the_reference(text in "[12²٣aé \u{a0}-]{0,30}") {
+            let chars: Vec<char> = format!("^{text}$").chars().collect();
+            let is_kept = |near: &&[char]| !(near[0].is_numeric() && " -\u{a0}".contains(near[1]) && near[2].is_numeric());
+            let expected: String = chars.windows(3).filter(is_kept).map(|near| near[1]).collect();
+            assert!(may_contain(&text, &expected));
+            assert_eq!(ungroup_digits(&text), expected);
         }
     }
 }
