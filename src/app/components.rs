@@ -185,8 +185,12 @@ impl AppComponents {
             intake.engagement_queue().clone().run(DeliveryService::new(&intake), has_history, context)
         });
         let engine = self.start_engine(config, receipt_receiver, intake).await?;
-        intake.attach_worker(engine.local_worker());
+        if self.roles.has(Role::Worker) {
+            intake.attach_worker(engine.local_worker());
+            self.supervisor.spawn("recent renders", intake.clone(), belfry_service::accept::recent_renders::run_expiry);
+        }
         self.start_history(config);
+        self.supervisor.spawn("provider templates", intake.clone(), super::provider_templates::refresh);
         let policy_manager = self.policy_manager.clone();
         self.supervisor.spawn("provider overrides", engine.clone(), move |engine, context| {
             policy_manager.clone().poll_overrides(engine, context)
@@ -281,9 +285,7 @@ impl AppComponents {
             wake_queue: intake.wake_queue().clone(),
             paces: self.stores.paces.clone(),
             caps: self.stores.caps.clone(),
-            renderer: Arc::new(
-                self.templates().with_secret(secret.clone()).with_tracking(intake.link_sealer().clone()),
-            ),
+            renderer: Arc::new(self.templates().with_secret(secret.clone()).for_sending(intake)),
             recipients: self.stores.recipients.clone(),
             suppressions: self.stores.suppressions.clone(),
             preferences: self.stores.preferences.clone(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
-use belfry_core::message::{RenderedContent, hash_with_settings};
+use belfry_core::message::{Address, RenderedContent, hash_with_settings};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::installation::InstallationStore;
@@ -15,9 +15,11 @@ use belfry_domain::notification::TemplateRef;
 use belfry_domain::{ChannelKind, Delivery, NotificationId, Priority};
 use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
 use belfry_sandbox::{Purpose, Requester};
+use belfry_service::accept::Intake;
 use belfry_service::accept::canonical::Secret;
 use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage, person_pointer};
 use belfry_service::accept::links::LinkSealer;
+use belfry_service::accept::recent_renders::{HashedMessage, RecentRenders};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::phone;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, DeviceSummary, RenderInputs};
@@ -41,6 +43,8 @@ pub struct Templates {
     stored_templates: Option<Arc<StoredTemplates>>,
     /// Set only for sending, so that a preview has no tracked links and no pixel.
     link_sealer: Option<Arc<LinkSealer>>,
+    /// Set only for sending.
+    recent_renders: Option<Arc<RecentRenders>>,
 }
 
 impl Templates {
@@ -57,6 +61,7 @@ impl Templates {
             secret: None,
             stored_templates: None,
             link_sealer: None,
+            recent_renders: None,
         }
     }
 
@@ -71,8 +76,12 @@ impl Templates {
     }
 
     #[must_use]
-    pub fn with_tracking(self, link_sealer: Arc<LinkSealer>) -> Self {
-        Self { link_sealer: Some(link_sealer), ..self }
+    pub fn for_sending(self, intake: &Intake) -> Self {
+        Self {
+            link_sealer: Some(intake.link_sealer().clone()),
+            recent_renders: Some(intake.recent_renders().clone()),
+            ..self
+        }
     }
 
     #[must_use]
@@ -112,6 +121,7 @@ pub async fn store_current_templates(
 impl MessageRenderer for Templates {
     async fn render(&self, delivery: &Delivery, inputs: &str) -> Result<RenderedMessage, MessageRenderError> {
         let &Delivery { notification, channel, ref slot, .. } = delivery;
+        let recent = self.recent_renders.as_ref().and_then(|renders| renders.take(delivery.id, inputs));
         let mut inputs = RenderInputs::from_stored(inputs).map_err(|error| match error {
             StoreError::Newer(_) => MessageRenderError::Store(error),
             _ => MessageRenderError::Permanent("its stored content cannot be read".into()),
@@ -128,7 +138,10 @@ impl MessageRenderer for Templates {
         let (mut hash, mut message) = match &inputs.code {
             // The one case in which a copy may differ from an earlier one, so it must not be parked as changed.
             None if has_erased_actor => (delivery.content_hash.clone(), self.render_message(&inputs, delivery).await?),
-            None => self.render_message(&inputs, delivery).await.map(|message| (hash(&message), message))?,
+            None => match recent {
+                Some(HashedMessage { message, hash }) => (hash, message),
+                None => self.render_message(&inputs, delivery).await.map(|message| (hash(&message), message))?,
+            },
             Some(sealed_code) => {
                 let code_digits: Option<String> =
                     self.vault.as_ref().and_then(|vault| vault.open_token(notification.0, sealed_code));
@@ -157,9 +170,8 @@ impl MessageRenderer for Templates {
             // The key was removed, so its links would not work. The hash keeps this from following a tracked copy.
             hash = hash_with_settings(&hash, Some("untracked".into()));
         }
-        let address = inputs.to.slots(channel).into_iter().find(|(name, _)| name == slot);
-        let (_, address) =
-            address.ok_or_else(|| MessageRenderError::Permanent("its address is no longer stored".into()))?;
+        let address = inputs.to.address(channel, slot).map(|address| Address(address.to_owned()));
+        let address = address.ok_or_else(|| MessageRenderError::Permanent("its address is no longer stored".into()))?;
         Ok(RenderedMessage { address, hash, message })
     }
 
@@ -327,23 +339,19 @@ impl ContentCheck for Templates {
         let with_text = with_text.map_err(|problem| vec![to_field_problem(inputs, problem.at_pointer("/html"))])?;
         let inputs = with_text.as_deref().unwrap_or(inputs);
         let catalog = self.catalog();
-        let hash_results: Vec<Result<String, RenderError>> = slots
-            .iter()
-            .enumerate()
-            .map(|(index, (channel, slot))| {
-                catalog.render(inputs, *channel, slot).map(|rendered| {
-                    inspect(index, &rendered);
-                    hash(&rendered)
-                })
-            })
-            .collect();
-        if hash_results.iter().all(Result::is_ok) {
-            return Ok(hash_results.into_iter().flatten().collect());
+        let mut hashes = Vec::with_capacity(slots.len());
+        let mut problems = Vec::new();
+        for (index, (channel, slot)) in slots.iter().enumerate() {
+            match catalog.render(inputs, *channel, slot) {
+                Ok(message) => {
+                    hashes.push(hash(&message));
+                    inspect(index, message);
+                }
+                Err(problem) => problems.push(to_field_problem(inputs, problem)),
+            }
         }
-        let mut problems: Vec<FieldProblem> =
-            hash_results.into_iter().filter_map(Result::err).map(|problem| to_field_problem(inputs, problem)).collect();
         problems.dedup();
-        Err(problems)
+        if problems.is_empty() { Ok(hashes) } else { Err(problems) }
     }
 }
 

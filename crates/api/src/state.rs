@@ -138,6 +138,7 @@ pub struct Api {
     pub deps: Deps,
     pub services: Services,
     pub key_cache: KeyCache,
+    pub(super) bootstrap_key: Option<Arc<ApiKey>>,
     pub hold_cache: HoldCache,
     pub rate_limiter: ApiRateLimiter,
     pub(super) stream_budget: Arc<StreamBudget>,
@@ -153,6 +154,7 @@ impl Api {
         Arc::new(Opaque::new(Self {
             services: Services::new(&deps.intake),
             stream_budget: StreamBudget::new(deps.limits.max_streams, deps.telemetry.clone()),
+            bootstrap_key: deps.bootstrap_key.clone().map(Arc::new),
             deps,
             key_cache,
             hold_cache: HoldCache::default(),

@@ -27,7 +27,7 @@ pub(crate) fn routes() -> Router<SharedApi> {
 fn parse_access(auth: Authorized<CanSend>, body: &Node<'_>) -> Result<PreferenceAccess, Problem> {
     Problems::collect(|problems| {
         let Target { recipient, brand } = Target::read_fields(body, problems);
-        Some(PreferenceAccess::new(auth.caller.owner(), Some(auth.key.id), recipient?, brand))
+        Some(PreferenceAccess::new(auth.caller.owner(), Some(auth.key.id.clone()), recipient?, brand))
     })
     .map_err(Problem::invalid)
 }

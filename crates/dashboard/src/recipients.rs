@@ -121,7 +121,8 @@ pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>,
     let topics = api.call_store("list_recipient_topics", topics).await?;
     let suppressions = find_suppressions(&api, &owner, &id, stored.as_ref().map(|stored| &stored.profile)).await?;
     let stored = stored.map(|stored| RecipientView::new(&api, &owner, id.clone(), &stored));
-    let preferences = PreferenceAccess::new(owner.clone(), Some(auth.key.id), id.clone(), brand).view(&api).await?;
+    let preferences =
+        PreferenceAccess::new(owner.clone(), Some(auth.key.id.clone()), id.clone(), brand).view(&api).await?;
     let destinations = api.call_store("destination", api.deps.intake.destinations(&owner, &id)).await?;
     let topic_views = Vec::from_iter(topics.items.into_iter().map(RecipientTopicView::from));
     Ok(Json(json!({

@@ -186,7 +186,7 @@ pub(crate) async fn log_in(
     };
     if let Some(setup_token) = setup_token {
         let operator_key_id =
-            key.ok().filter(|authorized| authorized.key.is_operator).map(|authorized| authorized.key.id);
+            key.ok().filter(|authorized| authorized.key.is_operator).map(|authorized| authorized.key.id.clone());
         if operator_key_id.is_none() && !admin.is_first_admin_token(&setup_token) {
             let detail = "A setup link from the last hour or an operator key is required.";
             admin.audit_denial(DeniedActor::Client(client), "make an admin", detail).await;

@@ -154,15 +154,22 @@ impl Key {
     pub const fn as_bytes(&self) -> &[u8; 12] {
         &self.0
     }
+
+    /// Writes a prefix of up to four bytes and the digits in one call, so that `to_string` allocates once.
+    fn write_after(self, prefix: &str, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut buffer = [0; 28];
+        let text = &mut buffer[..prefix.len() + 24];
+        text[..prefix.len()].copy_from_slice(prefix.as_bytes());
+        for (pair, byte) in text[prefix.len()..].chunks_exact_mut(2).zip(self.0) {
+            pair.copy_from_slice(&[hex_digit(byte >> 4), hex_digit(byte & 15)]);
+        }
+        out.write_str(std::str::from_utf8(text).unwrap_or_default())
+    }
 }
 
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut digits = [0; 24];
-        for (pair, byte) in digits.chunks_exact_mut(2).zip(self.0) {
-            pair.copy_from_slice(&[hex_digit(byte >> 4), hex_digit(byte & 15)]);
-        }
-        f.write_str(std::str::from_utf8(&digits).unwrap_or_default())
+        self.write_after("", f)
     }
 }
 
@@ -230,7 +237,7 @@ macro_rules! prefixed_id {
 
         impl fmt::Display for $name {
             fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(out, concat!($prefix, "{}"), self.0)
+                self.0.write_after($prefix, out)
             }
         }
 

@@ -1,6 +1,8 @@
 //! A notification: one intent to notify one recipient. Its state is a pure function of its deliveries.
 
 use std::collections::BTreeMap;
+use std::ops::Deref;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -173,7 +175,38 @@ pub struct Fingerprint {
     pub request_hash: String,
     /// The first 8 hex digits of each field's HMAC, by JSON pointer; at most 64 fields.
     #[serde(rename = "parts")]
-    pub field_hashes: BTreeMap<String, String>,
+    pub field_hashes: FieldHashes,
+}
+
+/// Hashes by JSON pointer. Clones share them, because a fingerprint is cloned several times per request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(from = "BTreeMap<String, String>")]
+pub struct FieldHashes(Arc<BTreeMap<String, String>>);
+
+impl From<BTreeMap<String, String>> for FieldHashes {
+    fn from(hashes: BTreeMap<String, String>) -> Self {
+        Self(Arc::new(hashes))
+    }
+}
+
+impl FromIterator<(String, String)> for FieldHashes {
+    fn from_iter<I: IntoIterator<Item = (String, String)>>(hashes: I) -> Self {
+        BTreeMap::from_iter(hashes).into()
+    }
+}
+
+impl Deref for FieldHashes {
+    type Target = BTreeMap<String, String>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl Serialize for FieldHashes {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        BTreeMap::serialize(self, serializer)
+    }
 }
 
 impl Fingerprint {

@@ -20,17 +20,6 @@ pub trait Job: Serialize + DeserializeOwned + Send {
     fn cpu_limit(configured: Duration) -> Duration;
 
     fn run(self, io: &mut dyn JobIo) -> Self::Output;
-
-    /// Returns everything that a successful output depends on, if a delivery may reuse the output that was computed
-    /// when its message was accepted.
-    fn reuse_key(&self) -> Option<impl Serialize> {
-        None::<()>
-    }
-
-    /// Whether an output counts as successful for [`Self::reuse_key`].
-    fn is_success(_output: &Self::Output) -> bool {
-        false
-    }
 }
 
 /// Produces a large input that is sent to the child only if the job asks for it, such as a template that the child has

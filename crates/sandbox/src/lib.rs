@@ -10,7 +10,6 @@ mod job;
 mod pool;
 mod process;
 mod queue;
-mod recent_outputs;
 mod stream;
 
 use std::collections::HashMap;
@@ -24,7 +23,7 @@ use belfry_core::store_deadline;
 use belfry_core::worker::Supervisor;
 
 pub use job::{Attachment, Job, JobError, JobIo, Purpose, Requester};
-use job::{EncodedJob, LocalIo, decode, encode};
+use job::{EncodedJob, LocalIo, decode};
 use pool::Pool;
 pub use stream::JobStream;
 
@@ -77,12 +76,6 @@ impl Sandbox {
         attachment: Option<Attachment>,
     ) -> Result<J::Output, JobError> {
         let Some(pool) = &self.0 else { return LocalIo::new(attachment).run(&job) };
-        let reuse_key = job.reuse_key().map(|key| encode(&(requester.tenant, J::NAME, key))).transpose()?;
-        if requester.purpose == Purpose::Delivery
-            && let Some(json) = reuse_key.as_ref().and_then(|key| pool.recent_outputs().take(key))
-        {
-            return decode(&json);
-        }
         let mut cpu_limit = J::cpu_limit(pool.settings.cpu_limit);
         if matches!(requester.purpose, Purpose::Background | Purpose::Delivery) {
             // Work that barely passed when it was accepted must also pass on a slower or busier node.
@@ -90,14 +83,7 @@ impl Sandbox {
         }
         let job = EncodedJob::new(job, cpu_limit, attachment)?;
         let json = store_deadline::excluding(pool.run(requester, job)).await?;
-        let output = decode(&json)?;
-        if let Some(key) = reuse_key
-            && matches!(requester.purpose, Purpose::Accept | Purpose::Background)
-            && J::is_success(&output)
-        {
-            pool.recent_outputs().insert(key, json);
-        }
-        Ok(output)
+        decode(&json)
     }
 
     /// Runs a long job in a child of its own, which ends when the stream is dropped. The caller limits how many such

@@ -15,7 +15,6 @@ use crate::Settings;
 use crate::job::{EncodedJob, JobError, Purpose, Requester, protocol_error};
 use crate::process::{ChildProcess, Reply};
 use crate::queue::{FairQueue, QueueKey, QueuedJob};
-use crate::recent_outputs::RecentOutputs;
 
 /// A child that has been idle for this long is ended at the next check, which releases its memory.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -29,7 +28,6 @@ pub struct Pool {
     job_runnable: Notify,
     /// Each with the time of its last job. The last one is used first, so that unneeded children time out.
     idle_children: Mutex<Vec<(ChildProcess, MonotonicTime)>>,
-    recent_outputs: Mutex<RecentOutputs>,
 }
 
 impl Pool {
@@ -47,7 +45,6 @@ impl Pool {
             next_job_id: AtomicU64::new(0),
             job_runnable: Notify::new(),
             idle_children: Mutex::default(),
-            recent_outputs: Mutex::default(),
         });
         for _ in 0..=pool.settings.processes {
             supervisor.spawn("sandbox", pool.clone(), Self::dispatch);
@@ -87,10 +84,6 @@ impl Pool {
         result
     }
 
-    pub fn recent_outputs(&self) -> MutexGuard<'_, RecentOutputs> {
-        lock(&self.recent_outputs)
-    }
-
     pub fn recent_cost(&self, tenant: &str) -> Duration {
         lock(&self.queue).recent_cost(tenant, self.clock.monotonic())
     }
@@ -124,7 +117,6 @@ impl Pool {
             let now = self.clock.monotonic();
             lock(&self.idle_children).retain(|(_, last_used_at)| now < *last_used_at + IDLE_TIMEOUT);
             lock(&self.queue).remove_unused_queues(now);
-            self.recent_outputs().evict_older();
         }
     }
 }

@@ -60,7 +60,7 @@ pub fn intent_for(harness: &Harness, key: &str, tenant: &str, delivery_count: us
         expires_at: UnixMs(now.0 + 86_400_000),
         traceparent: None,
         metadata: None,
-        fingerprint: Fingerprint { request_hash: "0f".repeat(32), field_hashes: BTreeMap::new() },
+        fingerprint: Fingerprint { request_hash: "0f".repeat(32), field_hashes: BTreeMap::new().into() },
         keep_content_ms: KEEP_CONTENT_MS,
         recipient: None,
         skipped_devices: Vec::new(),

@@ -221,7 +221,7 @@ pub(super) fn new_notification(key: &str, recipient: Option<&str>) -> NewNotific
         expires_at: UnixMs(2),
         traceparent: None,
         metadata: None,
-        fingerprint: Fingerprint { request_hash: "0f".repeat(32), field_hashes: BTreeMap::new() },
+        fingerprint: Fingerprint { request_hash: "0f".repeat(32), field_hashes: BTreeMap::new().into() },
         keep_content_ms: 1,
         recipient: recipient.map(str::to_owned),
         skipped_devices: Vec::new(),

@@ -14,7 +14,14 @@ const MAX_ANNOTATIONS: usize = 32;
 const DUPLICATE_AGE_BUCKETS: [u64; 9] = [1, 10, 60, 600, 3_600, 86_400, 3 * 86_400, 7 * 86_400, 15 * 86_400];
 
 #[derive(Default)]
-pub(super) struct TallyCollector(Mutex<Tally>);
+pub(super) struct TallyCollector(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    tally: Tally,
+    /// A buffer that every increment reuses.
+    counter_name: String,
+}
 
 impl TallyCollector {
     /// Returns the tally collected so far and resets it, except for the gauges.
@@ -23,12 +30,14 @@ impl TallyCollector {
     }
 
     fn with_tally<T>(&self, update: impl FnOnce(&mut Tally) -> T) -> T {
-        update(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        update(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner).tally)
     }
 
     fn increment(&self, name_parts: &[&str], amount: u64) {
-        let counter_name = name_parts.join("/");
-        self.with_tally(|tally| tally.counters.add(&counter_name, amount));
+        let State { tally, counter_name } = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        counter_name.clear();
+        counter_name.extend(name_parts.iter().flat_map(|part| ["/", part]).skip(1));
+        tally.counters.add(counter_name, amount);
     }
 
     pub fn observe(&self, event: &TelemetryEvent) {

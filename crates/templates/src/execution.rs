@@ -9,13 +9,17 @@ use belfry_sandbox::child::Handler;
 use belfry_sandbox::{Purpose, Requester};
 
 use crate::conditions::sandboxed::Evaluate;
-use crate::inputs::RenderInputs;
+use crate::inputs::{ContentSource, RenderInputs};
 use crate::plain::sandboxed::ConvertHtml;
 use crate::render::{CurrentFile, NumberCheck, complete, render_content};
 use crate::stored::draft::CompileDraft;
 use crate::stored::sandboxed::{self, LoadTemplate, RenderTemplate};
 use crate::template::{Execution, Template};
 use crate::{RenderError, RenderErrorKind, TemplateCatalog, describe_job_error, thread_pool};
+
+/// The work of a built-in template is proportional to its data. Up to this size it needs no time limit, which saves two
+/// thread switches.
+const MAX_SMALL_DATA_BYTES: usize = 4096;
 
 /// The jobs that this crate sends to the sandbox.
 pub const SANDBOX_JOBS: [Handler; 5] = [
@@ -77,6 +81,10 @@ impl TemplateCatalog {
     }
 }
 
+fn has_small_data(inputs: &RenderInputs) -> bool {
+    matches!(&inputs.source, ContentSource::Template { data, .. } if data.get().len() <= MAX_SMALL_DATA_BYTES)
+}
+
 fn render_in_process(
     template: Option<Arc<Template>>,
     inputs: &RenderInputs,
@@ -89,7 +97,8 @@ fn render_in_process(
     // Inline content is not a template: nothing in it is evaluated.
     let Some(template) = &template else { return render_here(None) };
     let abandoned_renders = match &template.execution {
-        Execution::ThreadPool(abandoned_renders) => abandoned_renders,
+        Execution::BuiltIn(_) if has_small_data(inputs) => return render_here(Some(template)),
+        Execution::ThreadPool(abandoned_renders) | Execution::BuiltIn(abandoned_renders) => abandoned_renders,
         Execution::Direct => return render_here(Some(template)),
         // Fails as a version that is not loaded in this process.
         Execution::Sandbox(_) => return render_here(None),

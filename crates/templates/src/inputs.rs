@@ -1,6 +1,7 @@
 //! The render inputs, stored when a request is accepted: where the message goes and what it is rendered from. Rendering
 //! reads nothing else, so a retry after any crash renders the same message.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use belfry_core::brand::Brand;
@@ -11,7 +12,7 @@ use belfry_core::stored;
 use belfry_domain::channel::AddressKind;
 use belfry_domain::delivery::PRIMARY_SLOT;
 use belfry_domain::notification::TemplateRef;
-use belfry_domain::{ChannelKind, endpoint};
+use belfry_domain::{ChannelKind, destination, endpoint};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -331,49 +332,53 @@ impl Destinations {
     /// transaction, so that each has its own outcome.
     #[must_use]
     pub fn slots(&self, channel: ChannelKind) -> Vec<(String, Address)> {
-        let mut slots = self.direct_slots(channel);
-        for StoredDestination { id, address, .. } in self.stored.iter().filter(|stored| stored.channel == channel) {
-            slots.push((belfry_domain::destination::slot(channel, &address.0, id), address.clone()));
-        }
-        slots
+        self.iter_slots(channel).map(|(name, address)| (name.into_owned(), Address(address.to_owned()))).collect()
     }
 
-    fn direct_slots(&self, channel: ChannelKind) -> Vec<(String, Address)> {
-        let single_slot = |slot: &str, address: Option<&Address>| {
-            address.map(|address| (slot.to_owned(), address.clone())).into_iter().collect()
-        };
-        match channel.spec().address {
-            AddressKind::Email => {
-                let Some(to) = &self.email else { return Vec::new() };
-                let numbered_slots = |name: &'static str, mailboxes: &[Mailbox]| {
-                    mailboxes
-                        .iter()
-                        .enumerate()
-                        .map(|(index, mailbox)| (format!("{name}/{index}"), mailbox.email.clone()))
-                        .collect::<Vec<_>>()
-                };
-                let mut slots = vec![(PRIMARY_SLOT.to_owned(), to.email.clone())];
-                slots.extend(numbered_slots("cc", &self.cc));
-                slots.extend(numbered_slots("bcc", &self.bcc));
-                slots
-            }
-            AddressKind::Device => self
-                .devices
-                .iter()
-                .enumerate()
-                .filter(|(_, device)| device.kind == channel)
-                .map(|(index, device)| (device.slot(index), device.token.clone()))
-                .collect(),
-            AddressKind::Phone => single_slot("phone", self.phone.as_ref()),
+    #[must_use]
+    pub fn has_address(&self, channel: ChannelKind) -> bool {
+        self.iter_slots(channel).next().is_some()
+    }
+
+    #[must_use]
+    pub fn address(&self, channel: ChannelKind, slot: &str) -> Option<&str> {
+        self.iter_slots(channel).find(|(name, _)| name == slot).map(|(_, address)| address)
+    }
+
+    /// Like [`Self::slots`], without copying.
+    pub fn iter_slots(&self, channel: ChannelKind) -> impl Iterator<Item = (Cow<'_, str>, &str)> {
+        let kind = channel.spec().address;
+        let copies = [("cc", &self.cc), ("bcc", &self.bcc)]
+            .into_iter()
+            .filter(move |_| matches!(kind, AddressKind::Email) && self.email.is_some())
+            .flat_map(|(name, mailboxes)| {
+                mailboxes.iter().enumerate().map(move |(index, mailbox)| (format!("{name}/{index}"), &mailbox.email))
+            });
+        let devices = self
+            .devices
+            .iter()
+            .enumerate()
+            .filter(move |(_, device)| matches!(kind, AddressKind::Device) && device.kind == channel)
+            .map(|(index, device)| (device.slot(index), &device.token));
+        let stored =
+            self.stored.iter().filter(move |stored| stored.channel == channel).map(
+                move |StoredDestination { id, address, .. }| (destination::slot(channel, &address.0, id), address),
+            );
+        let others = copies.chain(devices).chain(stored).map(|(name, address)| (Cow::Owned(name), address.0.as_str()));
+        self.main_slot(kind).map(|(name, address)| (Cow::Borrowed(name), address)).into_iter().chain(others)
+    }
+
+    fn main_slot(&self, kind: AddressKind) -> Option<(&str, &str)> {
+        match kind {
+            AddressKind::Email => Some((PRIMARY_SLOT, &self.email.as_ref()?.email.0)),
+            AddressKind::Device => None,
+            AddressKind::Phone => Some(("phone", &self.phone.as_ref()?.0)),
             AddressKind::Webhook => {
-                let registered_endpoint =
-                    self.webhook.as_ref().filter(|address| address.0.starts_with(endpoint::ENDPOINT_PREFIX));
-                single_slot(registered_endpoint.map_or("webhook", |address| &address.0), self.webhook.as_ref())
+                let address = self.webhook.as_ref()?.0.as_str();
+                Some((if address.starts_with(endpoint::ENDPOINT_PREFIX) { address } else { "webhook" }, address))
             }
-            AddressKind::Chat => single_slot("chat", self.chat.as_ref()),
-            AddressKind::Recipient => {
-                self.recipient.iter().map(|id| (INBOX_SLOT.to_owned(), Address(id.clone()))).collect()
-            }
+            AddressKind::Chat => Some(("chat", &self.chat.as_ref()?.0)),
+            AddressKind::Recipient => Some((INBOX_SLOT, self.recipient.as_deref()?)),
         }
     }
 }

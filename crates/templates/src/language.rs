@@ -244,7 +244,7 @@ pub fn render(
 ) -> Result<String, RenderError> {
     let convert_error = |error: &Error| to_render_error(template, file, (error, max_bytes));
     let compiled = env.get_template(file).map_err(|error| convert_error(&error))?;
-    let mut out = BoundedWriter { bytes: Vec::new(), max_bytes };
+    let mut out = BoundedWriter { bytes: Vec::with_capacity(compiled.source().len().min(max_bytes)), max_bytes };
     compiled.render_captured_to(context.clone(), &mut out).map_err(|error| convert_error(&error))?;
     String::from_utf8(out.bytes).map_err(|_| RenderError::new(RenderErrorKind::Failed, "the result is not UTF-8"))
 }

@@ -24,6 +24,7 @@ pub mod language;
 mod large_data;
 pub mod lint;
 mod locales;
+mod message_builders;
 mod meta;
 mod nulls;
 mod overlay;
@@ -72,9 +73,9 @@ pub use execution::SANDBOX_JOBS;
 pub use folder::{
     FilesByPath, NAME_RULE, check_submitted_files, is_valid_template_name, read_folder, read_folder_files,
 };
+pub use message_builders::{MAX_BODY_BYTES, MAX_PUSH_BYTES, MAX_SMS_CHARS, MAX_SUBJECT_BYTES};
 pub use meta::TemplateMeta;
 pub use overlay::TemplateOrigin;
-pub use render::{MAX_BODY_BYTES, MAX_PUSH_BYTES, MAX_SMS_CHARS, MAX_SUBJECT_BYTES};
 pub use rules::RenderRules;
 
 /// Default value of `templates.path`.
@@ -323,8 +324,9 @@ fn describe_job_error(job_error: TemplateJobError) -> String {
 /// Returns the hex SHA-256 of a message's JSON. A retry must produce the same hash as the first attempt.
 #[must_use]
 pub fn hash(message: &RenderedContent) -> String {
+    let html = if let RenderedContent::Email(email) = message { email.html.as_deref() } else { None };
+    let mut json = Vec::with_capacity(512 + (message.body().len() + html.map_or(0, str::len)) * 9 / 8);
     // A message contains only strings, lists and numbers, so serializing it cannot fail.
-    let mut json = Vec::with_capacity(1024);
     serde_json::to_writer(&mut json, message).unwrap_or_default();
     sha256_hex(&json)
 }

@@ -16,7 +16,7 @@ use crate::locales::{closest_variant, fallback_chain};
 use crate::meta::{AttachmentSpec, TemplateMeta};
 use crate::overlay::TemplateOrigin;
 use crate::people::PeopleUsed;
-use crate::rewrite::{Rewrites, rewrite_environment};
+use crate::rewrite::{Rewrites, may_depend_on_number_type, rewrite_environment};
 use crate::thread_pool::AbandonedJobCount;
 use crate::warnings::find_warnings;
 use crate::{RenderRules, attachments, language, page, tag_lines};
@@ -47,6 +47,7 @@ pub struct Template {
 #[derive(Default)]
 pub(crate) struct Rewritten {
     checked: OnceLock<Option<Environment<'static>>>,
+    may_depend_on_number_type: OnceLock<bool>,
     /// For data that comes from a table row, by [`RenderRules`].
     pub for_cells: [OnceLock<Option<CellTemplate>>; 2],
 }
@@ -57,9 +58,10 @@ pub(crate) fn too_deep_error() -> RenderError {
 
 /// Where a template is rendered.
 pub enum Execution {
-    /// On a template thread: the operator's and the built-in templates. Counts the renders that timed out and are still
-    /// running.
+    /// On a template thread: the operator's templates. Counts the renders that timed out and are still running.
     ThreadPool(AbandonedJobCount),
+    /// Like [`Self::ThreadPool`], but on the calling thread if the data is small: an unmodified built-in template.
+    BuiltIn(AbandonedJobCount),
     /// On the calling thread: a tenant's template inside a sandbox process.
     Direct,
     /// In a sandbox process: a tenant's template as the server holds it, without compiled files.
@@ -101,7 +103,8 @@ impl Template {
         let meta = TemplateMeta::parse(&files.name, files.files.get(META).map_or("", String::as_str))?;
         tag_lines::trim_files(&mut files);
         drop(page::preprocess(&mut files, Some(&meta)));
-        Ok(Self { origin: TemplateOrigin::BuiltIn, ..Self::new(meta, OnceLock::new(), files) })
+        let execution = Execution::BuiltIn(AbandonedJobCount::default());
+        Ok(Self { origin: TemplateOrigin::BuiltIn, execution, ..Self::new(meta, OnceLock::new(), files) })
     }
 
     /// Returns the compiled files, compiling them on first use.
@@ -123,6 +126,13 @@ impl Template {
         }
         let rewrite = || rewrite_environment(original, Rewrites { checks: true, ..Rewrites::default() });
         self.rewritten.checked.get_or_init(rewrite).as_ref().ok_or_else(too_deep_error)
+    }
+
+    /// Whether any file may render differently if an exact number is replaced by a float.
+    pub(crate) fn may_depend_on_number_type(&self) -> bool {
+        *self.rewritten.may_depend_on_number_type.get_or_init(|| {
+            self.compiled().environment.templates().any(|(_, file)| may_depend_on_number_type(file.source()))
+        })
     }
 
     /// Builds a template from source files: compiles MJML and inlines CSS, then compiles everything.
@@ -248,6 +258,9 @@ impl Template {
 
     /// Returns the folders to search for a file in `locale`, most specific first: `de-AT/`, `de/`, the template's root.
     fn search_folders(&self, locale: &str) -> Vec<&str> {
+        if locale == self.meta.locale || self.locale_folders.is_empty() {
+            return vec![""];
+        }
         let chain = fallback_chain(locale, &self.meta.fallback);
         let non_default_tags = chain.iter().take_while(|tag| !tag.eq_ignore_ascii_case(&self.meta.locale));
         let mut candidates: Vec<&str> =

@@ -12,11 +12,12 @@ use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::BroadcastError;
 use belfry_service::accept::canonical::to_canonical_json;
 use belfry_service::accept::channels::find_newer_channel;
+use belfry_service::accept::references::References;
 use belfry_service::broadcasts::request::NewBroadcast;
 use belfry_service::broadcasts::{BroadcastCommand, CreateBroadcastOutcome};
 use belfry_service::request::object::request;
 
-use crate::notifications::stored_content::load_brands_and_templates;
+use crate::notifications::stored_content::StoredContent;
 use crate::notifications::{Id, mark_replayed};
 use crate::openapi::{BroadcastProblems, ListProblems, NewBroadcastProblems, PreviewProblems, ReadProblems};
 use crate::problem::{Code, Problem};
@@ -62,14 +63,13 @@ pub async fn create(
 ) -> Result<Response, Problem> {
     let key = idempotency_key(request.headers())?;
     let body = api.json_body(request, MAX_CREATE_BYTES).await?;
-    let (brands, templates) =
-        load_brands_and_templates(&api, &auth.caller, &body, |request| Vec::from_iter(request.member("notification")))
-            .await?;
-    let parsed =
-        api.deps.broadcasts.parse_request((&auth.caller, &brands, &templates), &key, &parse_json(&body.bytes)?).await;
+    let node = parse_json(&body.bytes)?;
+    let references = References::find(node.source().member("notification"));
+    let StoredContent { brands, templates, .. } = StoredContent::load(&api, &auth.caller, references).await?;
+    let parsed = api.deps.broadcasts.parse_request((&auth.caller, &brands, &templates), &key, &node).await;
     let outcome = match parsed {
         Ok((new_broadcast, content)) => {
-            if let Some(channel) = find_newer_channel(parse_json(&body.bytes)?.source()) {
+            if let Some(channel) = find_newer_channel(node.source()) {
                 api.require_people_format(channel).await?;
             }
             api.call_store("create_broadcast", api.deps.broadcasts.create(new_broadcast, &content)).await?
@@ -77,7 +77,7 @@ pub async fn create(
         // An invalid request may still be a duplicate of one that was accepted before its brand or template was
         // deleted.
         Err(problems) => {
-            let content = to_canonical_json(&parse_json(&body.bytes)?);
+            let content = to_canonical_json(&node);
             let duplicate = api.deps.broadcasts.find_duplicate(&auth.caller, &key, &content);
             let duplicate = api.call_store("create_broadcast", duplicate).await?;
             CreateBroadcastOutcome::Replayed(Box::new(duplicate.ok_or_else(|| Problem::invalid(problems))?))

@@ -3,11 +3,11 @@
 pub mod cancellations;
 pub mod filters;
 pub mod lists;
+mod parsed_body;
 pub(crate) mod stored_content;
 pub mod timeline;
 pub mod view;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Json;
@@ -19,19 +19,12 @@ use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::store_deadline;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{DeliveryId, NotificationId};
-use belfry_service::accept::Candidate;
 use belfry_service::accept::batch::{self, BatchItem, NewBatch};
-use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::plan::Arrival;
+use belfry_service::accept::references::References;
 use belfry_service::accept::request::NewNotification;
 use belfry_service::accept::response::{AcceptOutcome, Receipt};
-use belfry_service::accept::stored_recipients::{
-    RequestContext, StoredRecipients, find_recipient_id, may_name_recipient,
-};
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::json::{RawJson, parse_lenient};
 use belfry_service::request::object::request;
 
 use crate::offload::poll_on_blocking_pool;
@@ -39,14 +32,14 @@ use crate::openapi::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanRead, CanSend, CanSendBatch};
 use crate::request::body::{
-    BufferedBody, MAX_BATCH_BYTES, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, OFFLOAD_THRESHOLD_BYTES,
-    parse_json, parse_notification,
+    BufferedBody, MAX_BATCH_BYTES, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, parse_json, parse_notification,
 };
 use crate::request::headers::{IDEMPOTENCY_REPLAYED, KeyHeader, idempotency_key, traceparent};
 use crate::restore::wait_context;
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-use stored_content::load_brands_and_templates;
+use parsed_body::ParsedBody;
+use stored_content::StoredContent;
 use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, NotificationView, Taken};
 
 pub(super) fn routes() -> Routes {
@@ -108,71 +101,21 @@ pub async fn send(
         traceparent: traceparent(request.headers()),
     };
     let body = api.json_body(request, MAX_BODY_WITH_ATTACHMENTS_BYTES).await?;
-    let caller = auth.caller;
-    let stored_recipients =
-        load_recipients(&api, &caller, &body, |request| find_recipient_id(request).into_iter().collect()).await?;
-    let (brands, templates) = load_brands_and_templates(&api, &caller, &body, |request| vec![request]).await?;
-    let candidate = prepare_candidate(&api, (&caller, stored_recipients, brands, templates), arrival, &body).await?;
+    let caller = Arc::new(auth.caller);
+    let (parsed, references) = ParsedBody::new(&body, parse_notification, |json| References::find([json])).await?;
+    let stored = StoredContent::load(&api, &caller, references).await?;
+    let prepare = {
+        let intake = Arc::clone(&api.deps.intake);
+        let caller = Arc::clone(&caller);
+        Box::pin(async move { Ok(intake.prepare(stored.context(&caller), &arrival, &parsed.node(), None).await) })
+    };
+    let candidate = if body.is_large() { poll_on_blocking_pool(prepare).await? } else { prepare.await? };
     let outcomes = api.call_store("accept", api.deps.intake.accept(&caller, vec![candidate])).await?;
     match outcomes.into_iter().next().map(into_response_body) {
         Some(Ok((notification, replayed))) => Ok(accepted_response(notification, replayed)),
         Some(Err(problem)) => Err(problem),
         None => Err(Problem::new(Code::Internal, "Accepting the notification returned no result.")),
     }
-}
-
-/// Parses the request and plans its deliveries. A large body is handled on the blocking pool.
-async fn prepare_candidate(
-    api: &SharedApi,
-    (caller, stored_recipients, brands, templates): (&Caller, StoredRecipients, LoadedBrands, LoadedTemplates),
-    arrival: Arrival,
-    body: &BufferedBody,
-) -> Result<Candidate, Problem> {
-    let is_large = body.bytes.len() > OFFLOAD_THRESHOLD_BYTES;
-    let (api, caller, bytes) = (Arc::clone(api), caller.clone(), Arc::clone(&body.bytes));
-    let parse_and_prepare = async move {
-        let node = parse_notification(&bytes)?;
-        Ok(api
-            .deps
-            .intake
-            .prepare(
-                RequestContext {
-                    caller: &caller,
-                    recipients: &stored_recipients,
-                    brands: &brands,
-                    templates: &templates,
-                },
-                &arrival,
-                &node,
-                None,
-            )
-            .await)
-    };
-    if !is_large {
-        return parse_and_prepare.await;
-    }
-    poll_on_blocking_pool(parse_and_prepare).await
-}
-
-/// Loads the stored recipients that the request refers to by id.
-async fn load_recipients(
-    api: &SharedApi,
-    caller: &Caller,
-    body: &BufferedBody,
-    extract_names: fn(RawJson<'_>) -> BTreeSet<String>,
-) -> Result<StoredRecipients, Problem> {
-    let bytes = Arc::clone(&body.bytes);
-    // Ignore parse errors here. They are reported when the whole request is parsed.
-    let find_names = move || match may_name_recipient(&bytes) {
-        true => Ok(parse_lenient(&bytes).map(extract_names).unwrap_or_default()),
-        false => Ok(BTreeSet::new()),
-    };
-    let recipient_names =
-        if body.bytes.len() > OFFLOAD_THRESHOLD_BYTES { run_blocking(find_names).await? } else { find_names()? };
-    if recipient_names.is_empty() {
-        return Ok(StoredRecipients::default());
-    }
-    api.call_store("recipient", Box::pin(api.deps.intake.load_stored_recipients(caller, recipient_names))).await
 }
 
 pub(super) async fn run_blocking<T: Send + 'static>(
@@ -260,34 +203,26 @@ pub async fn send_batch(
     let request_path = request.uri().path().to_owned();
     let trace_parent = traceparent(request.headers());
     let body = api.json_body(request, MAX_BATCH_BYTES).await?;
-    api.charge_rate_limit(&auth.key.hash, &auth.limit_headers, batch_rate_limit_cost(&body).await?)?;
+    let parsed = ParsedBody::new(&body, parse_json, batch::references).await;
+    let item_count = match &parsed {
+        Ok((_, references)) => references.request_count,
+        Err(_) => count_items_of_invalid_batch(&body).await?,
+    };
+    // A body without a list of items counts as one call.
+    api.charge_rate_limit(&auth.key.hash, &auth.limit_headers, u32::try_from(item_count).unwrap_or(u32::MAX).max(1))?;
+    let (parsed, references) = parsed?;
     let caller = auth.caller;
-    let stored_recipients = load_recipients(&api, &caller, &body, batch::recipient_ids).await?;
-    let (brands, templates) = load_brands_and_templates(&api, &caller, &body, batch::notifications).await?;
-    let items = {
-        let (api, caller, bytes) = (Arc::clone(&api), caller.clone(), Arc::clone(&body.bytes));
-        let parse_and_prepare = async move {
-            let node = parse_json(&bytes)?;
-            batch::prepare(
-                &api.deps.intake,
-                RequestContext {
-                    caller: &caller,
-                    recipients: &stored_recipients,
-                    brands: &brands,
-                    templates: &templates,
-                },
-                &node,
-                trace_parent.as_deref(),
-            )
-            .await
-            .map_err(Problem::invalid)
-        };
-        if body.bytes.len() > OFFLOAD_THRESHOLD_BYTES {
-            poll_on_blocking_pool(parse_and_prepare).await?
-        } else {
-            parse_and_prepare.await?
+    let stored = StoredContent::load(&api, &caller, references).await?;
+    let prepare = {
+        let intake = Arc::clone(&api.deps.intake);
+        let caller = caller.clone();
+        async move {
+            batch::prepare(&intake, stored.context(&caller), &parsed.node(), trace_parent.as_deref())
+                .await
+                .map_err(Problem::invalid)
         }
     };
+    let items = if body.is_large() { poll_on_blocking_pool(prepare).await? } else { prepare.await? };
     let docs_url = api.problem_docs_url();
     let mut results = BatchResults { data: Vec::with_capacity(items.len()) };
     let mut items = items.into_iter();
@@ -306,13 +241,11 @@ pub async fn send_batch(
     Ok(Json(results).into_response())
 }
 
-/// Returns how many calls a batch counts as against the rate limit. A body without a list of items counts as one call
-/// and is rejected later.
-async fn batch_rate_limit_cost(body: &BufferedBody) -> Result<u32, Problem> {
+/// A batch with duplicate keys or too much nesting still counts in full against the rate limit.
+async fn count_items_of_invalid_batch(body: &BufferedBody) -> Result<usize, Problem> {
     let bytes = Arc::clone(&body.bytes);
     let work = move || Ok(batch::count_items(&bytes));
-    let item_count = if body.bytes.len() > OFFLOAD_THRESHOLD_BYTES { run_blocking(work).await? } else { work()? };
-    Ok(u32::try_from(item_count).unwrap_or(u32::MAX).max(1))
+    if body.is_large() { run_blocking(work).await } else { work() }
 }
 
 fn item_result(key: String, outcome: AcceptOutcome, docs_url: &str, request_path: &str) -> BatchResultView {

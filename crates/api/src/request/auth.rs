@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::marker::PhantomData;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::extract::FromRequestParts;
@@ -29,7 +29,7 @@ const MAX_BEARER_TOKEN_BYTES: usize = 512;
 
 /// A short-lived cache of valid API keys, which avoids a store lookup on every request.
 pub struct KeyCache {
-    keys: Mutex<HashMap<String, (ApiKey, MonotonicTime)>>,
+    keys: Mutex<HashMap<String, (Arc<ApiKey>, MonotonicTime)>>,
     ttl: Duration,
 }
 
@@ -39,7 +39,7 @@ impl KeyCache {
         Self { keys: Mutex::new(HashMap::new()), ttl }
     }
 
-    fn get(&self, key_hash: &str, now: MonotonicTime) -> Option<ApiKey> {
+    fn get(&self, key_hash: &str, now: MonotonicTime) -> Option<Arc<ApiKey>> {
         let keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         keys.get(key_hash)
             .filter(|(_, cached_at)| now.saturating_sub(*cached_at) < self.ttl)
@@ -51,7 +51,7 @@ impl KeyCache {
         self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner).remove(key_hash);
     }
 
-    fn put(&self, key: &ApiKey, now: MonotonicTime) {
+    fn put(&self, key: &Arc<ApiKey>, now: MonotonicTime) {
         let mut keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         if keys.len() >= MAX_CACHED_KEYS {
             keys.retain(|_, (_, cached_at)| now.saturating_sub(*cached_at) < self.ttl);
@@ -79,10 +79,10 @@ impl Api {
         Box::pin(self.call_store("generation", owner.current(&self.deps.intake.deps().vault))).await
     }
 
-    async fn authenticate_request(&self, parts: &Parts) -> Result<ApiKey, Problem> {
+    async fn authenticate_request(&self, parts: &Parts) -> Result<Arc<ApiKey>, Problem> {
         // The dashboard's middleware sets this key for a session that it has authorised for this request.
         if let Some(session_key) = parts.extensions.get::<ApiKey>() {
-            return Ok(session_key.clone());
+            return Ok(Arc::new(session_key.clone()));
         }
         match bearer_token(parts) {
             Some(token) => self.authenticate_token(token).await,
@@ -100,9 +100,9 @@ impl Api {
     ///
     /// # Errors
     /// 401 for an invalid key, or 503 if the store is unavailable.
-    pub async fn authenticate_token(&self, token: &str) -> Result<ApiKey, Problem> {
+    pub async fn authenticate_token(&self, token: &str) -> Result<Arc<ApiKey>, Problem> {
         let key_hash = secret::hash(token);
-        if let Some(bootstrap_key) = self.deps.bootstrap_key.as_ref().filter(|key| key.hash == key_hash) {
+        if let Some(bootstrap_key) = self.bootstrap_key.as_ref().filter(|key| key.hash == key_hash) {
             return Ok(bootstrap_key.clone());
         }
         if is_recipient_token(token) {
@@ -116,7 +116,7 @@ impl Api {
             return Ok(key);
         }
         let stored_key = self.call_store("by_hash", self.deps.api_keys.find_key_by_hash(&key_hash)).await?;
-        let key = stored_key.filter(|key| key.revoked_at.is_none());
+        let key = stored_key.filter(|key| key.revoked_at.is_none()).map(Arc::new);
         let key = key.ok_or_else(|| unauthenticated_problem("The API key is unknown or revoked."))?;
         self.key_cache.put(&key, now);
         Ok(key)
@@ -205,7 +205,7 @@ impl Permission for CanReadTemplates {
 pub struct Authorized<P> {
     pub caller: Caller,
     /// The API key, for endpoints that manage keys.
-    pub key: ApiKey,
+    pub key: Arc<ApiKey>,
     /// Rate limit headers, for handlers that charge the rate limit themselves.
     pub limit_headers: RateLimitHeaders,
     permission: PhantomData<P>,

@@ -30,6 +30,11 @@ pub struct BufferedBody {
 }
 
 impl BufferedBody {
+    /// Whether the body must be processed on the blocking thread pool.
+    pub(crate) fn is_large(&self) -> bool {
+        self.bytes.len() > OFFLOAD_THRESHOLD_BYTES
+    }
+
     /// Parses the body as the request `R`, and converts it with `validate`; see [`RequestObject::parse_with`].
     ///
     /// # Errors

@@ -79,7 +79,13 @@ impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
         let Some(token) = bearer_token(parts).filter(|token| is_recipient_token(token)).map(str::to_owned) else {
             let auth = Authorized::<P>::from_request_parts(parts, api).await?;
             let (owner, expires_at) = (auth.caller.owner(), api.deps.clock.now().plus(DEFAULT_TOKEN_LIFETIME));
-            return Ok(Self { owner, key_id: Some(auth.key.id), brand: None, expires_at, requirements: PhantomData });
+            return Ok(Self {
+                owner,
+                key_id: Some(auth.key.id.clone()),
+                brand: None,
+                expires_at,
+                requirements: PhantomData,
+            });
         };
         let invalid_token =
             || Problem::new(Code::Unauthenticated, "The token has expired or does not belong to this recipient.");

@@ -2,23 +2,20 @@
 
 pub mod view;
 
-use std::collections::BTreeSet;
-
 use axum::Json;
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, Schedule};
 use belfry_core::text::schedule_name::{INVALID_NAME_MESSAGE, is_valid_name};
-use belfry_service::accept::brands::find_brand_id;
 use belfry_service::accept::channels::find_newer_channel;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients, recipient_id};
-use belfry_service::accept::templates::find_template_name;
+use belfry_service::accept::references::References;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::schedules::request::NewSchedule;
 use belfry_service::schedules::{PutScheduleResult, ScheduleSpec, limit_reached_message};
 
+use crate::notifications::stored_content::StoredContent;
 use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::{Code, Problem};
@@ -55,23 +52,10 @@ impl FromRequestParts<SharedApi> for ScheduleName {
 /// Parses a schedule, and validates it against the stored recipient, brand, template or workflow that it refers to.
 async fn parse_definition(api: &Api, caller: &Caller, name: &str, request: Request) -> Result<ScheduleSpec, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let recipient_names =
-        parse_json(&body.bytes)?.member("notification").and_then(recipient_id).into_iter().collect::<BTreeSet<_>>();
-    let stored_recipients = match recipient_names.is_empty() {
-        true => StoredRecipients::default(),
-        false => api.call_store("recipient", api.deps.intake.load_stored_recipients(caller, recipient_names)).await?,
-    };
-    let brand_id = parse_json(&body.bytes)?.member("notification").and_then(|node| find_brand_id(node.source()));
-    let brands = &api.call_store("brand", api.deps.intake.load_brands(caller, brand_id.into_iter().collect())).await?;
-    let template_name =
-        parse_json(&body.bytes)?.member("notification").and_then(|node| find_template_name(node.source()));
-    let owner = caller.owner();
-    let templates = &api
-        .call_store("template", api.deps.intake.load_templates(&owner, template_name.into_iter().collect()))
-        .await?;
-    let context = RequestContext { caller, recipients: &stored_recipients, brands, templates };
-    let spec = api.deps.schedules.parse(context, name, &parse_json(&body.bytes)?).await.map_err(Problem::invalid)?;
-    if let Some(channel) = find_newer_channel(parse_json(&body.bytes)?.source()) {
+    let node = parse_json(&body.bytes)?;
+    let stored = StoredContent::load(api, caller, References::find(node.source().member("notification"))).await?;
+    let spec = api.deps.schedules.parse(stored.context(caller), name, &node).await.map_err(Problem::invalid)?;
+    if let Some(channel) = find_newer_channel(node.source()) {
         api.require_people_format(channel).await?;
     }
     let problems = api.call_store("workflows", api.deps.schedules.check_trigger(caller, name, &spec)).await?;

@@ -95,7 +95,7 @@ pub(crate) fn notification(class: &Class) -> Notification {
         expires_at: ACCEPTED_AT.plus(class.expiry),
         traceparent: None,
         metadata: None,
-        fingerprint: Fingerprint { request_hash: "0c".repeat(32), field_hashes: BTreeMap::new() },
+        fingerprint: Fingerprint { request_hash: "0c".repeat(32), field_hashes: BTreeMap::new().into() },
         keep_content_ms: 0,
     }
 }

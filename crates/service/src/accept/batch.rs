@@ -1,15 +1,14 @@
 //! Batch requests. Each item is independent and has its own key, exactly as if it had been sent alone, so resending a
 //! batch after a crash completes the remaining items.
 
-use std::collections::BTreeSet;
-
 use belfry_domain::timeline::EntryPoint;
 use futures::{StreamExt as _, stream};
 
 use super::content_check::MAX_CONCURRENT_RENDERS;
 use super::plan::{Arrival, idempotency_key_error};
+use super::references::References;
 use super::request::NewNotification;
-use super::stored_recipients::{RequestContext, find_recipient_id};
+use super::stored_recipients::RequestContext;
 use super::{Candidate, Intake};
 use crate::request::fields::FieldProblem;
 use crate::request::json::{Node, RawJson, parse_lenient};
@@ -70,16 +69,11 @@ pub async fn prepare(
     Ok(stream::iter(preparations).buffered(MAX_CONCURRENT_RENDERS).collect().await)
 }
 
-/// Returns the ids of the stored recipients that the items refer to.
+/// Returns what the items name. A batch with too many items counts as empty, since it is refused as a whole.
 #[must_use]
-pub fn recipient_ids(batch: RawJson<'_>) -> BTreeSet<String> {
-    batch_items(batch).take(MAX_BATCH_ITEMS).filter_map(find_recipient_id).collect()
-}
-
-/// Returns the items of a batch that has not been validated.
-#[must_use]
-pub fn notifications(batch: RawJson<'_>) -> Vec<RawJson<'_>> {
-    batch_items(batch).take(MAX_BATCH_ITEMS).collect()
+pub fn references(batch: RawJson<'_>) -> References {
+    let references = References::find(batch_items(batch).take(MAX_BATCH_ITEMS + 1));
+    if references.request_count <= MAX_BATCH_ITEMS { references } else { References::default() }
 }
 
 fn batch_items(batch: RawJson<'_>) -> impl Iterator<Item = RawJson<'_>> {

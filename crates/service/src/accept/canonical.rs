@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use belfry_core::text::scan;
 use belfry_domain::hex;
 use belfry_domain::notification::Fingerprint;
 use ring::hmac;
@@ -92,7 +93,7 @@ fn write_object(mut members: Vec<(Cow<'_, str>, RawJson<'_>)>, out: &mut String)
 fn write_string(text: &str, out: &mut String) {
     out.push('"');
     let mut rest = text;
-    while let Some(index) = rest.bytes().position(|byte| byte < b' ' || byte == b'"' || byte == b'\\') {
+    while let Some(index) = scan::position(rest.as_bytes(), |byte| (byte < b' ') | (byte == b'"') | (byte == b'\\')) {
         out.push_str(&rest[..index]);
         match rest.as_bytes()[index] {
             b'"' => out.push_str("\\\""),
@@ -112,7 +113,10 @@ fn write_string(text: &str, out: &mut String) {
 pub fn fingerprint(secret: &Secret, node: &Node<'_>, excluded_member: Option<&str>) -> Fingerprint {
     if node.source().kind() != JsonKind::Object {
         let text = to_canonical_json(node);
-        return Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes: BTreeMap::new() };
+        return Fingerprint {
+            request_hash: hex(&secret.hash(&[text.as_bytes()])),
+            field_hashes: BTreeMap::new().into(),
+        };
     }
     let members: Vec<_> = node.source().members().filter(|(key, _)| Some(&**key) != excluded_member).collect();
     // One buffer, reused for the text of each part and finally of the whole request.
@@ -135,7 +139,7 @@ pub fn fingerprint(secret: &Secret, node: &Node<'_>, excluded_member: Option<&st
     }
     text.clear();
     write_object(members, &mut text);
-    Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes }
+    Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes: field_hashes.into() }
 }
 
 /// Returns `pointer` and a short keyed hash of the JSON value there. `buffer` is scratch space.

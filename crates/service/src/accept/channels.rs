@@ -71,12 +71,11 @@ fn channels_with_address(
     problems: &mut Problems,
 ) -> Vec<ChannelKind> {
     let addressable_channels: Vec<_> =
-        class_channels.iter().copied().filter(|channel| !to.slots(*channel).is_empty()).collect();
+        class_channels.iter().copied().filter(|channel| to.has_address(*channel)).collect();
     // Report a missing address only if the request's addresses could be parsed.
     if addressable_channels.is_empty() && problems.permanent.is_empty() {
         let names: Vec<_> = class_channels.iter().map(|channel| channel.name()).collect();
-        let unnamed =
-            ChannelKind::matching(|channel| channel.has_destinations() && !to.slots(channel).is_empty()).next();
+        let unnamed = ChannelKind::matching(|channel| channel.has_destinations() && to.has_address(channel)).next();
         let hint =
             unnamed.map(|channel| format!("; name the channel {channel} to use its address")).unwrap_or_default();
         let detail = format!("{NO_ADDRESS} for any channel of its class ({}){hint}", names.join(", "));
@@ -95,7 +94,7 @@ fn select_named_channels(
     for (index, requested_channels) in rules::valid_items(items) {
         let pointer = || format!("/channels/{index}");
         let addressable_channels: Vec<_> =
-            requested_channels.iter().copied().filter(|channel| !to.slots(*channel).is_empty()).collect();
+            requested_channels.iter().copied().filter(|channel| to.has_address(*channel)).collect();
         if addressable_channels.is_empty()
             && problems.permanent.iter().all(|problem| !problem.pointer.starts_with("/to"))
         {

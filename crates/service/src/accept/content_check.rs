@@ -21,7 +21,7 @@ pub const MAX_CONCURRENT_RENDERS: usize = 16;
 pub type ChannelSlot = (ChannelKind, String);
 
 /// Receives a rendered message and the index of its slot.
-pub type InspectMessage<'a> = &'a mut (dyn FnMut(usize, &RenderedContent) + Send);
+pub type InspectMessage<'a> = &'a mut (dyn FnMut(usize, RenderedContent) + Send);
 
 /// The template operations needed to validate a request's content.
 #[async_trait]
@@ -115,8 +115,8 @@ impl ContentCheck for TemplateCatalog {
         for (index, (channel, slot)) in slots.iter().enumerate() {
             match self.render_for(requester, inputs, *channel, slot).await {
                 Ok(message) => {
-                    inspect(index, &message);
                     hashes.push(belfry_templates::hash(&message));
+                    inspect(index, message);
                 }
                 Err(error) => {
                     let problem = to_field_problem(&inputs.source, &error);

@@ -46,8 +46,9 @@ impl LazyDestinations {
         let stored = match loaded.as_ref().map_err(|_| unreadable::destinations())?.get(recipient) {
             Some(Ok(Some(stored))) => stored,
             Some(Ok(None)) | None => return Ok(()),
+            Some(Err(error)) if error.missing_key().is_some() => return Err(unreadable::destinations_key()),
             // Waiting cannot repair it, and would block the rest of the batch.
-            Some(Err(error @ StoreError::Corrupt(_))) if error.missing_key().is_none() => {
+            Some(Err(StoreError::Corrupt(_))) => {
                 return Err(FieldProblem::new("/to/recipient", "has corrupt destinations; delete the recipient"));
             }
             Some(Err(_)) => return Err(unreadable::destinations()),
@@ -71,9 +72,24 @@ impl LazyDestinations {
             loaded.extend(ids.iter().cloned().zip(documents));
         }
         let all = loaded.values().flatten().flatten().flat_map(BTreeMap::values).collect();
-        let generations = BrandGenerations::load(&self.vault, &self.owner, all).await?;
+        let generations = match BrandGenerations::load(&self.vault, &self.owner, all).await {
+            Err(error) if error.missing_key().is_some() => return Ok(self.apply_generations_singly(loaded).await),
+            generations => generations?,
+        };
         loaded.values_mut().flatten().flatten().for_each(|stored| generations.remove_outdated(stored));
         Ok(loaded)
+    }
+
+    /// Limits an unreadable generation to the recipients with a destination for its brand.
+    async fn apply_generations_singly(&self, mut loaded: ByRecipient) -> ByRecipient {
+        for entry in loaded.values_mut() {
+            let Ok(Some(stored)) = entry else { continue };
+            match BrandGenerations::load(&self.vault, &self.owner, stored.values().collect()).await {
+                Ok(generations) => generations.remove_outdated(stored),
+                Err(error) => *entry = Err(error),
+            }
+        }
+        loaded
     }
 }
 
@@ -84,7 +100,7 @@ fn channels_to_fill(
     class: Option<&Class>,
     escalation: Option<&Escalation>,
 ) -> Vec<ChannelKind> {
-    let lacks_address = |channel: &ChannelKind| to.slots(*channel).is_empty();
+    let lacks_address = |channel: &ChannelKind| !to.has_address(*channel);
     let is_needed = |channel: &ChannelKind| channel.has_destinations() && lacks_address(channel);
     match (request.member("channels"), escalation, class) {
         (Some(names), ..) => {

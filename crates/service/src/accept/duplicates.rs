@@ -27,7 +27,7 @@ pub(super) enum StoredIntent {
 /// The details of a new intent that are still needed after it has been moved into the store call.
 pub(super) struct IntentSummary {
     pub(super) id: NotificationId,
-    receipt: Receipt,
+    pub(super) receipt: Receipt,
     fingerprint: Fingerprint,
     pub(super) created_at: UnixMs,
     pub(super) dedup_until: UnixMs,

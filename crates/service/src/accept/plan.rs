@@ -2,7 +2,7 @@
 
 use belfry_core::message::hash_with_settings;
 use belfry_core::policy::Policy;
-use belfry_core::policy::routing::RouteSubject;
+use belfry_core::policy::routing::{RouteSubject, capable_substitute};
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_core::store_rules::collapse::collapse_groups_of;
 use belfry_domain::delivery::NewDelivery;
@@ -83,15 +83,16 @@ pub fn plan(
     // Quiet hours never hold a required class.
     let requested_expires_at =
         submission.expires_at.filter(|requested| !class.required && *requested >= submission.class_expiry(now));
-    let address_hashes = submission.slots.iter().map(|slot| slot.hash(secret)).collect::<Vec<_>>();
-    let deliveries = plan_deliveries(&submission, id, &address_hashes, arrival.via, context);
+    let deliveries = plan_deliveries(&submission, id, arrival.via, context);
     let message_id_version = message_id_version(&submission, context.policy);
     let recipient = submission.inputs.to.recipient.clone();
     if let Some(people) = &mut submission.inputs.people {
         people.conceal_actors();
     }
     submission.inputs.to.conceal_urls();
-    let attachments = submission.inputs.detach_contents(&caller.owner());
+    let has_attachments =
+        submission.inputs.source.inline_content().is_some_and(|inline| !inline.attachments.is_empty());
+    let attachments = if has_attachments { submission.inputs.detach_contents(&caller.owner()) } else { Vec::new() };
     let mut planned = NewNotification {
         attachments,
         entry_point: arrival.via,
@@ -151,7 +152,6 @@ fn message_id_version(submission: &Submission, policy: &Policy) -> MessageIdVers
 fn plan_deliveries(
     submission: &Submission,
     id: NotificationId,
-    address_hashes: &[String],
     via: EntryPoint,
     context: PlanContext<'_>,
 ) -> Vec<Delivery> {
@@ -159,11 +159,13 @@ fn plan_deliveries(
     let (class, expires_at) = (&submission.class, submission.effective_expiry(now));
     let brand = submission.inputs.brand.as_ref().map(|brand| brand.id.as_str());
     let route_subject = RouteSubject { class: &class.name, tenant: &caller.tenant, brand };
-    let slots = submission.slots.iter().zip(address_hashes).zip(&submission.content_hashes);
-    let deliveries = slots.map(|((slot, address_hash), content_hash)| {
+    let slots = submission.slots.iter().zip(&submission.content_hashes);
+    let deliveries = slots.map(|(slot, content_hash)| {
         let device = submission.inputs.to.device(&slot.name).map(device_scope).unwrap_or_default();
         let destination = (slot.address.0.as_str(), device);
         let provider = policy.select_provider(slot.channel, &caller.environment, destination, route_subject, id);
+        let substitute = capable_substitute(&submission.capable_routes, provider, id);
+        let provider = substitute.filter(|_| slot.channel.routes_by_content()).unwrap_or(provider);
         Delivery::new(NewDelivery {
             notification: id,
             channel: slot.channel,
@@ -184,7 +186,7 @@ fn plan_deliveries(
                     .and_then(|provider_config| provider_config.adapter.settings_fingerprint()),
             ),
             address_mask: address::mask(slot.channel, &slot.address),
-            address_hash: address_hash.clone(),
+            address_hash: slot.hash(context.secret),
             device: DeviceApp::from_parts(device.app, device.environment),
         })
         .with_stage(submission.escalation_stage(slot.channel))
@@ -210,5 +212,7 @@ impl Submission {
 
 #[expect(clippy::expect_used, reason = "serializing plain data and parsed JSON cannot fail")]
 fn serialize_inputs(submission: &Submission) -> String {
-    serde_json::to_string(&submission.inputs).expect("render inputs serialize to JSON")
+    let mut json = Vec::with_capacity(1024);
+    serde_json::to_writer(&mut json, &submission.inputs).expect("render inputs serialize to JSON");
+    String::from_utf8(json).expect("JSON is UTF-8")
 }

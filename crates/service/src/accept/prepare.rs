@@ -4,18 +4,20 @@
 use std::time::Duration;
 
 use belfry_core::policy::Policy;
+use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::ChannelKind;
-use belfry_domain::notification::WorkflowOrigin;
+use belfry_domain::notification::{Fingerprint, WorkflowOrigin};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::workflow::Waiter;
-use belfry_domain::{Notification, NotificationId, UnixMs};
+use belfry_domain::{Notification, NotificationId, State, UnixMs};
 use belfry_templates::cells::Cells;
 use belfry_templates::people::{People, sample_recipient};
 
 use super::canonical::fingerprint;
 use super::plan::{Arrival, PlanContext, derive_notification_id, plan};
+use super::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES};
 use super::stored_recipients::RequestContext;
-use super::submission::{Refusal, ValidationContext, validate_in_any_region, validate_request};
+use super::submission::{Refusal, Submission, ValidationContext, validate_in_any_region, validate_request};
 use super::{Candidate, Intake};
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
@@ -166,10 +168,36 @@ impl Intake {
         let request_fingerprint = fingerprint(&self.secret, node, ignored_member);
         let plan_context = PlanContext { policy, secret: &self.secret, caller, now };
         let validation = ValidationContext { id: Some(id), is_accepted_work, ..validation };
-        let planned = validate_request(node, ignored_member, validation)
-            .await
-            .map(|submission| Some(Box::new(plan(submission, id, arrival, request_fingerprint.clone(), plan_context))));
+        let planned = validate_request(node, ignored_member, validation).await.map(|submission| {
+            Some(Box::new(self.plan(submission, id, arrival, request_fingerprint.clone(), plan_context)))
+        });
         Candidate { id, entry_point, fingerprint: request_fingerprint, legacy_fingerprint: None, plan: planned }
+    }
+
+    /// Plans a submission, and keeps the messages that this node's worker may be about to send.
+    pub(crate) fn plan(
+        &self,
+        mut submission: Submission,
+        id: NotificationId,
+        arrival: &Arrival,
+        fingerprint: Fingerprint,
+        context: PlanContext<'_>,
+    ) -> NewNotification {
+        let messages = std::mem::take(&mut submission.messages).into_iter().zip(submission.content_hashes.clone());
+        let planned = plan(submission, id, arrival, fingerprint, context);
+        if self.worker.get().is_none()
+            || !planned.attachments.is_empty()
+            || planned.inputs.len() > MAX_NOTIFICATION_BYTES
+        {
+            return planned;
+        }
+        let now = self.deps.clock.monotonic();
+        for (delivery, (message, hash)) in planned.deliveries.iter().zip(messages) {
+            if delivery.state == State::Queued {
+                self.recent_renders.insert(delivery.id, &planned.inputs, HashedMessage { message, hash }, now);
+            }
+        }
+        planned
     }
 
     pub(crate) fn validation_context<'a>(

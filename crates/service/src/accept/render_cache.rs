@@ -42,15 +42,15 @@ impl RenderCache {
         };
         if let Some(cached) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&key) {
             for (index, message) in &cached.messages {
-                inspect(*index, message);
+                inspect(*index, message.clone());
             }
             return Ok(cached.hashes.clone());
         }
         let mut messages = Vec::with_capacity(slots.len());
         let hashes = renderer
             .render_and_hash(requester, inputs, slots, &mut |index, message| {
-                inspect(index, message);
-                messages.push((index, message.clone()));
+                inspect(index, message.clone());
+                messages.push((index, message));
             })
             .await?;
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -142,7 +142,7 @@ mod tests {
             let mut inspected = Vec::new();
             let hashes = cache
                 .render_and_hash(&renderer, requester, &inputs, &slots, &mut |_, message| {
-                    inspected.push(belfry_templates::hash(message));
+                    inspected.push(belfry_templates::hash(&message));
                 })
                 .await;
             let expected = renderer.0.render_and_hash(requester, &inputs, &slots, &mut |_, _| {}).await.unwrap();

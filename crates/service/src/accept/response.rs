@@ -1,6 +1,8 @@
 //! Responses to a submitted intent. The first response is a pure function of the record, so every duplicate gets the
 //! same bytes while the record exists.
 
+use std::borrow::Cow;
+
 use belfry_domain::delivery::{DeferReason, NewDelivery};
 use belfry_domain::notification::{NotificationRecord, Tombstone, least_finished_state};
 use belfry_domain::timeline::EntryPoint;
@@ -31,7 +33,7 @@ pub enum AcceptOutcome {
 }
 
 /// The notification as it was when it was accepted.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Receipt {
     #[schema(pattern = "^ntf_[0-9a-f]{24}$", examples("ntf_a442d9c1608d0723a015e185"))]
     pub id: String,
@@ -101,7 +103,10 @@ impl Receipt {
 }
 
 /// Reconstructs the delivery in the state that it had when the notification was accepted.
-fn delivery_at_accept_time(notification: &Notification, delivery: &Delivery) -> Delivery {
+fn delivery_at_accept_time<'a>(notification: &Notification, delivery: &'a Delivery) -> Cow<'a, Delivery> {
+    if delivery.rev == 0 && delivery.state == State::Queued && delivery.digest_membership.is_none() {
+        return Cow::Borrowed(delivery);
+    }
     let initial_delivery = Delivery::new(NewDelivery {
         notification: notification.id,
         channel: delivery.channel,
@@ -120,7 +125,7 @@ fn delivery_at_accept_time(notification: &Notification, delivery: &Delivery) -> 
         device: delivery.device.clone(),
     })
     .with_stage(delivery.escalation_stage);
-    match (delivery.suppressed_at_accept, delivery.digest_membership) {
+    Cow::Owned(match (delivery.suppressed_at_accept, delivery.digest_membership) {
         (Some(code), _) => {
             Delivery { state: State::Suppressed, last_reason: Some(Reason::new(code)), ..initial_delivery }
         }
@@ -129,7 +134,7 @@ fn delivery_at_accept_time(notification: &Notification, delivery: &Delivery) -> 
             Delivery { state, ..initial_delivery }
         }
         (None, None) => initial_delivery,
-    }
+    })
 }
 
 impl From<&Tombstone> for Remembered {

@@ -42,7 +42,8 @@ impl Intake {
         let mut stored_intents = self.store_planned(&mut candidates).await?;
         let position_of = |entries: &[BatchEntry], id| entries.iter().position(|entry| entry.id == id);
         let mut outcomes = Vec::with_capacity(candidates.len());
-        for candidate in candidates {
+        let mut candidates = candidates.into_iter();
+        while let Some(candidate) = candidates.next() {
             let mut position = position_of(&stored_intents, candidate.id);
             if let Err(refusal) = candidate.plan {
                 // A request with only transient problems may have been accepted earlier, so check for a duplicate.
@@ -63,6 +64,14 @@ impl Intake {
             let entry = &mut stored_intents[position.ok_or_else(incomplete_reply_error)?];
             // The first request with a new id is the intent itself; the rest are duplicates of it.
             let is_first_in_batch = !std::mem::replace(&mut entry.has_outcome, true);
+            // The receipt is copied only if a later request needs it too.
+            if is_first_in_batch
+                && let StoredIntent::Created(summary) = &mut entry.intent
+                && candidates.as_slice().iter().all(|later| later.id != candidate.id)
+            {
+                outcomes.push(AcceptOutcome::Created(std::mem::take(&mut summary.receipt)));
+                continue;
+            }
             let existing = &entry.intent;
             let legacy_fingerprint = candidate
                 .legacy_fingerprint

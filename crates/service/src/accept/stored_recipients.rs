@@ -15,7 +15,6 @@ use super::brands::LoadedBrands;
 use super::destinations::LazyDestinations;
 use super::templates::LoadedTemplates;
 use crate::request::caller::Caller;
-use crate::request::json::{Node, RawJson};
 use crate::request::recipient::ParsedRecipient;
 use crate::request::{address, phone};
 
@@ -33,26 +32,6 @@ pub struct RequestContext<'a> {
 pub struct StoredRecipients {
     by_id: BTreeMap<String, (Recipient, Person)>,
     pub(super) destinations: Option<LazyDestinations>,
-}
-
-/// Cheap pre-check of whether a request could name a stored recipient. Most do not, and need not be parsed twice.
-#[must_use]
-pub fn may_name_recipient(bytes: &[u8]) -> bool {
-    // The `recipient` key could be written with JSON escapes. Check only for `\u`, the one escape that can spell a
-    // letter, since nearly every text has escaped line breaks.
-    std::str::from_utf8(bytes).is_ok_and(|text| text.contains("\"recipient\"") || text.contains("\\u"))
-}
-
-/// Returns the recipient id in a request.
-#[must_use]
-pub fn recipient_id(request: &Node<'_>) -> Option<String> {
-    find_recipient_id(request.source())
-}
-
-/// Like [`recipient_id`], for a request that has not been validated.
-#[must_use]
-pub fn find_recipient_id(request: RawJson<'_>) -> Option<String> {
-    Some(request.member("to")?.member("recipient")?.text()?.into_owned())
 }
 
 impl Intake {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use belfry_core::brand::Brand;
 use belfry_core::category::CategoryStore;
 use belfry_core::format_switch::FormatSwitch;
-use belfry_core::message::RenderedContent;
-use belfry_core::policy::Policy;
+use belfry_core::message::{Address, RenderedContent};
+use belfry_core::policy::{Policy, Route};
 use belfry_domain::device::SkippedDevice;
 use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::Collapse;
@@ -27,7 +27,7 @@ use super::inline::{self, ParsedContent};
 use super::links::{LinkContext, LinkSealer};
 use super::request::NewNotification;
 use super::stored_recipients::RequestContext;
-use super::{brands, categories, channels, digest_items, provider_limits, send_window};
+use super::{brands, categories, channels, digest_items, provider_limits, recent_renders, send_window};
 use crate::request::address;
 use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::{Node, RawJson};
@@ -147,6 +147,10 @@ pub struct Submission {
     pub skipped_devices: Vec<SkippedDevice>,
     /// Per slot: hex SHA-256 of the message.
     pub content_hashes: Vec<String>,
+    /// The messages of the first slots, as many as may be kept for their first attempt.
+    pub messages: Vec<RenderedContent>,
+    /// The providers that can send the message of a channel that is routed by content.
+    pub capable_routes: Vec<Route>,
     pub scope: Option<String>,
     pub reference: Option<String>,
     pub group: Option<String>,
@@ -173,7 +177,7 @@ impl Refusal {
     /// Whether validation timed out. The request is not invalid, and may be accepted later.
     #[must_use]
     pub fn is_timeout(&self) -> bool {
-        self.errors.iter().any(|problem| problem.timed_out)
+        self.errors.iter().any(|problem| problem.timed_out) && super::unreadable::subject(&self.errors).is_none()
     }
 }
 
@@ -213,7 +217,7 @@ pub(super) async fn validate_in_any_region(
         return Err(to_refusal(problems, false, false));
     };
     let context = context.for_template(node.member("template").and_then(Node::text));
-    let mut validator = RequestValidator { request, node, context, problems };
+    let mut validator = RequestValidator::new(request, node, context, problems);
     let (class, category) = validator.read_class().await;
     let is_digest_class = class.as_ref().is_some_and(|class| context.is_digest_class(class));
     let mut parsed_to = validator.request.to.take().map(ParsedRecipient::from).unwrap_or_default();
@@ -250,6 +254,8 @@ pub(super) async fn validate_in_any_region(
                 escalation,
                 skipped_devices,
                 content_hashes,
+                messages: validator.messages,
+                capable_routes: validator.capable_routes,
                 scope,
                 reference,
                 group,
@@ -283,9 +289,20 @@ struct RequestValidator<'n, 'a> {
     node: &'n Node<'a>,
     context: ValidationContext<'n>,
     problems: Problems,
+    messages: Vec<RenderedContent>,
+    capable_routes: Vec<Route>,
 }
 
-impl RequestValidator<'_, '_> {
+impl<'n, 'a> RequestValidator<'n, 'a> {
+    fn new(
+        request: NewNotification<'a>,
+        node: &'n Node<'a>,
+        context: ValidationContext<'n>,
+        problems: Problems,
+    ) -> Self {
+        Self { request, node, context, problems, capable_routes: Vec::new(), messages: Vec::new() }
+    }
+
     /// Returns the class, and the category if it is not the class.
     async fn read_class(&mut self) -> (Option<Class>, Option<String>) {
         let names = categories::read_class_and_category(&mut self.request, self.context, &mut self.problems).await;
@@ -333,10 +350,17 @@ impl RequestValidator<'_, '_> {
     ) -> Option<Vec<String>> {
         let render_slots: Vec<_> = slots.iter().map(|slot| (slot.channel, slot.name.clone())).collect();
         let (context, mut unsupported_problem) = (self.context, None::<FieldProblem>);
-        let mut inspect = |index: usize, message: &RenderedContent| {
+        let mut message_bytes = 0;
+        let mut inspect = |index: usize, message: RenderedContent| {
             if unsupported_problem.is_none() {
-                unsupported_problem =
-                    provider_limits::unsupported_content(&context, &class.name, inputs, &slots[index], message);
+                match provider_limits::check_content(&context, &class.name, inputs, &slots[index], &message) {
+                    Ok(routes) => self.capable_routes.extend(routes),
+                    Err(problem) => unsupported_problem = Some(problem),
+                }
+            }
+            message_bytes += recent_renders::estimated_bytes(&message);
+            if message_bytes <= recent_renders::MAX_NOTIFICATION_BYTES && index == self.messages.len() {
+                self.messages.push(message);
             }
         };
         let tenant = &context.request_context.caller.tenant;
@@ -431,8 +455,9 @@ impl RequestValidator<'_, '_> {
     ) -> Vec<AddressSlot> {
         let mut slots: Vec<AddressSlot> = Vec::new();
         for &channel in channels {
-            let addresses = to.slots(channel);
-            slots.extend(addresses.into_iter().map(|(name, address)| AddressSlot { channel, name, address }));
+            for (name, address) in to.iter_slots(channel) {
+                slots.push(AddressSlot { channel, name: name.into_owned(), address: Address(address.to_owned()) });
+            }
             if let Some(ContentSource::Inline(content)) = source
                 && let Some((pointer, detail)) = inline::find_missing_part(content, channel)
                 && !self.problems.has_any_at(pointer)
@@ -468,6 +493,9 @@ impl RequestValidator<'_, '_> {
     /// Keeps one slot per address, and reports duplicates. Stored devices with the same token are not reported, since
     /// the caller can neither see nor fix them.
     fn deduplicate_slots(&mut self, slots: Vec<AddressSlot>) -> Vec<AddressSlot> {
+        if slots.len() < 2 {
+            return slots;
+        }
         let mut seen_addresses = HashSet::new();
         let mut unique_slots = Vec::with_capacity(slots.len());
         for slot in slots {

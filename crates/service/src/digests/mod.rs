@@ -372,7 +372,6 @@ impl DigestService {
         let category = &newest_item.record.notification.category;
         let now = self.intake.deps.clock.now();
         let slots = vec![slot];
-        let uses_links = content_check.inputs_use_links(&inputs);
         let link_context = LinkContext {
             id: Some(id),
             caller: &caller,
@@ -380,7 +379,7 @@ impl DigestService {
             category: category.as_deref(),
             inputs: &inputs,
             slots: &slots,
-            template_uses_links: uses_links,
+            template_uses_links: content_check.inputs_use_links(&inputs),
             now,
         };
         let links = self.intake.link_sealer().create_links(policy, link_context);
@@ -405,6 +404,8 @@ impl DigestService {
             slots,
             skipped_devices: Vec::new(),
             content_hashes,
+            messages: Vec::new(),
+            capable_routes: Vec::new(),
             scope: common_value(|record| &record.notification.scope),
             reference: None,
             group: common_value(|record| &record.notification.group),
@@ -415,10 +416,9 @@ impl DigestService {
             metadata: None,
         };
         let members: Vec<NotificationId> = items.iter().map(DigestItem::id).collect();
-        let fingerprint = self.digest_fingerprint(&members);
         let arrival = Arrival { key: String::new(), via: EntryPoint::Digest, traceparent: None };
         let plan_context = PlanContext { policy, secret: self.intake.secret(), caller: &caller, now };
-        let mut digest = plan(submission, id, &arrival, fingerprint, plan_context);
+        let mut digest = plan(submission, id, &arrival, self.digest_fingerprint(&members), plan_context);
         digest.notification.digest_items = members;
         inherit_destination(&mut digest, newest_item.delivery());
         DigestPlan::Planned(Box::new(digest))
@@ -426,7 +426,10 @@ impl DigestService {
 
     fn digest_fingerprint(&self, members: &[NotificationId]) -> Fingerprint {
         let member_id_bytes: Vec<&[u8]> = members.iter().map(|id| id.0.as_bytes().as_slice()).collect();
-        Fingerprint { request_hash: hex(&self.intake.secret().hash(&member_id_bytes)), field_hashes: BTreeMap::new() }
+        Fingerprint {
+            request_hash: hex(&self.intake.secret().hash(&member_id_bytes)),
+            field_hashes: BTreeMap::new().into(),
+        }
     }
 }
 

@@ -21,11 +21,12 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Class, UnixMs};
 
 use crate::accept::canonical::fingerprint;
-use crate::accept::plan::{Arrival, PlanContext, plan};
+use crate::accept::plan::{Arrival, PlanContext};
 use crate::accept::regions::find_home_region;
 use crate::accept::response::AcceptOutcome;
 use crate::accept::stored_recipients::RequestContext;
 use crate::accept::submission::{Refusal, ValidationContext, validate_request};
+use crate::accept::unreadable;
 use crate::accept::{Candidate, Intake};
 use crate::request::caller::Caller;
 use crate::request::fields::{FieldProblem, summarize_problems};
@@ -81,6 +82,9 @@ impl EventOutcome {
             AcceptOutcome::Replayed(_) | AcceptOutcome::Remembered(_) => return Self::Duplicate,
             // By design, a different event with the same business key (`unique`) counts as a duplicate.
             AcceptOutcome::Mismatch { hop: EntryPoint::Unique, .. } => return Self::Duplicate,
+            AcceptOutcome::Refused(refusal) if let Some(subject) = unreadable::subject(&refusal.errors) => {
+                return Self::Failed(format!("route {}: the {subject} cannot be read", routed_event.route_name));
+            }
             AcceptOutcome::Refused(refusal) if refusal.is_timeout() => {
                 return Self::Failed(format!("route {}: rendering the template timed out", routed_event.route_name));
             }
@@ -264,7 +268,7 @@ impl EventService {
         let (policy, now) = ((self.intake.deps.policy)(), self.intake.deps.clock.now());
         let to_refusal = |problem| Refusal { too_old: false, transient: true, errors: vec![problem] };
         let planned = async {
-            let json_text = routed_event.request.clone().map_err(to_refusal)?;
+            let json_text = routed_event.request.as_ref().map_err(|problem| to_refusal(problem.clone()))?;
             let node = json::parse(json_text.as_bytes())
                 .map_err(|_| to_refusal(FieldProblem::new("/data", "is nested too deeply")))?;
             let validation = self.intake.validation_context(&policy, context, now);
@@ -282,7 +286,7 @@ impl EventService {
             let plan_context =
                 PlanContext { policy: &policy, secret: self.intake.secret(), caller: context.caller, now };
             let mut new_notification =
-                plan(submission, routed_event.id, &arrival, event_fingerprint.clone(), plan_context);
+                self.intake.plan(submission, routed_event.id, &arrival, event_fingerprint.clone(), plan_context);
             new_notification.notification.event_id.clone_from(&routed_event.event_id);
             Ok(new_notification)
         }

@@ -2,7 +2,6 @@
 //! slot's notification has a deterministic id, so a second node's request is a duplicate. A slot is sent first and the
 //! schedule advanced afterwards; after a crash in between, the next node finds the slot already sent.
 
-use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,10 +21,9 @@ use futures::future::join_all;
 
 use super::trigger::ScheduledTrigger;
 use crate::accept::Intake;
-use crate::accept::brands::find_brand_id;
+use crate::accept::references::References;
 use crate::accept::response::AcceptOutcome;
-use crate::accept::stored_recipients::{RequestContext, StoredRecipients, may_name_recipient, recipient_id};
-use crate::accept::templates::find_template_name;
+use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
 use crate::background::{TENANT_ROUND_BUDGET, with_store_timeout};
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
@@ -203,21 +201,16 @@ async fn send_slots(
     }
     let (caller, notification_json) = (schedule_caller(schedule), schedule.notification.as_bytes());
     let corrupt_error = || StoreError::Corrupt("invalid notification in a schedule".into());
-    let recipient_ids: BTreeSet<String> = match may_name_recipient(notification_json) {
-        true => recipient_id(&json::parse(notification_json).map_err(|_| corrupt_error())?).into_iter().collect(),
-        false => BTreeSet::new(),
-    };
-    let recipients = if recipient_ids.is_empty() {
+    let node = json::parse(notification_json).map_err(|_| corrupt_error())?;
+    let references = References::find([node.source()]);
+    let recipients = if references.recipients.is_empty() {
         StoredRecipients::default()
     } else {
-        deps.intake.load_stored_recipients(&caller, recipient_ids).await?
+        deps.intake.load_stored_recipients(&caller, references.recipients).await?
     };
-    let brand_id = json::parse_lenient(notification_json).ok().and_then(find_brand_id);
-    let brands = &deps.intake.load_brands(&caller, brand_id.into_iter().collect()).await?;
-    let template_name = json::parse_lenient(notification_json).ok().and_then(find_template_name);
-    let templates = &deps.intake.load_templates(&caller.owner(), template_name.into_iter().collect()).await?;
+    let brands = &deps.intake.load_brands(&caller, references.brands).await?;
+    let templates = &deps.intake.load_templates(&caller.owner(), references.templates).await?;
     let candidates = {
-        let node = json::parse(notification_json).map_err(|_| corrupt_error())?;
         let context = RequestContext { caller: &caller, recipients: &recipients, brands, templates };
         let prepare = |slot: &UnixMs| deps.intake.prepare_slot(context, &schedule.name, *slot, &node);
         let preparations: Vec<_> = slots.iter().map(prepare).collect();

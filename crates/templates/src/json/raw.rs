@@ -32,7 +32,8 @@ impl<'a> RawJson<'a> {
     }
 
     /// Wraps text that is already known to be one valid JSON value, such as a copy of what [`Self::as_str`] returned.
-    pub(crate) const fn from_valid(text: &'a str) -> Self {
+    #[must_use]
+    pub const fn from_valid(text: &'a str) -> Self {
         Self(text)
     }
 

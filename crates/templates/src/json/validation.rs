@@ -43,7 +43,8 @@ impl ParseJsonError {
 /// [`ParseJsonError`].
 pub fn validate(text: &str, max_depth: usize) -> Result<RawJson<'_>, ParseJsonError> {
     let json = RawJson::parse(text)?;
-    let mut validator = Validator::default();
+    let mut validator =
+        Validator { first_keys: Vec::with_capacity(2 * MAX_LINEAR_SCAN_MEMBERS), ..Validator::default() };
     let mut offset = 0;
     while let Some(&byte) = text.as_bytes().get(offset) {
         let token_len = if byte == b'"' { string_len(&text[offset..]) } else { 1 };
@@ -53,8 +54,8 @@ pub fn validate(text: &str, max_depth: usize) -> Result<RawJson<'_>, ParseJsonEr
                 return Err(ParseJsonError::TooDeep { pointer: validator.current_pointer() });
             }
             b'[' => validator.open_containers.push(Container::List { index: 0 }),
-            b'{' => validator.open_containers.push(Container::Object { key: None, seen_keys: KeySet::default() }),
-            b']' | b'}' => drop(validator.open_containers.pop()),
+            b'{' => validator.open_object(),
+            b']' | b'}' => validator.close_container(),
             b',' => validator.next_child(),
             _ => {}
         }
@@ -71,6 +72,8 @@ pub fn validate(text: &str, max_depth: usize) -> Result<RawJson<'_>, ParseJsonEr
 struct Validator<'a> {
     /// The containers around the current position, outermost first.
     open_containers: Vec<Container<'a>>,
+    /// The first keys of each open object, outermost first.
+    first_keys: Vec<Cow<'a, str>>,
     duplicate_pointers: Vec<String>,
     reported_bytes: usize,
 }
@@ -86,22 +89,23 @@ enum Container<'a> {
     },
 }
 
-#[derive(Default)]
+/// The keys of one object.
 struct KeySet<'a> {
-    first_keys: Vec<Cow<'a, str>>,
-    overflow_keys: HashSet<Cow<'a, str>>,
+    /// Where its first keys start in [`Validator::first_keys`].
+    start: usize,
+    overflow_keys: Option<HashSet<Cow<'a, str>>>,
 }
 
 impl<'a> KeySet<'a> {
-    /// Adds a key and returns whether it is new.
-    fn insert(&mut self, key: Cow<'a, str>) -> bool {
-        if self.first_keys.contains(&key) {
+    /// Adds a key of the innermost object and returns whether it is new.
+    fn insert(&mut self, key: Cow<'a, str>, first_keys: &mut Vec<Cow<'a, str>>) -> bool {
+        if first_keys[self.start..].contains(&key) {
             return false;
         }
-        if self.first_keys.len() == MAX_LINEAR_SCAN_MEMBERS {
-            return self.overflow_keys.insert(key);
+        if first_keys.len() - self.start == MAX_LINEAR_SCAN_MEMBERS {
+            return self.overflow_keys.get_or_insert_default().insert(key);
         }
-        self.first_keys.push(key);
+        first_keys.push(key);
         true
     }
 }
@@ -115,7 +119,7 @@ impl<'a> Validator<'a> {
         };
         let is_new = match self.open_containers.last_mut() {
             Some(Container::Object { key, seen_keys }) if key.is_none() => {
-                seen_keys.insert(key.insert(decode()?).clone())
+                seen_keys.insert(key.insert(decode()?).clone(), &mut self.first_keys)
             }
             _ if quoted_string.contains("\\u") => return decode().map(drop),
             _ => return Ok(()),
@@ -129,6 +133,17 @@ impl<'a> Validator<'a> {
             self.duplicate_pointers.push(pointer);
         }
         Ok(())
+    }
+
+    fn open_object(&mut self) {
+        let seen_keys = KeySet { start: self.first_keys.len(), overflow_keys: None };
+        self.open_containers.push(Container::Object { key: None, seen_keys });
+    }
+
+    fn close_container(&mut self) {
+        if let Some(Container::Object { seen_keys, .. }) = self.open_containers.pop() {
+            self.first_keys.truncate(seen_keys.start);
+        }
     }
 
     fn next_child(&mut self) {

@@ -31,7 +31,7 @@ pub const INVALID_PLACES_MESSAGE: &str = "the number of decimal places must be b
 const FUEL_PER_CALL: u64 = 50;
 
 /// The regional settings for rendering one part.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct RegionalSettings {
     /// The locale of the part's own file, or the reader's variant of it.
     pub language: String,

@@ -4,6 +4,7 @@
 //! numbers, stays as it is.
 
 mod checks;
+mod number_types;
 
 use minijinja::Environment;
 use minijinja::machinery::ast::{BinOpKind, CallArg, Expr, Filter, Stmt, UnaryOpKind};
@@ -54,12 +55,29 @@ pub fn rewrite_environment(original: &Environment<'static>, rewrites: Rewrites) 
 
 /// Returns the rewritten source, or `None` if nothing in it needs to change.
 pub fn rewrite(source: &str, syntax: &SyntaxConfig, rewrites: Rewrites) -> Option<String> {
+    visit_source(source, syntax, rewrites)?.apply_edits()
+}
+
+/// Whether the source may render differently if an exact number is replaced by a float.
+pub fn may_depend_on_number_type(source: &str) -> bool {
+    visit_source(source, &crate::language::syntax(), Rewrites::default())
+        .is_none_or(|rewriter| !rewriter.is_number_neutral)
+}
+
+fn visit_source<'s>(source: &'s str, syntax: &SyntaxConfig, rewrites: Rewrites) -> Option<Rewriter<'s>> {
     let tree = parse(source, "", syntax.clone()).ok()?;
     let spans = tokenize(source, false, syntax.clone()).map_while(Result::ok).map(|(_, span)| span);
     let tokens = spans.map(|span| (span.start_offset as usize, span.end_offset as usize)).collect();
-    let mut rewriter = Rewriter { source, rewrites, is_in_test: rewrites.is_condition, tokens, edits: Vec::new() };
+    let mut rewriter = Rewriter {
+        source,
+        rewrites,
+        is_in_test: rewrites.is_condition,
+        is_number_neutral: true,
+        tokens,
+        edits: Vec::new(),
+    };
     rewriter.visit_statement(&tree);
-    rewriter.apply_edits()
+    Some(rewriter)
 }
 
 /// Removes the inserted conversions from a piece of rewritten source.
@@ -91,6 +109,8 @@ struct Rewriter<'s> {
     rewrites: Rewrites,
     /// Whether the current expression only decides a branch. Its nulls are never printed, so they are no error.
     is_in_test: bool,
+    /// Whether every expression so far is [neutral](number_types::is_neutral).
+    is_number_neutral: bool,
     /// The start and end of every token.
     tokens: Vec<(usize, usize)>,
     /// Edits at one offset apply in this order, so an inner expression must be visited before the one around it.
@@ -142,6 +162,7 @@ impl Rewriter<'_> {
             Stmt::Include(node) => self.visit(&node.name),
             Stmt::Macro(node) => node.defaults.iter().for_each(|default| self.visit(default)),
             Stmt::CallBlock(node) => {
+                self.is_number_neutral &= matches!(node.call.expr, Expr::Var(_));
                 self.visit_arguments(&node.call.args);
                 node.macro_decl.defaults.iter().for_each(|default| self.visit(default));
             }
@@ -169,6 +190,7 @@ impl Rewriter<'_> {
     fn visit(&mut self, expression: &Expr<'_>) {
         let was_in_test = self.is_in_test;
         self.is_in_test |= checks::is_boolean(expression);
+        self.is_number_neutral &= number_types::is_neutral(expression);
         self.visit_parts(expression);
         self.is_in_test = was_in_test;
     }

@@ -185,16 +185,6 @@ impl Job for RenderTemplate {
         configured / 2
     }
 
-    fn reuse_key(&self) -> Option<impl Serialize> {
-        // The number check only decides whether a render succeeds.
-        let Self { inputs, channel, slot, number_check: _ } = self;
-        Some((inputs, channel, slot))
-    }
-
-    fn is_success(output: &Self::Output) -> bool {
-        output.is_ok()
-    }
-
     fn run(self, io: &mut dyn JobIo) -> Self::Output {
         let Self { inputs, channel, slot, number_check } = self;
         let template = inputs.source.template_ref().and_then(|template| cached_template(&template.version, io));
