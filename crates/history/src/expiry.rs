@@ -8,7 +8,7 @@ use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{State, UnixMs};
 
 /// Minimum lifetime of an erasure marker: far longer than a mover can take between reading and storing a record.
-const MIN_MARKER_LIFETIME: Duration = Duration::from_secs(24 * 3600);
+pub(crate) const MIN_MARKER_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 
 /// Converts a finished record for the history store, without content that has expired.
 pub(crate) fn to_history_entry(whole_record: WholeRecord, record_retention: Duration, now: UnixMs) -> HistoryEntry {

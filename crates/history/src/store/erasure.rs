@@ -5,17 +5,20 @@
 //! tombstone becomes an ordinary tombstone, which blocks restores. Only then is the history row deleted.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
-use belfry_core::ports::deliveries::{DeliveryStore as _, MAX_BATCH_ITEMS, WriteResult};
-use belfry_core::ports::history::{ErasureMarker, LiveState, revision_of};
+use belfry_core::ports::deliveries::{DeliveryStore as _, MAX_BATCH_ITEMS, Owner, WriteResult};
+use belfry_core::ports::history::{ErasureMarker, HistoryEntry, HistoryRow, LiveState, revision_of};
 use belfry_core::ports::retention::RecordVersion;
+use belfry_core::ports::search::SearchQuery;
+use belfry_core::store_rules::search::address_hash_at_accept;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{NotificationId, State};
 
 use super::CombinedStore;
 use crate::Result;
 use crate::breaker::CallKind;
-use crate::expiry::erasure_marker;
+use crate::expiry::{MIN_MARKER_LIFETIME, erasure_marker};
 
 fn is_finished(record: &NotificationRecord) -> bool {
     !record
@@ -89,13 +92,47 @@ impl CombinedStore {
             && self.live.delete_content(RecordVersion::from_record(&record)).await?
             && self.write_next_revision(&mut record).await?
             && self.get_inputs(version.id).await?.is_none();
-        if is_deleted
-            && let Some(row) = self.rows_by_id(&[version.id]).await?.remove(&version.id)
-            && row.revision < revision_of(&record)
-        {
-            self.call_history(CallKind::Required, self.history.delete(&[row.version()])).await?;
+        Ok(is_deleted && self.store_without_content(&record).await?)
+    }
+
+    /// Upserts the live record without content. Deleting its row would let a mover that is under way store the content
+    /// again. Returns `false` if the record has changed meanwhile.
+    async fn store_without_content(&self, record: &NotificationRecord) -> Result<bool> {
+        let id = record.notification.id;
+        // Otherwise a mover has stored this revision already.
+        let Some((position, mut record)) = self.find_with_position(record).await? else { return Ok(true) };
+        let now = self.clock.now();
+        let expires_at =
+            self.rows_by_id(&[id]).await?.get(&id).map_or(now.plus(MIN_MARKER_LIFETIME), |row| row.expires_at);
+        let row = HistoryRow { position, revision: revision_of(&record), record: record.clone(), expires_at };
+        // One more revision makes the next move replace this row, whose expiry and duplicate log are provisional.
+        if !self.write_next_revision(&mut record).await? {
+            return Ok(false);
         }
-        Ok(is_deleted)
+        let version = row.version();
+        let entry = HistoryEntry { row, content: None, content_expires_at: expires_at, duplicates: Vec::new() };
+        self.call_history(CallKind::Required, self.history.upsert(&[entry])).await?;
+        self.call_history(CallKind::Optional, self.history.mark_restored(&[version])).await.ok();
+        Ok(true)
+    }
+
+    /// Returns the live store's current copy of a record, with its position.
+    async fn find_with_position(&self, record: &NotificationRecord) -> Result<Option<(u64, NotificationRecord)>> {
+        let notification = &record.notification;
+        let mut query = SearchQuery {
+            address_hash: record.deliveries.first().map(|delivery| address_hash_at_accept(delivery).to_owned()),
+            accepted_from: Some(notification.created_at),
+            accepted_until: Some(notification.created_at.plus(Duration::from_millis(1))),
+            ..SearchQuery::for_owner(Owner::from_notification(notification))
+        };
+        loop {
+            let page = self.live.search_with_positions(query.clone()).await?;
+            let found = page.records.into_iter().find(|(_, found)| found.notification.id == notification.id);
+            query.after = page.next_cursor;
+            if found.is_some() || query.after.is_none() {
+                return Ok(found);
+            }
+        }
     }
 
     /// Increments the record's revision, which restores it if it has moved. Returns whether it was written.

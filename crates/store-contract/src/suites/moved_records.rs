@@ -45,6 +45,7 @@ with_every_record_moved!(
     an_erasure_also_deletes_the_expired_row_of_a_reused_id,
     a_rebuild_keeps_the_record_that_reuses_an_erased_id,
     a_delayed_move_cannot_overwrite_a_later_change,
+    a_delayed_move_cannot_bring_back_erased_content,
 );
 
 /// A record retention that is longer than the deduplication window.
@@ -418,4 +419,29 @@ async fn an_expired_row_stays_until_it_is_archived() {
     assert_eq!(history.entries()[0].content, None, "content does not wait for the archive");
     assert_eq!(archive.tombstone_records(vec![RecordVersion::from_record(&record)]).await.unwrap(), [true]);
     assert_eq!(history.entries(), []);
+}
+
+async fn a_delayed_move_cannot_bring_back_erased_content(h: Harness) {
+    let history = &parts(&h).history;
+    for (nonce, key) in [(1, "first move"), (2, "later move")] {
+        h.create(intent(&h, key)).await;
+        h.accept(intent(&h, key)).await;
+        let delivered = h.claim_and_finish(nonce, State::Delivered).await;
+        let ids = [notification_id(key)];
+        let delayed = history.get_entries(&ids).await.unwrap().remove(0).unwrap();
+        assert!(delayed.content.is_some());
+        if key == "first move" {
+            h.records().apply(vec![next_revision(&delivered, State::Delivered)]).await.unwrap();
+            history.delete(&[delayed.row.version()]).await.unwrap();
+        }
+        let record = h.records().read(&acme(), ids[0]).await.unwrap().unwrap();
+        assert!(h.records().delete_content(RecordVersion::from_record(&record)).await.unwrap());
+        history.upsert(std::slice::from_ref(&delayed)).await.unwrap();
+        assert_eq!(history.get_entries(&ids).await.unwrap().remove(0).unwrap().content, None, "{key}");
+
+        h.move_finished().await;
+        let moved = history.get_entries(&ids).await.unwrap().remove(0).unwrap();
+        assert_eq!((moved.row.position, moved.row.expires_at), (delayed.row.position, delayed.row.expires_at));
+        assert_eq!((moved.content, moved.duplicates), (None, delayed.duplicates));
+    }
 }

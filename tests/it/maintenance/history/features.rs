@@ -92,8 +92,8 @@ fn an_erased_actor_is_gone_from_postgres_and_from_other_peoples_exports() {
     app.wait_until_all_moved();
     assert_stored(&app, [true, true], "2");
 
-    // A move during the erasure can store the content again, and the next move removes it.
     assert_eq!(app.erase("bertil").1["left"], json!([]));
+    assert_stored(&app, [false, true], "1");
     app.wait_until_all_moved();
     assert_stored(&app, [false, true], "1");
 
