@@ -20,6 +20,7 @@ module.exports = function generateDefinition(seed) {
       channels: maybe(["sms", "apns"]),
       class: maybe("receipt"),
       category: maybe("news"),
+      ...maybe({ collapse: key(), version: maybe(key()) }),
     }),
     delay: () =>
       pick(

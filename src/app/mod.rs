@@ -18,6 +18,7 @@ mod maintenance;
 pub mod monitoring;
 mod policy;
 pub mod probe;
+mod provider_templates;
 mod providers;
 mod record_location;
 mod records;

@@ -45,6 +45,7 @@ mod schedules;
 mod send;
 mod serve;
 mod shadow;
+mod slack_connections;
 mod sources;
 mod status;
 mod store;

@@ -1,5 +1,7 @@
 //! `status ID`: shows the state of a notification and its deliveries or, without an id, the server's readiness.
 
+use std::time::Duration;
+
 use belfry_api::health::{Check, Readiness};
 use belfry_api::notifications::view::{DeliveryView, NotificationView};
 use clap::Args;
@@ -7,8 +9,12 @@ use clap::Args;
 use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
 use super::exit::{CommandError, Exit};
+use super::slack_connections::{describe_revoked, has_slack_app};
 use super::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print, print_json_text, wrap_text};
 use super::view::{describe_destination, describe_skipped_devices};
+use crate::config::Config;
+
+const SLACK_SCAN_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Args)]
 pub struct StatusArgs {
@@ -19,13 +25,14 @@ pub struct StatusArgs {
 }
 
 pub async fn run(context: &CommandContext, args: &StatusArgs) -> anyhow::Result<Exit> {
-    let client = Client::discover(&args.server, &context.load_config()?)?;
-    let Some(id) = &args.id else { return print_server_status(context, &client).await };
+    let config = context.load_config()?;
+    let client = Client::discover(&args.server, &config)?;
+    let Some(id) = &args.id else { return print_server_status(context, &config, &client).await };
     let response = fetch_notification(&client, id).await?;
     response.print(context, "a notification", |notification| format_notification(&context.output, notification))
 }
 
-async fn print_server_status(context: &CommandContext, client: &Client) -> anyhow::Result<Exit> {
+async fn print_server_status(context: &CommandContext, config: &Config, client: &Client) -> anyhow::Result<Exit> {
     let response = client.get("/readyz?verbose").await?;
     let readiness: Readiness = response.parse("a readiness report")?;
     let exit = if readiness.ready { Exit::Ok } else { Exit::RetryLater };
@@ -47,6 +54,13 @@ async fn print_server_status(context: &CommandContext, client: &Client) -> anyho
         format_wrapping_table(style, &["CHECK", "OK", "DETAIL"], &rows),
         wrap_text(&readiness.durability.unwrap_or_default(), style.width, 0)
     ))?;
+    if readiness.ready && has_slack_app(config) {
+        match describe_revoked(client, SLACK_SCAN_TIMEOUT).await {
+            Ok(None) => {}
+            Ok(Some(warning)) => print(&format!("Slack {warning}\n"))?,
+            Err(error) => print(&format!("Slack connections were not checked: {error}\n"))?,
+        }
+    }
     Ok(exit)
 }
 

@@ -238,6 +238,10 @@ impl Installation {
         panic!("Redis does not start: {}", read_log());
     }
 
+    pub fn kill_server(&mut self) {
+        self.server = None;
+    }
+
     /// Shuts down cleanly, which leaves the whole store in [`Self::store_file`].
     pub fn stop(&mut self) {
         self.server.take().into_iter().chain(self.redis.take()).for_each(ChildGuard::terminate);

@@ -4565,14 +4565,14 @@ export interface components {
             /** @enum {string} */
             kind: "chat";
             text: string;
+            /**
+             * @description A WhatsApp message, as JSON text in the format of `content.whatsapp`. `text` is then its free text, or the
+             *     values of its template, one on each line.
+             */
+            whatsapp?: string;
         } | {
             /** @enum {string} */
             kind: "inbox";
-            payload: string;
-        } | {
-            /** @enum {string} */
-            kind: "whatsapp";
-            /** @description JSON text, in the format of `content.whatsapp`. */
             payload: string;
         };
         /** @description Fault injection: how many of the outbox's next calls fail in each way. 0 turns a fault off. */
@@ -6716,7 +6716,7 @@ export interface components {
             unread: number;
         };
         /** @enum {string} */
-        Why: "ok" | "content_refused" | "policy_refused" | "no_such_recipient" | "recipient_refused" | "not_supported" | "render_failed" | "bad_number" | "not_allowed" | "phone_unreachable" | "too_large" | "try_later" | "rate_limited" | "unreachable" | "tls_failed" | "timed_out_before" | "credential_refused" | "timed_out_after" | "cut_after" | "shut_down" | "panicked" | "worker_died" | "provider_failed" | "unrecognised" | "lease_lost" | "looked_up_absent" | "bad_token" | "token_malformed" | "internal_endpoint" | "wrong_app" | "token_newer" | "setup_refused" | "third_party_refused" | "clock_skew" | "device_removed" | "device_dead" | "device_quarantined" | "device_moved" | "bounced_before" | "sender_stopped" | "blocked_by_hand" | "complained" | "unsubscribed" | "turned_off" | "not_asked_for" | "cap_reached" | "blocked_by_policy" | "endpoint_refused" | "endpoint_gone" | "endpoint_removed" | "quota_exceeded" | "account_refused" | "sender_refused" | "record_lost" | "destination_removed";
+        Why: "ok" | "content_refused" | "policy_refused" | "no_such_recipient" | "recipient_refused" | "not_supported" | "render_failed" | "bad_number" | "not_allowed" | "phone_unreachable" | "too_large" | "try_later" | "rate_limited" | "unreachable" | "tls_failed" | "timed_out_before" | "credential_refused" | "timed_out_after" | "cut_after" | "shut_down" | "panicked" | "worker_died" | "provider_failed" | "unrecognised" | "lease_lost" | "looked_up_absent" | "bad_token" | "token_malformed" | "internal_endpoint" | "wrong_app" | "token_newer" | "setup_refused" | "third_party_refused" | "clock_skew" | "device_removed" | "device_dead" | "device_quarantined" | "device_moved" | "bounced_before" | "sender_stopped" | "blocked_by_hand" | "complained" | "unsubscribed" | "turned_off" | "not_asked_for" | "cap_reached" | "blocked_by_policy" | "endpoint_refused" | "endpoint_gone" | "endpoint_removed" | "quota_exceeded" | "account_refused" | "sender_refused" | "record_lost" | "destination_removed" | "edited" | "possible_duplicate";
         Withdrawal: {
             /** @description `false` if messages remain, which Belfry removes in the background. */
             done: boolean;
@@ -6962,7 +6962,11 @@ export interface components {
             /** @description As in a notification. Defaults to the first of the class's channels for which the recipient has an address. */
             channels?: string[];
             class?: string;
+            /** @description A template for the notification's collapse key, such as `build-{{ data.build }}`. */
+            collapse?: string;
             template: string;
+            /** @description With `collapse`: a template for the notification's version, which must give an integer. */
+            version?: string;
         };
         /** @description A step has exactly one of `send`, `delay`, `batch`, `throttle`, `stop_if`, `branch`, `wait_for` and `fetch`. */
         WorkflowStep: {

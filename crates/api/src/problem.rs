@@ -163,7 +163,8 @@ impl Problem {
             return Self::misdirected(home.clone());
         }
         if let Some(subject) = unreadable::subject(&errors) {
-            return Self::new(Code::StoreUnavailable, format!("The {subject} cannot be read. Retry the request."));
+            return Self::new(Code::StoreUnavailable, format!("The {subject} cannot be read. Retry the request."))
+                .with_errors(errors);
         }
         let detail = match errors.len() {
             1 => "1 field is invalid.".to_owned(),

@@ -33,12 +33,16 @@ pub struct Destination {
     /// The hashes of the URLs that it had before a rotation, newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub previous_hashes: Vec<String>,
+    /// The hash of the URL that it had before the first rotation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_hash: Option<String>,
 }
 
 impl Destination {
     /// Takes over the waiting deliveries of the destination that it replaces, if only the URL's secret part changes.
     pub fn inherit_from(&mut self, previous: Self) {
         if is_url(&self.address) && self.mask == previous.mask && self.brand == previous.brand {
+            self.first_hash = previous.first_hash.or(Some(previous.hash.clone())).filter(|hash| *hash != self.hash);
             let hashes = std::iter::once(previous.hash).chain(previous.previous_hashes);
             self.previous_hashes = hashes.filter(|hash| *hash != self.hash).take(MAX_PREVIOUS_HASHES).collect();
         }

@@ -178,6 +178,12 @@ impl ChannelKind {
         self.spec().fails_over
     }
 
+    /// Whether content can be written for one provider, so that a message uses only the providers that can send it.
+    #[must_use]
+    pub const fn routes_by_content(self) -> bool {
+        matches!(self, Self::WhatsApp)
+    }
+
     /// Returns the channel of a sender that received a STOP. Except on SMS, a sender starts with `CHANNEL:`.
     #[must_use]
     pub fn of_sender(sender: &str) -> Self {

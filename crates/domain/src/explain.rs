@@ -68,6 +68,9 @@ impl Delivery {
             State::Accepted | State::Delivered if self.possibly_duplicated && self.uses_outbox() => {
                 Some("An earlier attempt may also have been stored, so there may be two copies.")
             }
+            State::Accepted if self.last_reason_is(&[ReasonCode::PossibleDuplicate]) => {
+                Some("An earlier post with the same collapse key may also have arrived, so there may be two copies.")
+            }
             State::Accepted | State::Delivered if self.possibly_duplicated => {
                 Some("An earlier attempt may also have arrived, so there may be two copies.")
             }
@@ -160,6 +163,9 @@ impl Delivery {
             (true, _) => "Stored in the outbox; nothing was sent.",
             (false, _) if self.channel == ChannelKind::Inbox => "Added to the recipient's inbox.",
             (false, _) if self.channel == ChannelKind::Webhook => "The webhook receiver acknowledged it.",
+            (false, _) if self.last_reason_is(&[ReasonCode::Edited]) => {
+                "Edited the earlier message with the same collapse key."
+            }
             (false, true) => "The provider accepted it; delivery is not confirmed.",
             (false, false) => "The provider accepted it; a delivery receipt may still arrive.",
         }

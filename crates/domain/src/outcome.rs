@@ -120,6 +120,10 @@ named_enum!(
         /// The store lost the original record of a workflow step's notification; whether it was sent is unknown.
         RecordLost = "record_lost",
         DestinationRemoved = "destination_removed",
+/// Accepted as an edit of the earlier message with the same collapse key.
+Edited = "edited",
+/// Accepted as a new message, although an earlier one with the same collapse key may exist.
+PossibleDuplicate = "possible_duplicate",
     }
 );
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::policy::{Policy, Route};
+use belfry_core::ports::deliveries::Claim;
 use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::failover::{FailoverCause, FailoverTarget, SlownessTracker, choose_weighted, is_provider_failure};
@@ -38,6 +39,21 @@ struct LatencyStatus {
 }
 
 impl EngineState {
+    /// Returns those of `peers` that can send the claim's message, if its channel is routed by content.
+    pub(super) async fn capable_peers(&self, policy: &Policy, claim: &Claim, peers: &[Route]) -> Option<Vec<Route>> {
+        let delivery = &claim.delivery;
+        if peers.is_empty() || !delivery.channel.routes_by_content() || delivery.pending_digest().is_some() {
+            return None;
+        }
+        let rendered = self.deps.renderer.render(delivery, claim.inputs.as_ref()?).await.ok();
+        // A message that cannot be rendered now stays with its provider.
+        Some(
+            rendered
+                .map(|rendered| policy.capable_routes(peers, &rendered.message, &rendered.address))
+                .unwrap_or_default(),
+        )
+    }
+
     fn latency_statuses(&self) -> MutexGuard<'_, BTreeMap<String, LatencyStatus>> {
         self.failover.latency_by_provider.lock().unwrap_or_else(PoisonError::into_inner)
     }

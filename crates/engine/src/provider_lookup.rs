@@ -14,8 +14,6 @@ use crate::settle::{ClaimedDelivery, DeliverySnapshot, SettleResult};
 
 /// Number of recent notifications to the same address that are read to rule out their messages as matches.
 const MAX_RECENT_RECORDS: usize = 100;
-/// Slack lets some apps read history only once a minute, so a backlog of lookups might never finish.
-const MAX_SLACK_LOOKUPS: usize = 5;
 
 impl<'a> Attempt<'a> {
     /// Whether to look up the earlier call first. Never for high priority: a second copy of a login code is better than
@@ -31,11 +29,11 @@ impl<'a> Attempt<'a> {
     /// earlier call never arrived and that is now on record, or because it cannot be looked up.
     pub(super) async fn look_up_earlier_call(&self, mut claimed: ClaimedDelivery<'a>) -> Option<ClaimedDelivery<'a>> {
         let event = match self.render_message(&mut claimed).await {
-            Ok(outgoing) if let Some(app) = self.provider.adapter.slack_app() => {
+            Ok(outgoing) if let Some(finder) = self.provider.adapter.best_effort_lookup() => {
                 let since = self.earliest_unknown_call(&claimed.delivery);
-                match app.find_message(&outgoing, &self.claim.notification, since).await {
+                match finder.find_message(&outgoing, &self.claim.notification, since).await {
                     None => return Some(claimed),
-                    Some(ProviderLookup::Inconclusive) if lookup_count(&claimed.delivery) >= MAX_SLACK_LOOKUPS => {
+                    Some(ProviderLookup::Inconclusive) if lookup_count(&claimed.delivery) >= finder.max_lookups() => {
                         return Some(claimed);
                     }
                     Some(lookup) => DeliveryEvent::LookedUp(lookup),

@@ -27,7 +27,7 @@ impl Attempt<'_> {
             return Ok(outgoing);
         };
         // Where only Belfry enforces a STOP, load balancing must not get around it.
-        let peers = self.peers.iter().filter(|_| outgoing.channel.spec().providers_ignore_stop);
+        let peers = self.route.iter().filter(|_| outgoing.channel.spec().providers_ignore_stop);
         let policy = self.engine.policy();
         let mut providers = peers.filter_map(|peer| policy.providers.get(&peer.provider)).chain([self.provider]);
         let subject = CallSubject::from_delivery(&self.claim.delivery, &self.claim.notification, self.class);

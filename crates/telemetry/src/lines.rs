@@ -258,6 +258,10 @@ fn log_provider_event(provider: &str, event: ProviderEvent) {
             warn!(target: ENGINE_TARGET, fact = "receipt_poll_failed", provider, why = reason.name(),
                 "the provider could not be asked for receipts; they are requested again later");
         }
+        ProviderEvent::TemplateRefreshFailed { reason } => {
+            warn!(target: ENGINE_TARGET, fact = "template_refresh_failed", provider, why = reason.name(),
+                "the provider's templates could not be read; requests are not checked against them");
+        }
         ProviderEvent::RateLimitRemoved => {
             info!(target: ENGINE_TARGET, fact = "unpaced", provider, "the provider's rate limit was removed")
         }

@@ -16,6 +16,8 @@ export interface Send {
   channels?: string[];
   class?: string;
   category?: string;
+  collapse?: string;
+  version?: string;
 }
 
 export interface WaitFor {

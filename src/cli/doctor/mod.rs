@@ -163,12 +163,6 @@ async fn check_providers(config: &Config, checks: &mut Vec<CheckResult>) {
         let message = "only the inbox has one: every other message goes to the outbox and is not delivered";
         checks.push(CheckResult::new("providers", CheckVerdict::Note, message));
     }
-    let has_kind = |kind: &str| config.providers.values().any(|provider| provider.kind == kind);
-    if has_kind("whatsapp") && has_kind("twilio_whatsapp") {
-        let message =
-            "on a route with both Meta and Twilio, a template without both `template` and `content_sid` gets 422";
-        checks.push(CheckResult::new("whatsapp", CheckVerdict::Note, message));
-    }
     for (name, provider) in &config.providers {
         checks.push(CheckResult::from_result(format!("provider {name}"), probe::check_provider(provider).await));
     }

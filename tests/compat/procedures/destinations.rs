@@ -24,10 +24,16 @@ fn a_schedule_reaches_a_destination_after_every_procedure() {
 
     set_keys(&installation, &[NEW_KEY]);
     let api = installation.restart();
-    for (channel, status) in [("chat", 503), ("email", 202)] {
-        let response = api.with_idempotency_key(channel).exchange("POST /v1/notifications", &request(channel));
-        assert_eq!(response["status"], status, "{response}");
-    }
+    api.call("PUT /v1/recipients/yan/destinations/team", json!({"chat": "slack:C1"}));
+    let items = [("zoe", "chat"), ("zoe", "email"), ("yan", "chat")].map(|(recipient, channel)| {
+        let mut item = request(channel);
+        item["key"] = format!("{recipient}-{channel}").into();
+        item["to"]["recipient"] = recipient.into();
+        item
+    });
+    let results = &api.call("POST /v1/notifications/batch", json!({"items": items}))["data"];
+    assert_eq!([0, 1, 2].map(|index| results[index]["status"].clone()), [503, 202, 202], "{results}");
+    assert!(results[0]["problem"]["errors"][0].to_string().contains("encryption key is missing"), "{results}");
 
     set_keys(&installation, &[NEW_KEY, OLD_KEY]);
     installation.restart();

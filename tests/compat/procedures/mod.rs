@@ -9,6 +9,7 @@ mod restore;
 mod rotation;
 mod slack;
 mod upgrade;
+mod whatsapp;
 mod workspaces;
 
 use std::fs;
@@ -73,6 +74,11 @@ fn assert_intact(installation: &mut Installation, api: &Api) {
 
 fn has_logged(installation: &Installation, event: &str) -> bool {
     installation.log().iter().any(|line| line["fact"] == event)
+}
+
+fn append_config(installation: &Installation, sections: &str) {
+    let path = installation.path("belfry.toml");
+    fs::write(&path, format!("{}\n{sections}", fs::read_to_string(&path).unwrap())).unwrap();
 }
 
 fn set_keys(installation: &Installation, keys: &[&str]) {

@@ -1,13 +1,13 @@
-//! A Slack connection, an updatable message and OAuth states, across a key rotation, a restore and time.
+//! A Slack connection, its revocation event, messages and OAuth states, across a key rotation, a restore, a crash and time.
 
 use std::fs;
 
 use belfry_test_support::api_stub::{ApiReply, ApiStub};
 use serde_json::json;
 
-use super::{NEW_KEY, OLD_KEY, has_logged, open, set_keys};
+use super::{NEW_KEY, OLD_KEY, append_config, has_logged, open, set_keys};
 use crate::api::{Api, BOOTSTRAP_KEY, expect_str};
-use crate::installation::Store;
+use crate::installation::{Installation, Store};
 use crate::wait::wait_for;
 
 const CONNECTION: &str = "/v1/brands/default/connections/slack";
@@ -21,25 +21,67 @@ fn send(api: &Api, key: &str) -> String {
     )
 }
 
+fn ok() -> ApiReply {
+    let body = json!({"ok": true, "team": "A", "team_id": "T1", "channel": "C1", "ts": "1.1", "messages": []});
+    ApiReply::json(200, &body).with_header("x-oauth-scopes", "chat:write,channels:history")
+}
+
+fn open_with_slack(store: Store, slack: &ApiStub) -> Installation {
+    let installation = open(store);
+    let provider = format!("kind = 'slack_app'\nurl = '{}'\nclient_id = '1'\nclient_secret_file = 'slack'", slack.url);
+    append_config(&installation, &format!("[channels.chat]\nproviders = ['slack']\n[providers.slack]\n{provider}"));
+    fs::write(installation.path("slack"), "secret").unwrap();
+    installation
+}
+
+fn output_of(installation: &Installation, api: &Api, command: &str) -> String {
+    let output =
+        installation.command(command).env("BELFRY_SERVER", &api.url).env("BELFRY_API_KEY", BOOTSTRAP_KEY).output();
+    String::from_utf8(output.unwrap().stdout).unwrap()
+}
+
+fn wait_for_requests(stub: &ApiStub, count: usize) {
+    wait_for("requests", || (stub.requests().len() == count).then_some(()).ok_or_else(|| format!("not {count}")));
+}
+
+#[test]
+fn a_post_whose_lease_is_lost_waits_for_five_failed_lookups_and_is_then_flagged() {
+    let failures = vec![ApiReply::json(200, &json!({"ok": false, "error": "service_unavailable"})); 7];
+    let slack = ApiStub::start([vec![ok(), ApiReply::Stall], failures, vec![ok()]].concat());
+    let mut installation = open_with_slack(Store::Sqlite, &slack);
+    append_config(&installation, "[classes.receipt]\nretry.base = '10ms'");
+    let api = installation.start("2026-01-15T20:00:00Z");
+    api.call(&format!("PUT {CONNECTION}"), json!({"token": "xoxb-1"}));
+    let path = send(&api, "1");
+    wait_for_requests(&slack, 2);
+    installation.kill_server();
+    for lookup in 1..=5 {
+        let api = installation.start(&format!("2026-01-15T20:{lookup}0:00Z"));
+        wait_for_requests(&slack, 2 + lookup);
+        api.wait_for_value(&path, "/state", "deferred");
+        installation.stop();
+    }
+    // It searches once more for its own message, and once for its collapse key.
+    let api = installation.start("2026-01-15T21:00:00Z");
+    api.wait_for_value(&path, "/state", "accepted");
+    assert!(api.get(&path).to_string().contains("two copies"));
+    assert_eq!(slack.requests().iter().filter(|request| request.request_line.ends_with("postMessage")).count(), 2);
+}
+
 #[test]
 fn a_connection_outlives_every_procedure_and_the_rest_expires() {
-    let ok = ApiReply::json(
-        200,
-        &json!({"ok": true, "team": "A", "team_id": "T1", "channel": "C1", "ts": "1.1", "messages": []}),
-    )
-    .with_header("x-oauth-scopes", "chat:write,channels:history");
+    let ok = ok();
     let refusal = ApiReply::json(200, &json!({"ok": false, "error": "invalid_auth"}));
     let slack =
         ApiStub::start([ok.clone(), ok.clone(), refusal, ok.clone(), ok.clone(), ok.clone(), ApiReply::Disconnect, ok]);
-    let mut installation = open(Store::Redis);
-    let config = fs::read_to_string(installation.path("belfry.toml")).unwrap();
-    let provider = format!("kind = 'slack_app'\nurl = '{}'\nclient_id = '1'\nclient_secret_file = 'slack'", slack.url);
-    fs::write(
-        installation.path("belfry.toml"),
-        format!("{config}\n[channels.chat]\nproviders = ['slack']\n[providers.slack]\n{provider}"),
-    )
-    .unwrap();
-    fs::write(installation.path("slack"), "secret").unwrap();
+    let mut installation = open_with_slack(Store::Redis, &slack);
+    let [failing_sink, sink] = [503, 200].map(|status| ApiStub::start([ApiReply::text(status, "")]));
+    fs::write(installation.path("sink"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+    append_config(&installation, "[sinks.revoked]\ntransport = 'sink'\nevents = ['connection']");
+    append_config(
+        &installation,
+        &format!("[transports.sink]\nurl = '{}'\ncredentials_file = 'sink'", failing_sink.url),
+    );
 
     let api = installation.start("2026-01-15T20:00:00Z");
     api.call(&format!("PUT {CONNECTION}"), json!({"token": "xoxb-1"}));
@@ -53,9 +95,8 @@ fn a_connection_outlives_every_procedure_and_the_rest_expires() {
     assert_eq!(api.request(&format!("GET /v1/slack/callback?code=c&{query}")).send().unwrap().status(), 400);
     let held = send(&api, "2");
     api.wait_for_value(&held, "/state", "deferred");
-    let doctor =
-        installation.command("doctor").env("BELFRY_SERVER", &api.url).env("BELFRY_API_KEY", BOOTSTRAP_KEY).output();
-    let report = String::from_utf8(doctor.unwrap().stdout).unwrap();
+    assert!(output_of(&installation, &api, "status").contains("connect again: default"));
+    let report = output_of(&installation, &api, "doctor");
     assert!(
         report.contains(&format!("{} is reachable", slack.url)) && report.contains("connect again: default"),
         "{report}"
@@ -71,13 +112,17 @@ fn a_connection_outlives_every_procedure_and_the_rest_expires() {
     api.wait_for_value(&held, "/state", "accepted");
     installation.stop();
 
+    let config = fs::read_to_string(installation.path("belfry.toml")).unwrap();
+    fs::write(installation.path("belfry.toml"), config.replace(&failing_sink.url, &sink.url)).unwrap();
     let api = installation.start("2026-01-23T21:00:00Z");
+    wait_for_requests(&sink, 1);
     let lost = send(&api, "3");
-    wait_for("the first lookup", || (slack.requests().len() == 8).then_some(()).ok_or_else(String::new));
+    wait_for_requests(&slack, 8);
     api.wait_for_value(&lost, "/state", "deferred");
     installation.stop();
 
     installation.start("2026-01-23T21:10:00Z").wait_for_value(&lost, "/state", "accepted");
+    assert_eq!(sink.only_request().json()["type"], "belfry.connection.revoked");
     let methods: Vec<_> =
         slack.requests().iter().map(|request| request.request_line.replace("POST /api/", "")).collect();
     assert_eq!(

@@ -139,12 +139,17 @@ fn workflows_topics_broadcasts_and_digests_reach_a_chat() {
     server.post(&format!("{path}/start"), "-", &json!({}));
     assert!(expect_calls(&stub, &["team"]).contains("Sale"));
 
-    for title in ["First", "Second"] {
+    // A digest outlives a rotation, but the id's next holder starts a new one.
+    for title in ["Deleted", "First", "Second"] {
+        add_chat(&server, &stub, "team", title);
         let data = json!({"title": title});
         server
             .send(title, &json!({"class": "activity", "to": {"recipient": "ann"}, "template": "digest", "data": data}));
+        if title == "Deleted" {
+            delete(&server, &format!("{ANN}/team"));
+        }
     }
-    let digest = expect_calls(&stub, &["team"]);
+    let digest = expect_calls(&stub, &["Second"]);
     assert!(digest.contains("First") && digest.contains("Second"), "{digest}");
 }
 

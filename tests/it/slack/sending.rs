@@ -246,3 +246,9 @@ fn erasing_an_email_address_erases_its_direct_messages() {
     assert_eq!(app.server.get("/v1/notifications")["data"], json!([]));
     app.accept_post(&app.send("2", "acme", "C1"));
 }
+
+#[test]
+fn a_chat_provider_alone_does_not_hide_email_from_preferences() {
+    let preferences = Fixture::start().server.get("/v1/preferences/ann");
+    assert!(preferences.to_string().contains(r#""channels_in_use":["email""#), "{preferences}");
+}

@@ -4,7 +4,7 @@ use belfry_test_support::redis::RedisServer;
 use ring::hmac;
 use serde_json::{Value, json};
 
-use super::{ANN, App, SECRET, count_seen, publish_code_template, request};
+use super::{ANN, App, SECRET, config, count_seen, publish_code_template, request};
 use crate::sms::expect_final_state;
 
 fn accepted() -> Value {
@@ -177,4 +177,29 @@ fn a_code_sent_to_one_number_does_not_verify_another() {
     let check = json!({"recipient": "ann", "purpose": "phone", "code": app.api.next_request().form()["Body"]});
     request_code("whatsapp", "+46707654321");
     assert_eq!(app.server.post("/v1/codes/check", "check", &check)["valid"], false);
+}
+
+#[test]
+fn a_stop_follows_its_number_to_twilio() {
+    let app = App::start("meta", None, "");
+    app.reply("STOP", 1);
+    app.server.reload(&config(&app.api, "twilio", ""));
+    assert_eq!(expect_final_state(&app.server, &app.send_hello("moved"), "suppressed")["provider"], "twilio");
+}
+
+#[test]
+fn a_mixed_route_uses_only_the_providers_that_can_send_the_template() {
+    let app = App::start("twilio', 'meta", None, "");
+    let id = app.server.send("1", &request(&json!({"template": "shipped", "language": "en"})));
+    app.api.next_request().respond(400, &json!({"error": {"code": 131_016}}));
+    let retry = app.api.next_request();
+    assert_eq!(retry.request_line, "POST /1001/messages");
+
+    // Its provider leaves the route, whose first choice cannot send it.
+    let route = "[[channels.whatsapp.routes]]\nclasses = ['receipt']\nproviders = ['twilio', 'meta2']";
+    app.server.reload(&config(&app.api, "meta", route));
+    retry.respond(400, &json!({"error": {"code": 131_016}}));
+    app.accept_next();
+    let delivery = expect_final_state(&app.server, &id, "accepted");
+    assert!(delivery["provider"] == "meta2" && !delivery.to_string().contains("twilio"), "{delivery}");
 }

@@ -26,20 +26,7 @@ impl App {
     fn start(provider: &str, store_config: Option<&str>, sections: &str) -> Self {
         let runtime = Runtime::new().unwrap();
         let api = HttpStub::start(&runtime);
-        let common = format!("url = '{}'\ncountries = ['SE', 'AR']", api.url);
-        let file = "'{dir}/secret'";
-        let twilio =
-            format!("{common}\naccount_sid = 'AC{:032}'\nauth_token_file = {file}\nfrom = '{TWILIO_SENDER}'", 0);
-        let meta = format!(
-            "kind = 'whatsapp'\n{common}\naccess_token_file = {file}\napp_secret_file = {file}\nverify_token_file = {file}"
-        );
-        let config = format!(
-            "[http]\npublic_url = '{PUBLIC_URL}'\n[classes.receipt.retry]\nbase = '1ms'\n\
-             [channels.whatsapp]\nproviders = ['{provider}']\n[channels.sms]\nproviders = ['texts']\n\
-             [providers.texts]\nkind = 'twilio'\n{twilio}\n[providers.twilio]\nkind = 'twilio_whatsapp'\n{twilio}\n\
-             [providers.meta]\n{meta}\nphone_number_id = '1001'\n[providers.meta2]\n{meta}\nphone_number_id = '2002'\n\
-             {sections}"
-        );
+        let config = config(&api, provider, sections);
         let server = LiveServer::start_with(runtime, store_config, &config, |dir| {
             std::fs::write(dir.path().join("secret"), SECRET).unwrap();
         });
@@ -59,6 +46,24 @@ impl App {
         call.respond(201, &json!({"sid": "SM9", "status": "queued"}));
         assert_eq!(self.server.wait_until_terminal(&id)["deliveries"].as_array().unwrap().len(), 1);
     }
+}
+
+/// `sections` continues the section of `meta2`.
+fn config(api: &HttpStub, provider: &str, sections: &str) -> String {
+    let common = format!("url = '{}'\ncountries = ['SE', 'AR']", api.url);
+    let file = "'{dir}/secret'";
+    let twilio = format!("{common}\naccount_sid = 'AC{:032}'\nauth_token_file = {file}\nfrom = '{TWILIO_SENDER}'", 0);
+    let meta = format!(
+        "kind = 'whatsapp'\n{common}\naccess_token_file = {file}\napp_secret_file = {file}\nverify_token_file = {file}"
+    );
+    format!(
+        "[http]\npublic_url = '{PUBLIC_URL}'\n[classes.receipt.retry]\nbase = '1ms'\n\
+         [channels.whatsapp]\nproviders = ['{provider}']\n[channels.sms]\nproviders = ['texts']\n\
+         [providers.texts]\nkind = 'twilio'\n{twilio}\n[providers.twilio]\nkind = 'twilio_whatsapp'\n{twilio}\n\
+         [providers.meta]\n{meta}\nphone_number_id = '1001'\nfrom = '{TWILIO_SENDER}'\n\
+         [providers.meta2]\n{meta}\nphone_number_id = '2002'\nfrom = '+46700000002'\n\
+         {sections}"
+    )
 }
 
 fn request(content: &Value) -> Value {

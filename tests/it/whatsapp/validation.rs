@@ -1,5 +1,8 @@
 //! What is refused at accept, and what previews and the outbox show.
 
+use std::time::Duration;
+
+use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -48,6 +51,24 @@ fn missing_and_invalid_parameters_are_refused() {
 }
 
 #[test]
+fn too_few_parameters_are_refused_once_the_template_is_known_but_a_duplicate_is_not() {
+    let app = App::start("meta2", None, "business_account_id = '7'");
+    let listing = app.api.next_request();
+    let too_few = request(&json!({"template": "shipped", "language": "en", "parameters": ["Ann"]}));
+    let id = app.server.send("early", &too_few);
+    let template = json!({"name": "shipped", "language": "en", "status": "APPROVED",
+        "components": [{"type": "BODY", "text": "{{1}}, order {{2}} has shipped"}]});
+    listing.respond(200, &json!({"data": [template]}));
+    let mut keys = 0_u32..;
+    wait_until("the template is cached", Duration::from_secs(60), || {
+        let key = keys.next()?.to_string();
+        (app.server.call("POST", "/v1/notifications", Some(&key), Some(&too_few)).0 == 422).then_some(())
+    });
+    assert_refused(&app.server, &too_few, "/content", "no value for {{2}}");
+    assert_eq!(app.server.send("early", &too_few), id);
+}
+
+#[test]
 fn a_template_is_validated_previewed_and_sent_unless_turned_off() {
     let server = LiveServer::start(Runtime::new().unwrap(), "", &[]);
     assert_eq!(publish_code_template(&server), 200);
@@ -57,7 +78,8 @@ fn a_template_is_validated_previewed_and_sent_unless_turned_off() {
     assert_refused(&server, &with_data(json!({"code": null})), "/template", "is null");
 
     let data = json!({"code": "1\"2"});
-    let expected = json!({"kind": "whatsapp", "payload": r#"{"template":"login","language":"en","code":"1\"2"}"#});
+    let expected =
+        json!({"kind": "chat", "text": "1\"2", "whatsapp": r#"{"template":"login","language":"en","code":"1\"2"}"#});
     let preview = server.post("/v1/templates/code/preview", "preview", &json!({"channel": "whatsapp", "data": data}));
     assert_eq!(preview["messages"][0]["message"], expected, "{preview}");
     server.wait_until_terminal(&server.send("sent", &with_data(data)));

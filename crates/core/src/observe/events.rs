@@ -40,6 +40,8 @@ pub enum ProviderEvent {
     Receipts(ReceiptEvent),
     /// Polling the provider for receipts failed. The poll is retried later.
     ReceiptPollFailed { reason: ReasonCode },
+    /// The provider's templates could not be read, so requests are not checked against them.
+    TemplateRefreshFailed { reason: ReasonCode },
     /// The provider's send rate limit was removed.
     RateLimitRemoved,
 }

@@ -3,6 +3,7 @@
 use belfry_domain::{ChannelKind, Delivery, Notification, NotificationId, failover};
 
 use super::{DeviceScope, OUTBOX_PROVIDER, Policy, Route, UNSERVED_PROVIDER};
+use crate::message::{Address, RenderedContent};
 
 /// The [`Route::app`] of the chat provider for `slack:` addresses.
 pub const SLACK_APP: &str = "slack_app";
@@ -139,6 +140,16 @@ impl Policy {
         failover::choose_weighted(routes.map(|route| (route.provider.as_str(), route.weight)), notification)
     }
 
+    /// Returns those of `routes` whose provider can send the message.
+    #[must_use]
+    pub fn capable_routes(&self, routes: &[Route], message: &RenderedContent, address: &Address) -> Vec<Route> {
+        let is_capable = |route: &&Route| {
+            let provider = self.providers.get(&route.provider);
+            provider.is_some_and(|provider| provider.adapter.unsupported_content(message, address).is_none())
+        };
+        routes.iter().filter(is_capable).cloned().collect()
+    }
+
     /// Whether a waiting delivery must change provider because its route no longer lists the current one. A delivery
     /// keeps its provider after a call that may have arrived, because only that provider can look up or deduplicate the
     /// call. A delivery also keeps the outbox provider, which its environment's rule may have selected.
@@ -151,6 +162,15 @@ impl Policy {
             && !delivery.is_reported_accepted()
             && delivery.pending_digest().is_none()
     }
+}
+
+/// Returns the provider that takes the place of `provider`, if that is not one of the `capable` ones.
+#[must_use]
+pub fn capable_substitute<'a>(capable: &'a [Route], provider: &str, notification: NotificationId) -> Option<&'a str> {
+    if provider == OUTBOX_PROVIDER || includes_provider(capable, provider) {
+        return None;
+    }
+    failover::choose_weighted(capable.iter().map(|route| (route.provider.as_str(), route.weight)), notification)
 }
 
 fn includes_provider(routes: &[Route], provider: &str) -> bool {

@@ -48,7 +48,7 @@ pub struct CallContext {
     pub store_error: OnceLock<StoreError>,
     /// Set by a provider that finds the message withdrawn. The delivery then ends, whatever the call's outcome.
     pub stop_request: OnceLock<StopRequest>,
-    /// The notification of an inbox or Slack message.
+    /// The notification of an inbox message, or of one that is sent from a brand's account.
     pub notification: Option<Box<Notification>>,
     pub is_high_priority: bool,
     /// Sent to a webhook's receiver: this call's trace context if it is traced, otherwise the caller's.
@@ -218,6 +218,26 @@ pub trait Provider: Send + Sync + 'static {
         None
     }
 
+    /// Returns why the message does not fit its template at the provider, if that is cached. Unlike
+    /// [`Self::unsupported_content`], the result can differ between nodes and over time.
+    fn template_mismatch(&self, _message: &RenderedContent) -> Option<String> {
+        None
+    }
+
+    /// Reloads the cached templates if that is due. Every node calls this about once a second.
+    ///
+    /// # Errors
+    /// Why the request to the provider failed.
+    async fn refresh_templates(&self) -> Result<(), ReasonCode> {
+        Ok(())
+    }
+
+    /// Whether each brand sends from an account of its own. The provider then tracks throttles and timeouts itself,
+    /// because tenants share the engine's circuits and delays.
+    fn uses_brand_accounts(&self) -> bool {
+        false
+    }
+
     /// Returns the values that the provider's settings add to messages that omit them, such as an email's From. If
     /// these change, a resend is a different message.
     fn settings_fingerprint(&self) -> Option<String> {
@@ -244,6 +264,11 @@ pub trait Provider: Send + Sync + 'static {
     /// Looks up an earlier call at the provider. Used only if the duplicate protection is `Lookup`.
     async fn look_up(&self, _outgoing: &OutgoingMessage, _filter: &LookupFilter) -> ProviderLookup {
         ProviderLookup::Inconclusive
+    }
+
+    /// Returns the lookup to use instead of [`Self::look_up`].
+    fn best_effort_lookup(&self) -> Option<&dyn BestEffortLookup> {
+        None
     }
 
     /// Returns the message's sender, if a recipient can opt out of one sender and still receive from others.
@@ -305,6 +330,22 @@ pub trait Provider: Send + Sync + 'static {
     fn certificate_expiry(&self) -> Option<CertificateExpiry> {
         None
     }
+}
+
+/// A lookup that identifies a message exactly, but is not always possible. The message is then resent, and flagged as a
+/// possible duplicate.
+#[async_trait]
+pub trait BestEffortLookup: Send + Sync {
+    /// After this many lookups for one send, an inconclusive one counts as impossible.
+    fn max_lookups(&self) -> usize;
+
+    /// Looks for the message of a call made after `since`. `None` if that is impossible.
+    async fn find_message(
+        &self,
+        outgoing: &OutgoingMessage,
+        notification: &Notification,
+        since: UnixMs,
+    ) -> Option<ProviderLookup>;
 }
 
 /// Polls for the receipts of a provider that sends no callbacks.

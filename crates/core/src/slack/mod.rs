@@ -1,16 +1,13 @@
-//! The Slack app: its addresses, and what the API and the engine need from its provider.
+//! The Slack app: its addresses, and what the API needs from its provider.
 
 pub mod connections;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
-use belfry_domain::outcome::ProviderLookup;
-use belfry_domain::{Notification, UnixMs};
 use serde::Deserialize;
 
 use self::connections::{Connection, ConnectionRef};
-use crate::message::OutgoingMessage;
 use crate::ports::StoreError;
 
 pub use belfry_domain::delivery::SLACK_ADDRESS_PREFIX as ADDRESS_PREFIX;
@@ -92,7 +89,7 @@ pub enum SlackError {
     Store(#[from] StoreError),
 }
 
-/// A provider that sends with each brand's own token. Its throttles concern one customer, so it tracks them itself.
+/// Connects brands to their workspaces.
 #[async_trait]
 pub trait SlackApp: Send + Sync {
     /// Returns the URL of the page on which a customer installs the app.
@@ -110,12 +107,4 @@ pub trait SlackApp: Send + Sync {
         connection: Connection,
         cursor: Option<&str>,
     ) -> Result<(Vec<Channel>, Option<String>), SlackError>;
-
-    /// Looks for an earlier call's message by its metadata. `None` if the conversation cannot be searched.
-    async fn find_message(
-        &self,
-        outgoing: &OutgoingMessage,
-        notification: &Notification,
-        since: UnixMs,
-    ) -> Option<ProviderLookup>;
 }

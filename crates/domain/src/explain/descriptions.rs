@@ -15,6 +15,8 @@ impl Reason {
     pub fn describe(&self) -> String {
         let description = match self.code {
             ReasonCode::Ok => "it was accepted",
+            ReasonCode::Edited => "it was accepted as an edit of an earlier message",
+            ReasonCode::PossibleDuplicate => "it was accepted, but an earlier message with its collapse key may exist",
             ReasonCode::ContentRefused => "the provider rejected the content or the sender",
             ReasonCode::PolicyRefused => "the provider rejected it for policy reasons",
             ReasonCode::NoSuchRecipient => "the recipient does not exist at the provider",

@@ -618,9 +618,11 @@ impl TransitionBuilder<'_> {
             self.telemetry.push(StepTelemetry::Resent);
             let may_have_effect = matches!(outcome, Outcome::Accepted { .. } | Outcome::Unknown { .. });
             self.updated.possibly_duplicated |= may_have_effect
+                && outcome.reason().code != ReasonCode::Edited
                 && !self.provider_deduplicates()
                 && self.context.duplicate_protection != DuplicateProtection::Collapse;
         }
+        self.updated.possibly_duplicated |= outcome.reason().code == ReasonCode::PossibleDuplicate;
         // The call has an outcome, so `marked_attempted` is cleared. `maybe_sent` tracks an unknown outcome.
         self.updated.marked_attempted = false;
         let reason = outcome.reason().clone();

@@ -11,6 +11,7 @@ use super::step_data::StepData;
 use super::steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, Workflow, mentions};
 use crate::frequency::Frequency;
 use crate::key::{BatchId, Key, KeyKind, NotificationId, RunId, derive_key};
+use crate::notification::Collapse;
 use crate::time::UnixMs;
 
 /// The context of a run, as loaded by the caller. Not `Debug`, because it names the recipient.
@@ -60,11 +61,12 @@ pub enum NextAction<'w> {
     End(RunEnd),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SendNotification<'w> {
     pub step: u8,
     pub id: NotificationId,
     pub send: &'w SendStep,
+    pub collapse: Option<Collapse>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -240,7 +242,8 @@ fn start_step<'w>(
     let outcome = match &step.kind {
         StepKind::Send(send) => {
             let id = facts.run_id.notification_id(&step.name);
-            return Ok(Some(NextAction::Send(SendNotification { step: step_index, id, send })));
+            let collapse = send.render_collapse(facts.evaluator)?;
+            return Ok(Some(NextAction::Send(SendNotification { step: step_index, id, send, collapse })));
         }
         StepKind::Throttle(throttle) => {
             return Ok(Some(NextAction::Throttle(plan_throttle_reservation(

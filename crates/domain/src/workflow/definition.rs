@@ -153,6 +153,14 @@ pub struct SendDefinition {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 1, max_length = 64, nullable = false)]
     pub category: Option<String>,
+    /// A template for the notification's collapse key, such as `build-{{ data.build }}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 1000, nullable = false)]
+    pub collapse: Option<String>,
+    /// With `collapse`: a template for the notification's version, which must give an integer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(min_length = 1, max_length = 1000, nullable = false)]
+    pub version: Option<String>,
 }
 
 /// A duration such as `10m`, or an object.
@@ -314,6 +322,7 @@ impl Definition {
             _ if step.wait_for.is_some() => Some("wait_for"),
             _ if step.fetch.is_some() => Some("fetch"),
             _ if step.reads_engagement() => Some("steps.NAME.clicked or .opened"),
+            (Some(send), _) if send.collapse.is_some() => Some("send.collapse"),
             (Some(send), _) => {
                 let channels = send.channels.iter().flatten().filter_map(|name| name.parse::<ChannelKind>().ok());
                 send.category.as_ref().and(Some("category")).or(ChannelKind::find_newer(channels))
@@ -348,9 +357,10 @@ impl Definition {
 fn step_fields(step: StepDefinition) -> Vec<(&'static str, Option<String>)> {
     let StepDefinition { name, condition, send, delay, batch, throttle, stop_if, branch, wait_for, fetch } = step;
     let mut fields = vec![("step", Some(name)), ("if", condition), ("stop_if", stop_if)];
-    if let Some(SendDefinition { template, channels, class, category }) = send {
+    if let Some(SendDefinition { template, channels, class, category, collapse, version }) = send {
         let channels = channels.map(|channels| channels.join(","));
         fields.extend([("send", Some(template)), ("channels", channels), ("class", class), ("category", category)]);
+        fields.extend([("collapse", collapse), ("version", version)]);
     }
     if let Some(DelayFields { duration, local_time, until, before, after }) = delay.map(|delay| delay.to_fields()) {
         fields.extend([("duration", duration), ("local_time", local_time), ("until", until)]);

@@ -82,3 +82,9 @@ pub(super) fn render_key(key: Option<&str>, evaluator: &dyn Evaluator) -> Result
     }
     Ok(key)
 }
+
+pub(super) fn render_version(template: &str, evaluator: &dyn Evaluator) -> Result<i64, EvaluationError> {
+    let not_integer =
+        |_| EvaluationError { code: RunError::InvalidValue, problem: "the result is not an integer".into() };
+    evaluator.text(template)?.trim().parse().map_err(not_integer)
+}

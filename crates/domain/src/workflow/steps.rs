@@ -5,12 +5,16 @@ use std::time::Duration;
 
 use super::branch::{ARM_FIELDS, ArmPath};
 use super::definition::Definition;
+use super::evaluator::{EvaluationError, Evaluator, render_key, render_version};
 use super::fetch::FetchStep;
 use super::timing::{Delay, Window, Windows};
 use super::wait::WaitStep;
 use crate::channel::ChannelKind;
 use crate::key::Key;
+use crate::notification::Collapse;
 use crate::zone::Zone;
+
+pub(super) const VERSION_FIELD: &str = "send/version";
 
 /// One version of a workflow. [`Workflow::new`] creates it from a definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +61,9 @@ pub struct SendStep {
     pub template: String,
     /// Channel names as in a notification request, including `push`. Empty means that the class's channels apply.
     pub channels: Vec<String>,
+    /// The templates of the notification's collapse key and version.
+    pub collapse: Option<String>,
+    pub version: Option<String>,
     /// Whether a `batch` step can run earlier, so that the template gets `items` and `count`. If that step did not run,
     /// the run is the only item.
     pub follows_batch: bool,
@@ -204,10 +211,14 @@ impl Step {
         self.condition_fields().find_map(|(field, condition)| reads(condition).then_some(field))
     }
 
-    /// Returns the step's `key`, its `until` or the values in its `url`, each with the path of its field.
+    /// Returns the step's templates, such as its `key` or the values in its `url`, each with the path of its field.
     #[must_use]
     pub fn text_templates(&self) -> Vec<(&'static str, &str)> {
         match &self.kind {
+            StepKind::Send(SendStep { collapse: Some(key), version, .. }) => {
+                let version = version.as_deref().map(|version| (VERSION_FIELD, version));
+                [("send/collapse", key.as_str())].into_iter().chain(version).collect()
+            }
             StepKind::Batch(BatchStep { key: Some(key), .. }) => vec![("batch/key", key)],
             StepKind::Throttle(ThrottleStep { key: Some(key), .. }) => vec![("throttle/key", key)],
             StepKind::Delay(Delay::Until { time, .. }) => vec![("delay/until", time)],
@@ -234,6 +245,14 @@ impl StepKind {
 }
 
 impl SendStep {
+    /// # Errors
+    /// The key or the version cannot be rendered.
+    pub fn render_collapse(&self, evaluator: &dyn Evaluator) -> Result<Option<Collapse>, EvaluationError> {
+        let Some(key) = &self.collapse else { return Ok(None) };
+        let version = self.version.as_ref().map(|version| render_version(version, evaluator)).transpose()?;
+        Ok(Some(Collapse { key: render_key(Some(key), evaluator)?, version }))
+    }
+
     /// Returns the channels that the step names, with `push` expanded.
     #[must_use]
     pub fn channel_kinds(&self) -> Vec<ChannelKind> {

@@ -6,9 +6,9 @@ use std::fmt;
 
 use super::advance::depends_on_mutable_data;
 use super::branch::{ARM_FIELDS, Arm};
-use super::evaluator::{EvaluationError, Evaluator, evaluate, render_key};
+use super::evaluator::{EvaluationError, Evaluator, evaluate, render_key, render_version};
 use super::run::RunState;
-use super::steps::{SendStep, Step, StepKind, Workflow, mentions};
+use super::steps::{SendStep, Step, StepKind, VERSION_FIELD, Workflow, mentions};
 use crate::time::UnixMs;
 
 /// A step cannot use the trigger's data.
@@ -114,6 +114,7 @@ impl TriggerCheck<'_> {
                 StepKind::Delay(delay) => {
                     delay.ends_at(&self.workflow.fallback_zone, self.evaluator, self.run.started_at).map(drop)
                 }
+                _ if field == VERSION_FIELD => render_version(template, self.evaluator).map(drop),
                 _ => render_key(Some(template), self.evaluator).map(drop),
             };
             result.map_err(to_data_error(step, field))?;

@@ -10,7 +10,7 @@ use super::definition::{
     BatchDefinition, Definition, DelayDefinition, DelayFields, SendDefinition, StepDefinition, ThrottleDefinition,
 };
 use super::fetch::read_fetch;
-use super::steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, Workflow};
+use super::steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, VERSION_FIELD, Workflow};
 use super::timing::{Delay, Window, Windows, parse_local_time};
 use super::wait::{MAX_EVENT_NAMES, read_wait};
 use crate::caps::Cap;
@@ -155,7 +155,7 @@ impl Workflow {
         let channels = Some(send.channels.clone()).filter(|channels| !channels.is_empty());
         let step = StepDefinition {
             name: "send".to_owned(),
-            send: Some(SendDefinition { template: send.template.clone(), channels, class: None, category: None }),
+            send: Some(SendDefinition { template: send.template.clone(), channels, ..SendDefinition::default() }),
             ..StepDefinition::default()
         };
         let definition = Definition {
@@ -250,12 +250,17 @@ fn read_send(send: &SendDefinition, follows_batch: bool, definition: &Definition
             return Err(("send/channels", format!("names `{channel}` twice")));
         }
     }
+    if send.version.is_some() && send.collapse.is_none() {
+        return Err(("send/version", "is allowed only together with `collapse`".to_owned()));
+    }
     let default_class = if send.category.is_some() { "" } else { &definition.class };
     Ok(SendStep {
         class: send.class.as_deref().unwrap_or(default_class).to_owned(),
         category: send.category.clone().or_else(|| definition.category.clone()),
         template: send.template.clone(),
         channels,
+        collapse: read_template("send/collapse", send.collapse.as_deref())?,
+        version: read_template(VERSION_FIELD, send.version.as_deref())?,
         follows_batch,
     })
 }

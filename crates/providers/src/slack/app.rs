@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use belfry_core::message::OutgoingMessage;
+use belfry_core::ports::provider::BestEffortLookup;
 use belfry_core::slack::connections::{Connection, ConnectionRef};
 use belfry_core::slack::{Channel, SlackApp, SlackError, is_bot_token};
 use belfry_domain::outcome::ProviderLookup;
@@ -92,6 +93,14 @@ impl SlackApp for SlackProvider {
         let mut reply = workspace.unless_revoked().await?.query("conversations.list", &arguments).await?;
         let channels = serde_json::from_value(reply.body["channels"].take()).map_err(|_| SlackError::Unavailable)?;
         Ok((channels, reply.next_cursor()))
+    }
+}
+
+#[async_trait]
+impl BestEffortLookup for SlackProvider {
+    /// Slack lets some apps read history only once a minute, so a backlog of lookups might never finish.
+    fn max_lookups(&self) -> usize {
+        5
     }
 
     async fn find_message(

@@ -7,11 +7,11 @@ use belfry_core::crypto::vault::Document;
 use belfry_core::message::OutgoingMessage;
 use belfry_core::ports::provider::CallContext;
 use belfry_domain::delivery::StopRequest;
-use belfry_domain::{Key, Notification, Outcome, UnixMs};
+use belfry_domain::{Key, Notification, Outcome, ReasonCode, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use super::classify::Failure;
-use super::messages::{Posted, Search};
+use super::messages::{Posted, Search, Written};
 use super::workspace::Workspace;
 
 /// How long after its last write a message is still updated.
@@ -98,7 +98,7 @@ impl Workspace<'_> {
         outgoing: &OutgoingMessage,
         notification: &Notification,
         call: &CallContext,
-    ) -> Result<Posted, Failure> {
+    ) -> Result<Written, Failure> {
         let vault = &self.provider.vault;
         let key = self.message_key(channel, outgoing).into();
         let now = self.provider.clock.now();
@@ -119,7 +119,9 @@ impl Workspace<'_> {
         };
         let result = self.write_shared(&mut message, channel, outgoing, call).await;
         match &result {
-            Ok(posted) => message = SharedMessage { posted: Some(posted.clone()), unconfirmed_since: None, writer },
+            Ok(Written { posted, .. }) => {
+                message = SharedMessage { posted: Some(posted.clone()), unconfirmed_since: None, writer }
+            }
             Err(Failure::Other(Outcome::Unknown { .. })) => {
                 message.unconfirmed_since = message.unconfirmed_since.or(Some(now))
             }
@@ -142,25 +144,26 @@ impl Workspace<'_> {
         channel: &str,
         outgoing: &OutgoingMessage,
         call: &CallContext,
-    ) -> Result<Posted, Failure> {
-        loop {
+    ) -> Result<Written, Failure> {
+        let code = loop {
             if let Some(posted) = &message.posted
                 && let Some(updated) = self.update(posted, outgoing, call).await?
             {
-                return Ok(updated);
+                return Ok(Written { posted: updated, code: ReasonCode::Edited });
             }
             message.posted = None;
-            let Some(since) = message.unconfirmed_since else { break };
+            let Some(since) = message.unconfirmed_since else { break ReasonCode::Ok };
             let age = self.provider.clock.now().since(since);
             match self.search(channel, "collapse", outgoing.collapse_id(), since).await {
                 Ok(Search::Found(posted)) => message.posted = Some(posted),
-                _ if call.is_high_priority => break,
-                Ok(Search::Missing) if age < HISTORY_LAG => return Err(Failure::Wait(HISTORY_LAG - age)),
+                Ok(Search::Missing) if age >= HISTORY_LAG => break ReasonCode::Ok,
+                _ if call.is_high_priority => break ReasonCode::PossibleDuplicate,
+                Ok(Search::Missing) => return Err(Failure::Wait(HISTORY_LAG - age)),
                 Err(_) if age < MAX_SEARCH_TIME => return Err(Failure::Wait(HISTORY_LAG)),
-                _ => break,
+                _ => break ReasonCode::PossibleDuplicate,
             }
             message.unconfirmed_since = None;
-        }
-        self.post(channel, outgoing, call).await
+        };
+        Ok(Written { posted: self.post(channel, outgoing, call).await?, code })
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use belfry_core::message::{OutgoingMessage, RenderedContent};
 use belfry_core::ports::provider::CallContext;
 use belfry_core::slack::escape;
-use belfry_domain::{Key, UnixMs};
+use belfry_domain::{Key, ReasonCode, UnixMs};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -31,6 +31,12 @@ impl Posted {
     pub fn provider_ref(&self) -> String {
         format!("{}:{}", self.channel, self.ts)
     }
+}
+
+/// A successful post or update.
+pub(super) struct Written {
+    pub posted: Posted,
+    pub code: ReasonCode,
 }
 
 pub(super) enum Search {

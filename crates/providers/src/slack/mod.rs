@@ -18,7 +18,7 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::message::OutgoingMessage;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::provider::{CallContext, Provider};
+use belfry_core::ports::provider::{BestEffortLookup, CallContext, Provider};
 use belfry_core::slack::SlackApp;
 use belfry_core::slack::connections::Connections;
 use belfry_domain::outcome::DuplicateProtection;
@@ -27,7 +27,7 @@ use belfry_domain::{Outcome, Reason, ReasonCode};
 use self::classify::Failure;
 use self::config::SlackConfig;
 use self::limits::Limits;
-use self::messages::Posted;
+use self::messages::Written;
 use self::users::UserCache;
 use self::web_api::WebApi;
 use self::workspace::Workspace;
@@ -47,7 +47,7 @@ struct SlackProvider {
 }
 
 impl SlackProvider {
-    async fn deliver(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Result<Posted, Failure> {
+    async fn deliver(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Result<Written, Failure> {
         let notification =
             call.notification.as_deref().ok_or_else(|| Failure::not_allowed("the message has no brand"))?;
         let workspace = Workspace::open(self, notification).await?;
@@ -55,7 +55,7 @@ impl SlackProvider {
         let channel = workspace.resolve(&outgoing.address).await?;
         match outgoing.collapse_key {
             Some(_) => Box::pin(workspace.post_or_update(&channel, outgoing, notification, call)).await,
-            None => workspace.post(&channel, outgoing, call).await,
+            None => Ok(Written { posted: workspace.post(&channel, outgoing, call).await?, code: ReasonCode::Ok }),
         }
     }
 }
@@ -75,14 +75,22 @@ impl Provider for SlackProvider {
         false
     }
 
+    fn uses_brand_accounts(&self) -> bool {
+        true
+    }
+
+    fn best_effort_lookup(&self) -> Option<&dyn BestEffortLookup> {
+        Some(self)
+    }
+
     fn slack_app(&self) -> Option<&dyn SlackApp> {
         Some(self)
     }
 
     async fn send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Outcome {
         match self.deliver(outgoing, call).await {
-            Ok(posted) => {
-                Outcome::Accepted { provider_ref: Some(posted.provider_ref()), reason: Reason::new(ReasonCode::Ok) }
+            Ok(Written { posted, code }) => {
+                Outcome::Accepted { provider_ref: Some(posted.provider_ref()), reason: Reason::new(code) }
             }
             Err(failure) => {
                 if let Failure::Store(error) = &failure {

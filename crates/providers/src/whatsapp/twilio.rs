@@ -1,27 +1,34 @@
 //! `kind = "twilio_whatsapp"`: the SMS provider's endpoint and callbacks, with WhatsApp's addresses and content.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::message::whatsapp::WhatsAppMessage;
 use belfry_core::message::{Address, OutgoingMessage, RenderedContent};
 use belfry_core::ports::callback::{Callback, CallbackEvent, KeywordReply, UnverifiedCallbackError};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::{CallContext, Provider, UpstreamService};
 use belfry_domain::outcome::{DuplicateProtection, ThrottleScope};
 use belfry_domain::{ChannelKind, Outcome, ReasonCode};
 use belfry_provider_kit::kind::{BuildContext, BuiltProvider, ProviderKind, SecretLoader, SmsScope};
 use belfry_provider_kit::setting::{ConfigError, config_error};
+use belfry_provider_kit::url::parse_secure_url;
+use http::Uri;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::catalog::{Catalog, Listing};
+use super::requirements::parse_twilio_page;
 use super::{PREFIX, RECEIPT_WAIT, Unsupported, accepted, parse_message, parse_reply, refuse_content, with_prefix};
 use crate::sms::error_kind::ErrorKind;
 use crate::sms::rules::{SmsRules, allowed_country, default_max_segments, is_messaging_service};
 use crate::sms::twilio::TwilioProvider;
 use crate::sms::twilio::callback::{SortedForm, parse_status_report};
-use crate::sms::twilio::config::TwilioConfig;
+use crate::sms::twilio::config::{TwilioConfig, default_url};
 
+const CONTENT_URL: &str = "https://content.twilio.com";
 const MAX_BODY_CHARS: usize = 1_600;
 const SENDER_RULE: &str = "must be a phone number such as +46700000001, without `whatsapp:`, or a messaging service";
 
@@ -51,17 +58,20 @@ impl ProviderKind for TwilioWhatsAppConfig {
         if self.0.max_segments != default_max_segments() {
             errors.push(config_error("max_segments", "applies only to SMS"));
         }
-        errors.extend(self.0.validate());
+        errors.extend(TwilioProvider::config_errors(&self.0));
+        errors.extend(templates_uri(&self.0).err());
         errors
     }
 
     fn build(&self, context: &BuildContext<'_>) -> Result<BuiltProvider, ConfigError> {
-        let twilio = TwilioProvider::new(&self.0, context.callback_url.clone(), context.clock.clone())?;
-        Ok(BuiltProvider::new(TwilioWhatsApp::new(twilio), self.0.connections))
+        let provider = TwilioWhatsApp::new(&self.0, context.callback_url.clone(), context.clock.clone())?;
+        Ok(BuiltProvider::new(provider, self.0.connections))
     }
 
     async fn probe(&self, context: &BuildContext<'_>) -> Result<String, String> {
-        self.0.probe(context).await
+        let connection = self.0.probe(context).await?;
+        let provider = TwilioWhatsApp::new(&self.0, None, context.clock.clone()).map_err(|error| error.to_string())?;
+        Ok(format!("{connection}; {}", provider.catalog.probe("content_url").await?))
     }
 
     /// WhatsApp reports most failures only in receipts, and leaves STOP to the sender.
@@ -74,17 +84,41 @@ impl ProviderKind for TwilioWhatsAppConfig {
     }
 }
 
+fn templates_uri(config: &TwilioConfig) -> Result<Option<Uri>, ConfigError> {
+    let default = (config.url == default_url()).then_some(CONTENT_URL);
+    let Some(url) = config.content_url.as_deref().or(default) else { return Ok(None) };
+    let uri = parse_secure_url(&format!("{}/v1/Content", url.trim_end_matches('/')));
+    uri.map(Some).map_err(|requirement| config_error("content_url", format!("must {requirement}")))
+}
+
 pub struct TwilioWhatsApp {
+    catalog: Catalog,
     twilio: TwilioProvider,
     /// Each configured sender, and the same with [`PREFIX`].
     senders: BTreeMap<String, String>,
 }
 
 impl TwilioWhatsApp {
-    #[must_use]
-    pub fn new(twilio: TwilioProvider) -> Self {
+    /// # Errors
+    /// A [`ConfigError`] that names the invalid key.
+    pub fn new(
+        config: &TwilioConfig,
+        callback_url: Option<String>,
+        clock: Arc<dyn Clock>,
+    ) -> Result<Self, ConfigError> {
+        let twilio = TwilioProvider::new(config, callback_url, clock.clone())?;
+        let listing = match templates_uri(config)? {
+            Some(uri) => Some(Listing {
+                client: Listing::build_client(&config.timeouts, config.ca_file.as_deref())?,
+                uri,
+                first_query: "PageSize=100",
+                authorization: twilio.authorization.clone(),
+                parse_page: parse_twilio_page,
+            }),
+            None => None,
+        };
         let senders = twilio.rules.all_senders().map(|sender| (sender.to_owned(), with_prefix(sender))).collect();
-        Self { twilio, senders }
+        Ok(Self { catalog: Catalog::new(listing, clock), twilio, senders })
     }
 
     async fn try_send(&self, outgoing: &OutgoingMessage, call: &CallContext) -> Result<Outcome, Outcome> {
@@ -92,6 +126,10 @@ impl TwilioWhatsApp {
         let country =
             allowed_country(&outgoing.address.0, &rules.countries).map_err(|reason| Outcome::Refused { reason })?;
         let mut fields = content_fields(&outgoing.message).map_err(refuse_content)?;
+        // The template may not have been cached at accept, and Twilio would fill in its sample values.
+        if let Some(mismatch) = self.template_mismatch(&outgoing.message) {
+            return Err(refuse_content(mismatch));
+        }
         fields.push(("To", with_prefix(&outgoing.address.0)));
         fields.push(match rules.select_sender(outgoing, country) {
             service if is_messaging_service(service) => ("MessagingServiceSid", service.to_owned()),
@@ -109,7 +147,10 @@ pub(crate) fn parse_event(query: &SortedForm, form: SortedForm, rules: &SmsRules
     let prefixed = |senders: &[String]| senders.iter().map(|sender| with_prefix(sender)).collect::<Vec<_>>();
     if query.get("delivery").is_none() {
         let texts = ["OptOutType", "Body", "ButtonPayload"].map(|name| form.get(name));
-        let senders = prefixed(&form.matching_senders("To", rules));
+        let mut senders = prefixed(&form.matching_senders("To", rules));
+        // A reply to a messaging service is also stored for its number, which may move to another provider.
+        let number = form.get("To").map(with_prefix).filter(|number| !senders.is_empty() && !senders.contains(number));
+        senders.extend(number);
         return parse_reply(
             texts,
             KeywordReply { phone_number: Address(form.get("From")?.to_owned()), senders, sent_at: None },
@@ -136,6 +177,15 @@ impl Provider for TwilioWhatsApp {
 
     fn unsupported_content(&self, message: &RenderedContent, _address: &Address) -> Option<String> {
         content_fields(message).err().map(str::to_owned)
+    }
+
+    fn template_mismatch(&self, message: &RenderedContent) -> Option<String> {
+        let Ok(WhatsAppMessage::Template(template)) = parse_message(message) else { return None };
+        self.catalog.mismatch(template.content_sid.as_ref()?, &template)
+    }
+
+    async fn refresh_templates(&self) -> Result<(), ReasonCode> {
+        self.catalog.refresh().await
     }
 
     fn settings_fingerprint(&self) -> Option<String> {

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use belfry_core::destination::DestinationMap;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification, Owner};
 use belfry_core::ports::digests::JoinSlotRequest;
@@ -135,6 +136,10 @@ pub(super) fn to_request_problem(problem: FieldProblem) -> FieldProblem {
 
 /// Returns the key shared by items that go into the same digest. A stored device keeps its key when its token changes.
 pub(super) fn digest_group_key(notification: &Notification, delivery: &Delivery) -> Key {
+    group_key_for(notification, delivery, &delivery.address_hash)
+}
+
+fn group_key_for(notification: &Notification, delivery: &Delivery, address: &str) -> Key {
     let or_empty = |name: &Option<String>| name.clone().unwrap_or_default();
     let template = notification.template.as_ref();
     let [template_name, version, locale] = [
@@ -144,11 +149,7 @@ pub(super) fn digest_group_key(notification: &Notification, delivery: &Delivery)
     ]
     .map(|part| part.map_or("", String::as_str));
     let device_identity = format!("{}/{}", or_empty(&notification.recipient), delivery.slot);
-    let address = if delivery.slot.starts_with(DEVICE_SLOT_PREFIX) {
-        device_identity.as_str()
-    } else {
-        delivery.address_hash.as_str()
-    };
+    let address = if delivery.slot.starts_with(DEVICE_SLOT_PREFIX) { device_identity.as_str() } else { address };
     let digest_key = or_empty(&notification.digest_key);
     let channel = delivery.channel.name();
     // Preferences apply per recipient, and pauses and cancellations per group, so a digest must not mix recipients or
@@ -201,7 +202,8 @@ impl Intake {
                 deliveries.filter(|(_, delivery)| delivery.state.is_waiting() && delivery.digest_membership.is_none())
             {
                 delivery_positions.push((batch_index, delivery_index, class));
-                join_requests.push(join_request(notification, delivery, rules));
+                let group_key = self.stable_group_key(notification, delivery).await?;
+                join_requests.push(join_request(notification, delivery, group_key, rules));
             }
         }
         if self.deps.deliveries.live_store().is_some() {
@@ -224,6 +226,20 @@ impl Intake {
             }
         }
         Ok(())
+    }
+
+    /// Like [`digest_group_key`], but a stored destination keeps its key when its URL is rotated. Its id alone would
+    /// not do: the id's next holder would get the earlier items.
+    async fn stable_group_key(&self, notification: &Notification, delivery: &Delivery) -> Result<Key, StoreError> {
+        let Some((id, recipient)) = delivery.destination_id().zip(notification.recipient.as_deref()) else {
+            return Ok(digest_group_key(notification, delivery));
+        };
+        let key = Owner::from_notification(notification).destinations_key(recipient);
+        let stored = Box::pin(self.deps.vault.get::<DestinationMap>(key)).await?.unwrap_or_default();
+        let destination = stored.get(id).filter(|destination| destination.hash == delivery.address_hash);
+        let hash =
+            destination.and_then(|destination| destination.first_hash.as_ref()).unwrap_or(&delivery.address_hash);
+        Ok(group_key_for(notification, delivery, &format!("{id}/{hash}")))
     }
 
     /// Returns whether each id has a tombstone, which is all that remains in the live store of a record that has moved
@@ -256,9 +272,14 @@ impl Intake {
     }
 }
 
-fn join_request(notification: &Notification, delivery: &Delivery, rules: DigestRules) -> JoinSlotRequest {
+fn join_request(
+    notification: &Notification,
+    delivery: &Delivery,
+    group_key: Key,
+    rules: DigestRules,
+) -> JoinSlotRequest {
     JoinSlotRequest {
-        group_key: digest_group_key(notification, delivery),
+        group_key,
         item: delivery.id,
         owner: Owner::from_notification(notification),
         at: delivery.due_at.max(delivery.created_at),

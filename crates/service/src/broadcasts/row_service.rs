@@ -18,6 +18,7 @@ use crate::accept::response::AcceptOutcome;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
 use crate::accept::submission::Refusal;
 use crate::accept::templates::LoadedTemplates;
+use crate::accept::unreadable::is_missing_key;
 use crate::accept::{Candidate, Intake};
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
@@ -152,13 +153,13 @@ impl RowService {
         prepared_rows
     }
 
-    /// Whether the rows should wait, because this node refuses the broadcast itself and another node may not.
+    /// Whether the rows should wait, because this node refuses the broadcast or lacks a key, and another may not.
     pub(super) async fn should_await_rollout(&self, rows: &[PreparedRow]) -> bool {
         const SHARED_FIELDS: [&str; 4] = ["/template", "/brand", "/content", "/content/from"];
         let shared_problem = rows
             .iter()
             .flat_map(|row| row.candidate.problems())
-            .find(|problem| SHARED_FIELDS.contains(&problem.pointer.as_str()))
+            .find(|problem| SHARED_FIELDS.contains(&problem.pointer.as_str()) || is_missing_key(problem))
             .cloned();
         self.intake.should_await_rollout(shared_problem.as_slice()).await
     }

@@ -122,6 +122,7 @@ impl NewDestination {
             brand: self.brand,
             brand_generation: None,
             previous_hashes: Vec::new(),
+            first_hash: None,
             channel,
             hash: address::hash(intake.secret(), channel, &target.0),
             mask: address::mask(channel, &target),

@@ -69,8 +69,8 @@ fn channels_in_use(
         None => channels.extend(class.channels.iter().copied()),
     }
     let known_channel = known_channel.filter(|channel| channels.contains(channel) || class.channels.contains(channel));
-    // Until an external provider is configured, every channel delivers to the outbox.
-    if policy.routes.keys().any(|channel| *channel != ChannelKind::Inbox) {
+    // An installation that sends only to inboxes, chats and webhooks is still on the outbox for everything else.
+    if policy.routes.keys().any(|channel| *channel != ChannelKind::Inbox && !channel.has_destinations()) {
         channels.retain(|channel| policy.routes.contains_key(channel));
     }
     channels.extend(known_channel);

@@ -140,7 +140,8 @@ impl OptOutService {
             stored.take_if(|known| known.sent_at < sent_at || known.sent_at == sent_at && keyword == SmsKeyword::Stop);
             stored.get_or_insert(NewestReply { keyword, sent_at, until: clock.now().plus(REPLAY_WINDOW) }).keyword
         };
-        vault.update(key.into(), keep_newest).await
+        // Logged, so that a replayed START cannot lift a later STOP after a restore. A lost key must not block a STOP.
+        vault.replace(DocumentKey::from(key).logged(), keep_newest).await
     }
 
     /// Durably stores that `number` sent `keyword` to `senders`. Returns `None` if earlier replies from the number are

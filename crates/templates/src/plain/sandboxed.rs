@@ -36,7 +36,7 @@ pub async fn add_text_part(
     })?;
     let mut inputs = Box::new(inputs.clone());
     if let Some(content) = inputs.source.inline_content_mut() {
-        content.text = Some(text.ok_or_else(crate::render::unconvertible_html_error)?);
+        content.text = Some(text.ok_or_else(crate::message_builders::unconvertible_html_error)?);
     }
     Ok(Some(inputs))
 }

@@ -7,6 +7,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::records::Result;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
+use belfry_domain::workflow::StepKind;
 use belfry_domain::{Key, UnixMs};
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::accept::replacement::LostOriginal;
@@ -72,14 +73,17 @@ impl WorkflowService {
         let records = self.records.get_all::<Run>(vec![key]).await?;
         let Some(mut run) = self.attach_triggers(records).await?.pop() else { return Ok(true) };
         let recent_sends: Vec<_> = run.record.value.accepted_sends().filter(|(_, at)| *at >= since).collect();
+        let workflow = run.trigger.workflow.clone();
         let mut is_done = true;
         for (step, accepted_at) in recent_sends {
-            let Some(definition) = run.trigger.workflow.step(step) else { continue };
+            let Some(definition) = workflow.step(step) else { continue };
+            let StepKind::Send(send) = &definition.kind else { continue };
             let id = run.id().notification_id(&definition.name);
             if recovery.detector.is_lost(id).await? {
                 self.load_step_data(&mut run).await?;
-                is_done &=
-                    self.replace_send(recovery, PendingSend { run: run.clone(), step, id }, accepted_at, pass).await?;
+                let collapse = self.evaluate_for_run(&run, |evaluator| send.render_collapse(evaluator)).await?;
+                let pending = PendingSend { run: run.clone(), step, id, collapse: collapse.unwrap_or_default() };
+                is_done &= self.replace_send(recovery, pending, accepted_at, pass).await?;
             }
         }
         Ok(is_done)

@@ -83,6 +83,7 @@ impl SendPreparer<'_> {
             send: &SendStep { channels: channels.to_vec(), ..send.clone() },
             to: json!({ "recipient": run.recipient() }).to_string(),
             items: send.follows_batch.then(|| (items_json(run.sources()), run.sources().len())),
+            collapse: pending.collapse.as_ref(),
         };
         let brands: LoadedBrands = content.brand.clone().into_iter().collect();
         let context = RequestContext {
@@ -118,7 +119,7 @@ impl WorkflowService {
         let _memory = self.reserve_attachment_memory(std::slice::from_ref(&run)).await;
         let caller = run.trigger.caller();
         // The notification is never accepted, so any id will do.
-        let pending = PendingSend { id: run.id().notification_id(""), run, step };
+        let pending = PendingSend { id: run.id().notification_id(""), run, step, collapse: None };
         let Some((_, send)) = pending.send_step() else { return Ok(Vec::new()) };
         let (recipients, templates) = self.load_send_inputs(&caller, std::slice::from_ref(&pending)).await?;
         let preparer =

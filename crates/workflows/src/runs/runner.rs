@@ -206,7 +206,9 @@ impl WorkflowService {
             let Ok((state, action)) = decision else { continue };
             run.record.value.state = state;
             match action {
-                NextAction::Send(send) => sends.push(PendingSend { run, step: send.step, id: send.id }),
+                NextAction::Send(send) => {
+                    sends.push(PendingSend { run, step: send.step, id: send.id, collapse: send.collapse })
+                }
                 NextAction::Throttle(throttle) => throttles.push((run, throttle)),
                 NextAction::JoinBatch(join) => joins.push((run, join)),
                 NextAction::Fetch(call) => fetches.push((run, call)),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::records::Result;
-use belfry_domain::notification::{ChannelSkipReason, SkippedChannels};
+use belfry_domain::notification::{ChannelSkipReason, Collapse, SkippedChannels};
 use belfry_domain::workflow::{ActionResult, RunError, SendStep, StepKind};
 use belfry_domain::{Lane, NotificationId, UnixMs};
 use belfry_service::accept::channels::is_missing_address;
@@ -41,6 +41,7 @@ pub(super) struct PendingSend {
     pub run: ActiveRun,
     pub step: u8,
     pub id: NotificationId,
+    pub collapse: Option<Collapse>,
 }
 
 impl PendingSend {
@@ -76,6 +77,7 @@ pub(crate) struct StepRequest<'a> {
     pub to: String,
     /// After a batch step: the items as JSON text, and their number.
     pub items: Option<(String, usize)>,
+    pub collapse: Option<&'a Collapse>,
 }
 
 impl StepRequest<'_> {
@@ -113,6 +115,11 @@ impl StepRequest<'_> {
         let attachments = self.content.attachments.as_ref().and_then(|files| files.json_for(self.send, channels));
         members.extend(attachments.map(|json| ("content", format!(r#"{{"attachments":{json}}}"#))));
         members.extend(self.content.brand_id().map(|brand| ("brand", json!(brand).to_string())));
+        if let Some(Collapse { key, version }) = self.collapse {
+            // Data may have control characters, which a request's key may not.
+            members.push(("collapse", json!(key.replace(char::is_control, "\u{fffd}")).to_string()));
+            members.extend(version.map(|version| ("version", version.to_string())));
+        }
         if !self.send.template.is_empty() {
             let data = match &self.items {
                 Some((items, count)) => format!(r#"{{"items":{items},"count":{count}}}"#),

@@ -127,6 +127,8 @@ impl TopicNotification {
             category: self.category.clone(),
             template: self.template.clone().unwrap_or_default(),
             channels: self.channels.clone(),
+            collapse: None,
+            version: None,
             follows_batch: false,
         };
         Arc::new(Workflow::single_send(TOPIC_NOTIFICATION_WORKFLOW, send))

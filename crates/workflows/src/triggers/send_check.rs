@@ -8,6 +8,7 @@ use belfry_core::policy::Policy;
 use belfry_core::ports::recipients::{Device, DeviceToken, Recipient};
 use belfry_domain::channel::AddressKind;
 use belfry_domain::device::DeviceStatus;
+use belfry_domain::notification::Collapse;
 use belfry_domain::workflow::{PossibleSend, SendStep, Workflow};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_service::accept::channels::is_missing_address;
@@ -39,7 +40,11 @@ impl WorkflowService {
         let results = ExpectedResults::for_send(workflow, step);
         let intake = &self.deps.intake;
         let items = send.follows_batch.then(|| (format!("[{}]", item_json(content, self.now())), 1));
-        let request = StepRequest { content, send, to: BASIC_SAMPLE_RECIPIENT.to_owned(), items: items.clone() };
+        // Some classes allow no collapse key. The real one is checked with the other expressions.
+        let sample_collapse = Collapse { key: "sample".to_owned(), version: None };
+        let collapse = send.collapse.as_ref().and(Some(&sample_collapse));
+        let request =
+            StepRequest { content, send, to: BASIC_SAMPLE_RECIPIENT.to_owned(), items: items.clone(), collapse };
         let mut problems = self.validate_step(context, &request, &results).await;
         problems.retain(|problem| !is_missing_address(problem) && problem.pointer != "/to/recipient");
         let policy = (intake.deps().policy)();
@@ -51,7 +56,7 @@ impl WorkflowService {
         let channels = channels.into_iter().map(|channel| channel.name().to_owned()).collect();
         let (send, recipients) = (SendStep { channels, ..send.clone() }, sample_recipient_with_devices());
         let context = RequestContext { recipients: &recipients, ..context };
-        let request = StepRequest { content, send: &send, to: FULL_SAMPLE_RECIPIENT.to_owned(), items };
+        let request = StepRequest { content, send: &send, to: FULL_SAMPLE_RECIPIENT.to_owned(), items, collapse };
         let mut problems = self.validate_step(context, &request, &results).await;
         // Keep only timeouts and problems with the data. Other problems may concern channels on which no recipient has
         // an address.

@@ -17,6 +17,7 @@
   import type { Catalog } from "../editor/catalog.svelte";
   import type { WorkingCopy } from "../editor/working-copy.svelte";
   import ChoiceField from "../fields/ChoiceField.svelte";
+  import TextField from "../fields/TextField.svelte";
   import ClassFields from "./ClassFields.svelte";
 
   interface Props {
@@ -119,3 +120,17 @@
   </div>
 </div>
 <ClassFields {copy} {catalog} prefix="send." />
+<TextField
+  label="Collapse key"
+  placeholder={"build-{{ data.build }}"}
+  hint="A later Slack or push message with the same key replaces this one."
+  {...copy.optional("send.collapse")}
+/>
+{#if send.collapse || send.version}
+  <TextField
+    label="Collapse version"
+    placeholder={"{{ data.revision }}"}
+    hint="A whole number. A lower one never replaces a higher one."
+    {...copy.optional("send.version")}
+  />
+{/if}

@@ -138,8 +138,6 @@ from .message_type_4 import MessageType4
 from .message_type_4_kind import MessageType4Kind
 from .message_type_5 import MessageType5
 from .message_type_5_kind import MessageType5Kind
-from .message_type_6 import MessageType6
-from .message_type_6_kind import MessageType6Kind
 from .misbehave import Misbehave
 from .misbehaving import Misbehaving
 from .missed_runs import MissedRuns
@@ -501,8 +499,6 @@ __all__ = (
     "MessageType4Kind",
     "MessageType5",
     "MessageType5Kind",
-    "MessageType6",
-    "MessageType6Kind",
     "Misbehave",
     "Misbehaving",
     "MissedRuns",

@@ -20,12 +20,16 @@ class WorkflowSend:
         channels (list[str] | Unset): As in a notification. Defaults to the first of the class's channels for which the
             recipient has an address.
         class_ (str | Unset):
+        collapse (str | Unset): A template for the notification's collapse key, such as `build-{{ data.build }}`.
+        version (str | Unset): With `collapse`: a template for the notification's version, which must give an integer.
     """
 
     template: str
     channels: list[str] | Unset = UNSET
     class_: str | Unset = UNSET
     category: str | Unset = UNSET
+    collapse: str | Unset = UNSET
+    version: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         template = self.template
@@ -37,6 +41,10 @@ class WorkflowSend:
             channels = self.channels
 
         class_ = self.class_
+
+        collapse = self.collapse
+
+        version = self.version
 
         field_dict: dict[str, Any] = {}
 
@@ -51,6 +59,10 @@ class WorkflowSend:
             field_dict["channels"] = channels
         if class_ is not UNSET:
             field_dict["class"] = class_
+        if collapse is not UNSET:
+            field_dict["collapse"] = collapse
+        if version is not UNSET:
+            field_dict["version"] = version
 
         return field_dict
 
@@ -65,11 +77,17 @@ class WorkflowSend:
 
         class_ = d.pop("class", UNSET)
 
+        collapse = d.pop("collapse", UNSET)
+
+        version = d.pop("version", UNSET)
+
         workflow_send = cls(
             template=template,
             category=category,
             channels=channels,
             class_=class_,
+            collapse=collapse,
+            version=version,
         )
 
         return workflow_send

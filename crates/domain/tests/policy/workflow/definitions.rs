@@ -41,6 +41,9 @@ fn invalid_combinations_of_steps_are_rejected() {
     assert!(try_workflow(&[send("a"), send("a")]).unwrap_err()[0].contains("the same name"));
     assert!(try_workflow(&[batch("a")]).unwrap_err()[0].contains("must have a `send` step"));
     assert!(workflow(&[batch("a"), batch("b"), send("c")]).definition.newer_field().is_some());
+    let with = |field: &str| [json!({"name": "a", "send": {"template": "t", field: "{{ data.id }}"}})];
+    assert_eq!(workflow(&with("collapse")).definition.newer_field(), Some("send.collapse"));
+    assert!(try_workflow(&with("version")).unwrap_err()[0].contains("together with `collapse`"));
     let too_many_steps: Vec<Value> = (0..50).map(|number| send(&format!("s{number}"))).collect();
     assert!(try_workflow(&too_many_steps[..21]).unwrap_err()[0].contains("1 to 20 steps"));
     let in_arm = |count| try_workflow(&[json!({"name": "b", "branch": [{"steps": too_many_steps[..count]}]})]);

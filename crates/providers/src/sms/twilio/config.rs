@@ -32,6 +32,9 @@ pub struct TwilioConfig {
     /// Base URL. Override it for a Twilio region or another provider with the same API.
     #[serde(default = "default_url")]
     pub url: String,
+    /// WhatsApp only: base URL of the Content API. Defaults to Twilio's own, unless `url` is changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content_url: Option<String>,
     /// PEM file with additional trusted root certificates.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
@@ -42,6 +45,6 @@ pub struct TwilioConfig {
     pub timeouts: HttpsTimeouts,
 }
 
-fn default_url() -> String {
+pub(crate) fn default_url() -> String {
     "https://api.twilio.com".into()
 }

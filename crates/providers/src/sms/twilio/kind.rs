@@ -5,7 +5,7 @@ use belfry_domain::ChannelKind;
 use belfry_provider_kit::kind::{
     BuildContext, BuiltProvider, ProviderKind, SecretLoader, SmsScope, describe_probe_result,
 };
-use belfry_provider_kit::setting::ConfigError;
+use belfry_provider_kit::setting::{ConfigError, config_error};
 
 use super::TwilioProvider;
 use super::config::TwilioConfig;
@@ -21,7 +21,8 @@ impl ProviderKind for TwilioConfig {
     }
 
     fn validate(&self) -> Vec<ConfigError> {
-        TwilioProvider::config_errors(self)
+        let unused = self.content_url.as_ref().map(|_| config_error("content_url", "applies only to WhatsApp"));
+        TwilioProvider::config_errors(self).into_iter().chain(unused).collect()
     }
 
     fn build(&self, context: &BuildContext<'_>) -> Result<BuiltProvider, ConfigError> {

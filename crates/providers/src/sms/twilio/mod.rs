@@ -43,7 +43,7 @@ const MAX_VALIDITY_SECS: u64 = 36_000;
 pub struct TwilioProvider {
     client: HttpsClient,
     messages_uri: Uri,
-    authorization: HeaderValue,
+    pub(crate) authorization: HeaderValue,
     pub(crate) rules: SmsRules,
     callback_endpoint: Option<CallbackEndpoint>,
     clock: Arc<dyn Clock>,

@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::classify::classify_report;
 use super::message_id;
 use crate::sms::rules::sender_circuit_key;
-use crate::whatsapp::{parse_reply, with_prefix};
+use crate::whatsapp::{items, parse_reply};
 
 pub(super) struct CallbackEndpoint {
     signature_key: hmac::Key,
@@ -43,12 +43,12 @@ impl CallbackEndpoint {
 
 /// Returns the events about `sender`. An app's callbacks also cover its other numbers, which may belong to another
 /// installation with the same delivery ids.
-pub(super) fn parse_events(body: &[u8], sender: &str) -> Vec<CallbackEvent> {
+pub(super) fn parse_events(body: &[u8], number_id: &str, sender: &str) -> Vec<CallbackEvent> {
     let body: Value = serde_json::from_slice(body).unwrap_or_default();
     let mut events = Vec::new();
     for change in items(&body["entry"]).flat_map(|entry| items(&entry["changes"])) {
         let value = &change["value"];
-        if value["metadata"]["phone_number_id"].as_str().is_some_and(|id| with_prefix(id) == sender) {
+        if value["metadata"]["phone_number_id"] == number_id {
             events.extend(items(&value["statuses"]).filter_map(|status| parse_status(status, sender)));
             events.extend(items(&value["messages"]).filter_map(|message| parse_inbound(message, sender)));
         }
@@ -86,10 +86,6 @@ fn parse_status(update: &Value, sender: &str) -> Option<CallbackEvent> {
         refused_senders: refused_to.iter().map(|to| sender_circuit_key(sender, to)).collect(),
     };
     Some(if update["status"] == "read" { CallbackEvent::Read(report) } else { CallbackEvent::Report(report) })
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
 }
 
 fn phone_number(whatsapp_id: &Value) -> Option<String> {

@@ -16,12 +16,18 @@ use serde::{Deserialize, Serialize};
 
 use super::MetaProvider;
 use crate::sms::rules::{default_max_segments, validate_countries};
+use crate::whatsapp::catalog::Listing;
+use crate::whatsapp::requirements::parse_meta_page;
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct MetaConfig {
     /// Meta's id of the sending number.
     pub phone_number_id: String,
+    /// The number itself. STOPs are stored for it, so that they follow it to another id or provider.
+    pub from: String,
+    /// The WhatsApp Business Account whose templates requests are checked against.
+    pub business_account_id: Option<String>,
     pub access_token_file: Option<PathBuf>,
     #[serde(skip_serializing)]
     pub access_token: Option<SecretString>,
@@ -53,14 +59,43 @@ fn default_url() -> String {
 impl MetaConfig {
     /// Returns the URL of the sending number, followed by `path`.
     pub(super) fn uri(&self, path: &str) -> Result<Uri, ConfigError> {
-        if self.phone_number_id.is_empty() || !self.phone_number_id.bytes().all(|byte| byte.is_ascii_digit()) {
+        if !is_numeric(&self.phone_number_id) {
             return Err(config_error("phone_number_id", "must be Meta's numeric id of the number, not the number"));
         }
+        self.object_uri(&self.phone_number_id, path)
+    }
+
+    fn object_uri(&self, id: &str, path: &str) -> Result<Uri, ConfigError> {
         if self.url.contains(['?', '#']) {
             return Err(config_error("url", "must not contain a query"));
         }
-        parse_secure_url(&format!("{}/{}{path}", self.url.trim_end_matches('/'), self.phone_number_id))
+        parse_secure_url(&format!("{}/{id}{path}", self.url.trim_end_matches('/')))
             .map_err(|requirement| config_error("url", format!("must {requirement}")))
+    }
+
+    pub(super) fn number(&self) -> Result<&str, ConfigError> {
+        let is_number = self.from.strip_prefix('+').is_some_and(is_numeric);
+        is_number
+            .then_some(self.from.as_str())
+            .ok_or_else(|| config_error("from", "must be a phone number such as +46700000001"))
+    }
+
+    fn account_id(&self) -> Result<Option<&str>, ConfigError> {
+        match self.business_account_id.as_deref() {
+            Some(id) if !is_numeric(id) => Err(config_error("business_account_id", "must be Meta's numeric id")),
+            id => Ok(id),
+        }
+    }
+
+    pub(super) fn template_listing(&self) -> Result<Option<Listing>, ConfigError> {
+        let Some(id) = self.account_id()? else { return Ok(None) };
+        Ok(Some(Listing {
+            client: Listing::build_client(&self.timeouts, self.ca_file.as_deref())?,
+            uri: self.object_uri(id, "/message_templates")?,
+            first_query: "fields=name,language,status,category,components&limit=100",
+            authorization: self.authorization()?,
+            parse_page: parse_meta_page,
+        }))
     }
 
     pub(super) fn authorization(&self) -> Result<HeaderValue, ConfigError> {
@@ -84,6 +119,10 @@ impl MetaConfig {
     }
 }
 
+fn is_numeric(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 fn require_secret<'a>(key: &'static str, secret: Option<&'a SecretString>) -> Result<&'a str, ConfigError> {
     let secret = secret.map(|secret| secret.expose_secret().trim());
     secret.filter(|secret| !secret.is_empty()).ok_or_else(|| config_error(key, "is required"))
@@ -104,6 +143,8 @@ impl ProviderKind for MetaConfig {
     fn validate(&self) -> Vec<ConfigError> {
         let errors = [
             self.uri("").err(),
+            self.number().err(),
+            self.account_id().err(),
             self.authorization().err(),
             self.app_secret().err(),
             self.verify_token().err(),
@@ -119,7 +160,8 @@ impl ProviderKind for MetaConfig {
 
     async fn probe(&self, context: &BuildContext<'_>) -> Result<String, String> {
         let provider = MetaProvider::new(self, context.clock.clone()).map_err(|error| error.to_string())?;
-        describe_probe_result(&self.url, provider.check_connection().await)
+        let connection = describe_probe_result(&self.url, provider.check_connection().await)?;
+        Ok(format!("{connection}; {}", provider.catalog.probe("business_account_id").await?))
     }
 
     fn sms_scope(&self) -> Option<SmsScope<'_>> {

@@ -9,12 +9,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::message::whatsapp::WhatsAppMessage;
 use belfry_core::message::{Address, OutgoingMessage, RenderedContent};
 use belfry_core::ports::callback::{Callback, CallbackEvent, UnverifiedCallbackError};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::{CallContext, Provider, ProviderCheckError, UpstreamService};
-use belfry_domain::Outcome;
 use belfry_domain::outcome::DuplicateProtection;
+use belfry_domain::{Outcome, Reason, ReasonCode};
 use belfry_provider_kit::https::retry_after::parse_retry_after;
 use belfry_provider_kit::https::{HttpsClient, HttpsResponse, common};
 use belfry_provider_kit::setting::ConfigError;
@@ -25,7 +26,9 @@ use serde_json::Value;
 
 use self::callback::CallbackEndpoint;
 use self::config::MetaConfig;
-use super::{RECEIPT_WAIT, accepted, refuse_content, with_prefix};
+use super::catalog::Catalog;
+use super::requirements::meta_name;
+use super::{RECEIPT_WAIT, accepted, parse_message, refuse_content, with_prefix};
 use crate::sms::rules::{allowed_country, sender_circuit_key};
 
 const MAX_CALLBACK_BYTES: usize = 3 * 1024 * 1024;
@@ -36,7 +39,9 @@ pub struct MetaProvider {
     number_uri: Uri,
     messages_uri: Uri,
     authorization: HeaderValue,
+    number_id: String,
     sender: String,
+    catalog: Catalog,
     countries: Vec<String>,
     callbacks: CallbackEndpoint,
     clock: Arc<dyn Clock>,
@@ -51,7 +56,9 @@ impl MetaProvider {
             number_uri: config.uri("")?,
             messages_uri: config.uri("/messages")?,
             authorization: config.authorization()?,
-            sender: with_prefix(&config.phone_number_id),
+            number_id: config.phone_number_id.clone(),
+            sender: with_prefix(config.number()?),
+            catalog: Catalog::new(config.template_listing()?, clock.clone()),
             countries: config.countries.clone(),
             callbacks: CallbackEndpoint::new(config.app_secret()?, config.verify_token()?),
             clock,
@@ -67,7 +74,17 @@ impl MetaProvider {
         let request = request.body(Bytes::new()).expect("the URL and the header are valid");
         let failure = match self.client.send(request, &|| Ok(())).await {
             // An account's or an app's id can be read too, but has no number.
-            Ok(response) if response.json()["display_phone_number"].is_string() => return Ok(()),
+            Ok(response) if let Some(shown) = response.json()["display_phone_number"].as_str() => {
+                if shown.chars().filter(char::is_ascii_digit).eq(self.sender.chars().filter(char::is_ascii_digit)) {
+                    return Ok(());
+                }
+                Outcome::Refused {
+                    reason: Reason::with_detail(
+                        ReasonCode::SetupRefused,
+                        "`from` is not the number of `phone_number_id`",
+                    ),
+                }
+            }
             Ok(response) => self.classify_failure(&response),
             Err(error) => error.to_outcome(),
         };
@@ -118,6 +135,16 @@ impl Provider for MetaProvider {
         request::build_content(message).err().map(str::to_owned)
     }
 
+    fn template_mismatch(&self, message: &RenderedContent) -> Option<String> {
+        let Ok(WhatsAppMessage::Template(template)) = parse_message(message) else { return None };
+        let (name, language) = template.name.as_ref()?;
+        self.catalog.mismatch(&meta_name(name, language), &template)
+    }
+
+    async fn refresh_templates(&self) -> Result<(), ReasonCode> {
+        self.catalog.refresh().await
+    }
+
     fn settings_fingerprint(&self) -> Option<String> {
         Some(self.sender.clone())
     }
@@ -136,7 +163,7 @@ impl Provider for MetaProvider {
 
     fn parse_callback(&self, callback: &Callback<'_>) -> Result<CallbackEvent, UnverifiedCallbackError> {
         self.callbacks.verify(callback)?;
-        Ok(CallbackEvent::Batch(callback::parse_events(callback.body, &self.sender)))
+        Ok(CallbackEvent::Batch(callback::parse_events(callback.body, &self.number_id, &self.sender)))
     }
 
     fn max_batch_bytes(&self) -> Option<usize> {

@@ -100,9 +100,11 @@ async fn a_throttle_is_as_wide_as_its_cause() {
 
 #[tokio::test]
 async fn the_doctor_check_reads_the_sending_number() {
-    let stub = ApiStub::start([ApiReply::json(200, &json!({"display_phone_number": "+1 555"})), Meta.error(401, 190)]);
+    let number = |shown: &str| ApiReply::json(200, &json!({"display_phone_number": shown}));
+    let stub = ApiStub::start([number("+46 70-000 00 01"), Meta.error(401, 190), number("+1 555")]);
     let provider = meta(&stub.url);
     provider.check_connection().await.unwrap();
     assert_eq!(stub.only_request().request_line, "GET /1001");
     assert_eq!(provider.check_connection().await.unwrap_err().reason.code, Code::CredentialRefused);
+    assert!(provider.check_connection().await.unwrap_err().to_string().contains("`from` is not"));
 }

@@ -2,14 +2,15 @@
 
 mod contract;
 mod sdks;
+mod templates;
 
 use std::sync::Arc;
 
 use belfry_core::message::{Address, OutgoingMessage, RenderedContent};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::Provider;
 use belfry_core::system::SystemClock;
 use belfry_domain::{ChannelKind, UnixMs};
-use belfry_providers::sms::twilio::TwilioProvider;
 use belfry_providers::whatsapp::meta::MetaProvider;
 use belfry_providers::whatsapp::twilio::TwilioWhatsApp;
 use belfry_test_support::api_stub::ApiReply;
@@ -33,9 +34,10 @@ impl Service {
             Self::Meta => Box::new(meta(url)),
             Self::Twilio => {
                 let config = json!({"url": url, "account_sid": ACCOUNT_SID, "auth_token": "token",
-                    "from": "+46700000001", "countries": ["SE"]});
-                let twilio = TwilioProvider::new(&serde_json::from_value(config).unwrap(), None, Arc::new(SystemClock));
-                Box::new(TwilioWhatsApp::new(twilio.unwrap()))
+                    "from": "+46700000001", "content_url": url, "countries": ["SE"]});
+                Box::new(
+                    TwilioWhatsApp::new(&serde_json::from_value(config).unwrap(), None, Arc::new(SystemClock)).unwrap(),
+                )
             }
         }
     }
@@ -60,9 +62,13 @@ impl Service {
 }
 
 fn meta(url: &str) -> MetaProvider {
+    meta_with_clock(url, Arc::new(SystemClock))
+}
+
+fn meta_with_clock(url: &str, clock: Arc<dyn Clock>) -> MetaProvider {
     let config = json!({"url": url, "phone_number_id": "1001", "access_token": "token", "app_secret": "secret",
-        "verify_token": "verify", "countries": ["SE"]});
-    MetaProvider::new(&serde_json::from_value(config).unwrap(), Arc::new(SystemClock)).unwrap()
+        "verify_token": "verify", "from": "+46700000001", "business_account_id": "7", "countries": ["SE"]});
+    MetaProvider::new(&serde_json::from_value(config).unwrap(), clock).unwrap()
 }
 
 fn outgoing(content: &Value) -> OutgoingMessage {

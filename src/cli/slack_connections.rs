@@ -1,0 +1,41 @@
+//! Asks the running server for brands whose Slack token is revoked.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use belfry_client::Page;
+use belfry_core::brand::DEFAULT_BRAND;
+use belfry_core::policy::routing::SLACK_APP;
+use serde_json::Value;
+
+use super::client::Client;
+use crate::config::Config;
+
+pub fn has_slack_app(config: &Config) -> bool {
+    config.providers.values().any(|provider| provider.kind == SLACK_APP)
+}
+
+/// Returns a warning if the API key's tenant has revoked connections.
+pub async fn describe_revoked(client: &Client, timeout: Duration) -> anyhow::Result<Option<String>> {
+    let brands = tokio::time::timeout(timeout, scan(client)).await.context("the scan takes too long")??;
+    Ok((!brands.is_empty()).then(|| format!("messages wait until these brands connect again: {}", brands.join(", "))))
+}
+
+async fn scan(client: &Client) -> anyhow::Result<Vec<String>> {
+    let mut brands = BTreeSet::from([DEFAULT_BRAND.to_owned()]);
+    let mut next_path = Some("/v1/brands".to_owned());
+    while let Some(path) = next_path {
+        let page: Page<Value> = client.get(&path).await?.error_for_status()?.parse("a list of brands")?;
+        brands.extend(page.data.iter().filter_map(|brand| brand["id"].as_str()).map(str::to_owned));
+        next_path = page.next_cursor.map(|cursor| format!("/v1/brands?cursor={cursor}"));
+    }
+    let mut revoked = Vec::new();
+    for brand in brands {
+        let response = client.get(&format!("/v1/brands/{brand}/connections/slack")).await?;
+        if response.status != 404 && response.error_for_status()?.body["status"] == "revoked" {
+            revoked.push(brand);
+        }
+    }
+    Ok(revoked)
+}
