@@ -2,7 +2,7 @@
 //! on what else the machine is doing.
 //!
 //! Requests arrive in waves of a fixed size, so that batches do not depend on the machine's speed. Start-up and warm-up
-//! are not counted, and what the processes use while idle is subtracted.
+//! are not counted, and the instructions and allocations of idle processes are subtracted.
 
 pub(crate) mod callgrind;
 mod profile;
@@ -28,11 +28,13 @@ use crate::workload::{Sink, Workload};
 use callgrind::Callgrind;
 use profile::Counts;
 
-const WAVE_SIZE: usize = 24;
+const WEBHOOK_WAVE_SIZE: usize = 24;
+/// Smaller, so that the slowed node renders a wave before its store calls time out.
+const EMAIL_WAVE_SIZE: usize = 6;
 const WAVE_COUNT: usize = 16;
 const WARM_UP_RETRIES: usize = 5;
 /// Lets the node record a wave's outcomes before the next wave.
-const WAVE_PAUSE: Duration = Duration::from_millis(100);
+const WAVE_PAUSE: Duration = Duration::from_millis(50);
 /// Covers one period of the node's most costly timer, which reads the queue depths.
 const IDLE_SAMPLE_TIME: Duration = Duration::from_secs(5);
 
@@ -92,9 +94,9 @@ async fn measure_workload(program: &Program, workload: Workload, side: &str) -> 
     profilers.reset().await?;
     let started = Instant::now();
     for _ in 0..WAVE_COUNT {
-        load.send_wave(WAVE_SIZE, 0).await?;
+        load.send_wave(load.wave_size, 0).await?;
     }
-    tokio::time::sleep(5 * WAVE_PAUSE).await;
+    tokio::time::sleep(10 * WAVE_PAUSE).await;
     let load_time = started.elapsed();
     let mut total = profilers.dump("load").await?;
     ensure!(total.node.allocations > 0.0, "the profile has no calls of mimalloc: the binary needs its symbol table");
@@ -103,10 +105,14 @@ async fn measure_workload(program: &Program, workload: Workload, side: &str) -> 
     load.installation.wait_for_counter(ENDED, load.sent_count * workload.deliveries_per_request()).await?;
     profilers.reset().await?;
     tokio::time::sleep(IDLE_SAMPLE_TIME).await;
-    total.add(&profilers.dump("idle").await?, -load_time.div_duration_f64(IDLE_SAMPLE_TIME));
+    let mut idle = profilers.dump("idle").await?;
+    // Under load, timers share the system calls of requests, so subtracting theirs would remove too many.
+    idle.node.system_calls = 0.0;
+    idle.redis.system_calls = 0.0;
+    total.add(&idle, -load_time.div_duration_f64(IDLE_SAMPLE_TIME));
     load.installation.stop().await?;
     let mut cost = Cost::default();
-    cost.add(&total, per_item(1.0, WAVE_COUNT * WAVE_SIZE));
+    cost.add(&total, per_item(1.0, WAVE_COUNT * load.wave_size));
     Ok(cost)
 }
 
@@ -138,26 +144,32 @@ struct WaveLoad {
     installation: Installation,
     sink: Sink,
     connections: Vec<TcpStream>,
+    wave_size: usize,
     sent_count: usize,
 }
 
 impl WaveLoad {
     async fn start(program: &Program, workload: Workload, profilers: &Profilers) -> Result<Self> {
         let sink = workload.start_sink().await?;
+        let is_webhook = matches!(sink, Sink::Webhook(_));
+        let wave_size = if is_webhook { WEBHOOK_WAVE_SIZE } else { EMAIL_WAVE_SIZE };
         // A wave must fit in the provider's call slots. Otherwise the slowed node would queue deliveries that it claims
         // at accept at full speed.
-        let limit = if matches!(sink, Sink::Webhook(_)) { "per_endpoint" } else { "connections" };
-        let config = format!("{}{limit} = {}\n", workload.config(&sink), 2 * WAVE_SIZE);
-        let redis = RedisServer::start_with(profilers.redis.command("redis-server"), Persistence::EverySecond).await?;
+        let limit = if is_webhook { "per_endpoint" } else { "connections" };
+        let config = format!("{}{limit} = {}\n", workload.config(&sink), 2 * wave_size);
+        let mut redis_command = profilers.redis.command("redis-server");
+        // Less housekeeping to subtract.
+        redis_command.args(["--hz", "1"]);
+        let redis = RedisServer::start_with(redis_command, Persistence::EverySecond).await?;
         let store = StoreBackend { folder: tempfile::tempdir_in(target_dir())?, redis: Some(redis) };
         let installation = Installation::start_on(&program.under(&profilers.node), store, &config, &[]).await?;
-        workload.set_up(&installation, &sink, (WAVE_COUNT + 3) * WAVE_SIZE).await?;
-        Ok(Self { workload, installation, sink, connections: Vec::new(), sent_count: 0 })
+        workload.set_up(&installation, &sink, (WAVE_COUNT + 3) * wave_size).await?;
+        Ok(Self { workload, installation, sink, connections: Vec::new(), wave_size, sent_count: 0 })
     }
 
     /// Valgrind translates code when it first runs, which can take longer than the node waits for its store.
     async fn warm_up(&mut self) -> Result<()> {
-        for size in [1, 1, WAVE_SIZE / 4, WAVE_SIZE, WAVE_SIZE] {
+        for size in [1, 1, self.wave_size / 4, self.wave_size, self.wave_size] {
             self.send_wave(size, WARM_UP_RETRIES).await?;
         }
         Ok(())
