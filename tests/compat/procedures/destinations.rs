@@ -1,11 +1,13 @@
 //! A destination across a missing key, a key rotation, a store copy and a year. Chat has no provider here, so messages go
 //! to the outbox.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::copy::{COPY, prepare};
 use super::{NEW_KEY, OLD_KEY, TODAY, open, set_keys};
+use crate::api::expect_str;
 use crate::installation::Store;
+use crate::wait::wait_for;
 
 #[test]
 fn a_schedule_reaches_a_destination_after_every_procedure() {
@@ -21,6 +23,12 @@ fn a_schedule_reaches_a_destination_after_every_procedure() {
         "PUT /v1/schedules/yearly",
         json!({"cron": "0 9 10 1 *", "time_zone": "UTC", "notification": request("chat")}),
     );
+    let notification = json!({"class": "receipt", "channels": ["chat"], "content": {"text": "News"}});
+    let draft = json!({"name": "news", "notification": notification});
+    let draft = api.with_idempotency_key("destinations").call("POST /v1/broadcasts", draft);
+    let broadcast = format!("/v1/broadcasts/{}", expect_str(&draft["id"]));
+    let upload = api.request(&format!("PUT {broadcast}/audience")).header("content-type", "text/csv");
+    upload.body("id,recipient\n1,zoe\n").send().unwrap().error_for_status().unwrap();
 
     set_keys(&installation, &[NEW_KEY]);
     let api = installation.restart();
@@ -34,9 +42,15 @@ fn a_schedule_reaches_a_destination_after_every_procedure() {
     let results = &api.call("POST /v1/notifications/batch", json!({"items": items}))["data"];
     assert_eq!([0, 1, 2].map(|index| results[index]["status"].clone()), [503, 202, 202], "{results}");
     assert!(results[0]["problem"]["errors"][0].to_string().contains("encryption key is missing"), "{results}");
+    api.call(&format!("POST {broadcast}/start"), Value::Null);
+    wait_for("the broadcast to find the key missing", || {
+        installation.log().into_iter().find(|line| line["verb"] == "walk").ok_or_else(String::new)
+    });
 
     set_keys(&installation, &[NEW_KEY, OLD_KEY]);
-    installation.restart();
+    let api = installation.restart();
+    api.wait_for_messages("destination:zoe/team", 1);
+    api.call("DELETE /v1/outbox", Value::Null);
     installation.run("store reencrypt", &[0]);
     installation.stop();
     set_keys(&installation, &[NEW_KEY]);

@@ -153,13 +153,13 @@ impl RowService {
         prepared_rows
     }
 
-    /// Whether the rows should wait, because this node refuses the broadcast or lacks a key, and another may not.
+    /// Whether the rows should wait, because this node refuses the broadcast itself and another node may not.
     pub(super) async fn should_await_rollout(&self, rows: &[PreparedRow]) -> bool {
         const SHARED_FIELDS: [&str; 4] = ["/template", "/brand", "/content", "/content/from"];
         let shared_problem = rows
             .iter()
             .flat_map(|row| row.candidate.problems())
-            .find(|problem| SHARED_FIELDS.contains(&problem.pointer.as_str()) || is_missing_key(problem))
+            .find(|problem| SHARED_FIELDS.contains(&problem.pointer.as_str()))
             .cloned();
         self.intake.should_await_rollout(shared_problem.as_slice()).await
     }
@@ -173,6 +173,10 @@ impl RowService {
         broadcast: &Broadcast,
         prepared_rows: Vec<PreparedRow>,
     ) -> Result<AcceptedRows, StoreError> {
+        // A refused row is never sent, whereas the key can be restored.
+        if prepared_rows.iter().flat_map(|row| row.candidate.problems()).any(is_missing_key) {
+            return Err(StoreError::Unavailable("the encryption key of a recipient's destinations is missing".into()));
+        }
         let (rows, candidates): (Vec<_>, Vec<Candidate>) =
             prepared_rows.into_iter().map(|row| ((row.line, row.id, row.candidate.lanes()), row.candidate)).unzip();
         let outcomes = self.intake.accept(&broadcast_caller(broadcast), candidates).await?;
