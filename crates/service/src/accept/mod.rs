@@ -61,8 +61,8 @@ use belfry_inbox::Inboxes;
 use belfry_templates::stored::StoredTemplates;
 
 use crate::deliveries::engagement_queue::EngagementQueue;
-use crate::workflows::Workflows;
 use crate::webhook_endpoints::cache::ReadCache;
+use crate::workflows::Workflows;
 pub use candidate::Candidate;
 use canonical::Secret;
 use content_check::ContentCheck;
