@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use belfry_core::policy::Policy;
+use belfry_core::policy::routing::SLACK_APP;
+use belfry_core::policy::{Policy, Route};
 use belfry_domain::frequency::Frequency;
 use belfry_domain::{ChannelKind, Class};
 
@@ -69,10 +70,18 @@ fn channels_in_use(
         None => channels.extend(class.channels.iter().copied()),
     }
     let known_channel = known_channel.filter(|channel| channels.contains(channel) || class.channels.contains(channel));
-    // An installation that sends only to inboxes, chats and webhooks is still on the outbox for everything else.
-    if policy.routes.keys().any(|channel| *channel != ChannelKind::Inbox && !channel.has_destinations()) {
+    if policy.routes.iter().any(|(channel, routes)| hides_unserved_channels(*channel, routes)) {
         channels.retain(|channel| policy.routes.contains_key(channel));
     }
     channels.extend(known_channel);
     channels
+}
+
+/// The inbox and the Slack app are also used in development, where the outbox serves the other channels.
+fn hides_unserved_channels(channel: ChannelKind, routes: &[Route]) -> bool {
+    match (channel, routes) {
+        (ChannelKind::Inbox, _) => false,
+        (ChannelKind::Chat, [route]) => route.app.as_deref() != Some(SLACK_APP),
+        _ => true,
+    }
 }
