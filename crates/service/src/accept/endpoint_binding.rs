@@ -3,10 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::documents::DocumentKey;
-use belfry_domain::endpoint::Endpoint;
-use belfry_domain::{Delivery, Key};
+use belfry_domain::Delivery;
 
 use super::submission::Refusal;
 use super::{Candidate, Intake};
@@ -17,23 +14,7 @@ use crate::request::fields::FieldProblem;
 const REMOVED_GENERATION: u64 = 0;
 pub(crate) const UNKNOWN_ENDPOINT: &str = "is not a registered endpoint; register it with PUT /v1/endpoints/{id} first";
 
-/// Returns the key of the list that holds an owner's endpoints.
-pub(crate) fn endpoint_list_key(owner: &Owner) -> Key {
-    owner.definition_key("endpoints", &[])
-}
-
-/// Returns the key under which an endpoint is stored.
-pub(crate) fn endpoint_document_key(owner: &Owner, name: &str) -> DocumentKey {
-    DocumentKey::in_list(endpoint_list_key(owner), owner.definition_key("endpoint", &[name]))
-}
-
 impl Intake {
-    /// # Errors
-    /// [`StoreError`].
-    pub async fn endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Endpoint>, StoreError> {
-        self.deps.vault.get(endpoint_document_key(owner, name).key).await
-    }
-
     /// Records in each new delivery the generation of its endpoint, which identifies the URL. Rejects requests for an
     /// unregistered endpoint.
     pub(super) async fn bind_endpoints(&self, caller: &Caller, candidates: &mut [Candidate]) -> Result<(), StoreError> {
@@ -41,14 +22,11 @@ impl Intake {
             .iter()
             .flat_map(|candidate| candidate.plan.iter().flatten())
             .flat_map(|planned| &planned.deliveries);
-        let endpoint_keys: BTreeSet<Key> = planned_deliveries
-            .filter_map(Delivery::endpoint_name)
-            .map(|name| endpoint_document_key(&caller.owner(), name).key)
-            .collect();
-        if endpoint_keys.is_empty() {
+        let names: BTreeSet<&str> = planned_deliveries.filter_map(Delivery::endpoint_name).collect();
+        if names.is_empty() {
             return Ok(());
         }
-        let endpoints = self.cached_endpoints(endpoint_keys).await?;
+        let endpoints = self.cached_endpoints(&caller.owner(), &Vec::from_iter(names)).await?;
         let generations: BTreeMap<&str, u64> =
             endpoints.iter().map(|endpoint| (endpoint.name.as_str(), endpoint.generation)).collect();
         for candidate in candidates {

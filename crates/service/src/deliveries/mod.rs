@@ -31,10 +31,10 @@ use belfry_domain::{
 use belfry_templates::inputs::RenderInputs;
 
 use crate::accept::canonical::Secret;
-use crate::accept::endpoint_binding::endpoint_document_key;
 use crate::accept::{Intake, PolicySource};
 use crate::request::caller::Caller;
 use crate::telemetry::step_telemetry;
+use crate::webhook_endpoints::cache::read_endpoint;
 use crate::workflows::Workflows;
 
 /// Maximum number of compare-and-set attempts on a delivery that keeps changing concurrently.
@@ -170,7 +170,7 @@ impl DeliveryService {
         delivery: &Delivery,
     ) -> Result<Option<Delivery>, StoreError> {
         let Some(name) = delivery.endpoint_name() else { return Ok(None) };
-        let Some(Endpoint { generation, .. }) = self.vault.get(endpoint_document_key(owner, name).key).await? else {
+        let Some(Endpoint { generation, .. }) = read_endpoint(&self.vault, owner, name).await? else {
             return Ok(None);
         };
         Ok(self

@@ -5,9 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::clock::MonotonicTime;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::documents::DocumentKey;
 use belfry_domain::Key;
-use belfry_domain::endpoint::Endpoint;
+use belfry_domain::endpoint::{Endpoint, EndpointHealth};
 
 use super::Result;
 use crate::accept::Intake;
@@ -59,24 +62,43 @@ impl<T: Clone> ReadCache<T> {
         }
     }
 
-    /// Makes a write visible on this node at once, even if an earlier read is still in flight.
-    pub(super) fn invalidate(&self, key: Key, now: MonotonicTime) {
+    /// Makes a write visible on this node at once, even if an earlier read is still in flight. Returns when it
+    /// is visible on every node.
+    fn invalidate(&self, key: Key, now: MonotonicTime) -> MonotonicTime {
         let mut state = self.lock();
         state.entries.remove(&key);
         state.last_write_at = state.last_write_at.max(now);
+        now + WRITE_DELAY
     }
 }
 
+pub(super) fn endpoint_list_key(owner: &Owner) -> Key {
+    owner.definition_key("endpoints", &[])
+}
+
+/// Private, so that no other module can write an endpoint without waiting for the leases.
+fn document_key(owner: &Owner, name: &str) -> DocumentKey {
+    DocumentKey::in_list(endpoint_list_key(owner), owner.definition_key("endpoint", &[name]))
+}
+
+pub(crate) async fn read_endpoint(vault: &Vault, owner: &Owner, name: &str) -> Result<Option<Endpoint>> {
+    vault.get(document_key(owner, name).key).await
+}
+
 impl Intake {
+    /// # Errors
+    /// The store cannot be read.
+    pub async fn endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Endpoint>> {
+        read_endpoint(&self.deps.vault, owner, name).await
+    }
+
     /// Returns those of the endpoints that exist, in any order. Writes that are not yet acknowledged may be missed.
-    pub(crate) async fn cached_endpoints(
-        &self,
-        keys: impl IntoIterator<Item = Key> + Send,
-    ) -> Result<Vec<Arc<Endpoint>>> {
+    pub(crate) async fn cached_endpoints(&self, owner: &Owner, names: &[&str]) -> Result<Vec<Arc<Endpoint>>> {
         let now = self.deps.clock.monotonic();
         let mut endpoints = Vec::new();
         let mut missing_keys = Vec::new();
-        for key in keys {
+        for name in names {
+            let key = document_key(owner, name).key;
             match self.endpoint_cache.get(key, now) {
                 Some(endpoint) => endpoints.push(endpoint),
                 None => missing_keys.push(key),
@@ -98,11 +120,43 @@ impl Intake {
         Ok(endpoints)
     }
 
-    /// Waits until no node uses what it read before the write to this endpoint that has just ended.
-    pub(super) async fn expire_endpoint_reads(&self, key: Key) {
-        let now = self.deps.clock.monotonic();
-        self.endpoint_cache.invalidate(key, now);
-        self.deps.clock.sleep_until(now + WRITE_DELAY).await;
+    /// Changes or deletes an endpoint with `write`, and waits until no node uses what it read before.
+    pub(super) async fn write_endpoint<T, F: Future<Output = Result<T>>>(
+        &self,
+        owner: &Owner,
+        name: &str,
+        write: impl FnOnce(DocumentKey) -> F,
+    ) -> Result<T> {
+        let key = document_key(owner, name).logged();
+        let result = write(key).await?;
+        let visible_at = self.endpoint_cache.invalidate(key.key, self.deps.clock.monotonic());
+        self.deps.clock.sleep_until(visible_at).await;
+        Ok(result)
+    }
+
+    /// Stores the health that follows from a call, if any, and passes it to `report`. Waits only if it stops calls, so
+    /// that every node obeys a response by the time its delivery shows it.
+    pub(super) async fn write_endpoint_health<F: Future<Output = Result<()>>>(
+        &self,
+        owner: &Owner,
+        called: &Endpoint,
+        next_health: impl Fn(&Endpoint) -> Option<EndpointHealth> + Sync,
+        report: impl FnOnce(EndpointHealth) -> F,
+    ) -> Result<()> {
+        let update = |stored: &mut Option<Endpoint>| {
+            let endpoint = stored.as_mut()?;
+            endpoint.health = next_health(endpoint)?;
+            Some(endpoint.health)
+        };
+        let key = document_key(owner, &called.name);
+        let health = self.deps.vault.update(key, update).await?;
+        let visible_at = self.endpoint_cache.invalidate(key.key, self.deps.clock.monotonic());
+        let Some(health) = health else { return Ok(()) };
+        let result = report(health).await;
+        if health.disabled.is_some() || health.not_before > called.health.not_before {
+            self.deps.clock.sleep_until(visible_at).await;
+        }
+        result
     }
 }
 

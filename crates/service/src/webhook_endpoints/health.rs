@@ -11,7 +11,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::endpoints::{EndpointCallResult, EndpointStore};
-use belfry_domain::endpoint::{DisabledReason, Endpoint};
+use belfry_domain::endpoint::{DisabledReason, Endpoint, EndpointHealth};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Key, Reason, ReasonCode, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,6 @@ use serde_json::json;
 
 use super::{Result, WebhookEndpointService};
 use crate::accept::brands::LoadedBrands;
-use crate::accept::endpoint_binding::endpoint_document_key;
 use crate::accept::plan::Arrival;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
 use crate::accept::templates::LoadedTemplates;
@@ -54,11 +53,11 @@ impl Document for LastFailure {
 #[async_trait]
 impl EndpointStore for WebhookEndpointService {
     async fn get_endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Endpoint>> {
-        self.intake.deps.vault.get(endpoint_document_key(owner, name).key).await
+        self.intake.endpoint(owner, name).await
     }
 
     async fn get_cached_endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Arc<Endpoint>>> {
-        Ok(self.intake.cached_endpoints([endpoint_document_key(owner, name).key]).await?.pop())
+        Ok(self.intake.cached_endpoints(owner, &[name]).await?.pop())
     }
 
     async fn get_destinations(&self, owner: &Owner, recipient: &str) -> Result<DestinationMap> {
@@ -91,39 +90,27 @@ impl EndpointStore for WebhookEndpointService {
         {
             self.notify_owner(owner, &endpoint, reason).await?;
         }
-        let update = |stored: &mut Option<Endpoint>| {
-            let endpoint = stored
-                .as_mut()
-                .filter(|endpoint| is_unchanged_since_call(endpoint) && endpoint.health.disabled.is_none())?;
-            endpoint.health = endpoint.health.with_outcome(outcome, disable_after, now);
-            Some(endpoint.health)
+        let next_health = |endpoint: &Endpoint| {
+            (is_unchanged_since_call(endpoint) && endpoint.health.disabled.is_none())
+                .then(|| endpoint.health.with_outcome(outcome, disable_after, now))
         };
-        let document_key = endpoint_document_key(owner, &called_endpoint.name);
-        let health = self.intake.deps.vault.update(document_key, update).await?;
-        self.intake.endpoint_cache.invalidate(document_key.key, self.intake.deps.clock.monotonic());
-        let Some(health) = health else { return Ok(()) };
-        if let Some((reason, _)) = health.disabled {
-            self.intake.deps.telemetry.record(&TelemetryEvent::EndpointDisabled {
-                tenant: owner.tenant.clone(),
-                name: called_endpoint.name.clone(),
-                reason,
-            });
-        }
-        if outcome.reason().code == ReasonCode::Ok {
-            return Ok(());
-        }
-        let response = response.map(|body| webhook_headers::redact(&called_endpoint.credentials, body));
-        let failure = LastFailure { at: now, reason: outcome.reason().clone(), response };
-        self.intake
-            .deps
-            .vault
-            .replace(LastFailure::key(owner, &called_endpoint.name).into(), |stored| *stored = Some(failure.clone()))
-            .await?;
-        if health.disabled.is_some() || health.not_before != called_endpoint.health.not_before {
-            // By the time the delivery shows this response, every node obeys it.
-            self.intake.expire_endpoint_reads(document_key.key).await;
-        }
-        Ok(())
+        let report = |health: EndpointHealth| async move {
+            if let Some((reason, _)) = health.disabled {
+                self.intake.deps.telemetry.record(&TelemetryEvent::EndpointDisabled {
+                    tenant: owner.tenant.clone(),
+                    name: called_endpoint.name.clone(),
+                    reason,
+                });
+            }
+            if outcome.reason().code == ReasonCode::Ok {
+                return Ok(());
+            }
+            let response = response.map(|body| webhook_headers::redact(&called_endpoint.credentials, body));
+            let failure = LastFailure { at: now, reason: outcome.reason().clone(), response };
+            let key = LastFailure::key(owner, &called_endpoint.name);
+            self.intake.deps.vault.replace(key.into(), |stored| *stored = Some(failure.clone())).await
+        };
+        self.intake.write_endpoint_health(owner, called_endpoint, next_health, report).await
     }
 }
 

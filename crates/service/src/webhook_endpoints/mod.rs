@@ -18,7 +18,6 @@ use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Action, ActionRequest, ChannelKind, Delivery, DeliveryEvent, Key, UnixMs};
 
 use crate::accept::Intake;
-use crate::accept::endpoint_binding::{endpoint_document_key, endpoint_list_key};
 use crate::accept::plan::derive_notification_id;
 use crate::deliveries::{DeliveryService, action_key};
 use crate::request::address;
@@ -142,22 +141,17 @@ impl WebhookEndpointService {
             endpoint.credentials = credentials;
             PutEndpointResult::Updated(endpoint.clone())
         };
-        let document_key = endpoint_document_key(owner, name).logged();
-        let result = self.intake.deps.vault.replace(document_key, upsert).await?;
-        self.intake.expire_endpoint_reads(document_key.key).await;
-        Ok(result)
+        self.intake.write_endpoint(owner, name, |key| self.intake.deps.vault.replace(key, upsert)).await
     }
 
     pub async fn remove(&self, owner: &Owner, name: &str) -> Result<()> {
-        let document_key = endpoint_document_key(owner, name).logged();
-        self.intake.deps.vault.remove(document_key).await?;
-        self.intake.expire_endpoint_reads(document_key.key).await;
+        self.intake.write_endpoint(owner, name, |key| self.intake.deps.vault.remove(key)).await?;
         self.intake.deps.vault.remove(LastFailure::key(owner, name).into()).await
     }
 
     /// Returns a page of endpoints in a stable order, and the next cursor.
     pub async fn list(&self, owner: &Owner, after: Option<Key>, limit: u16) -> Result<(Vec<Endpoint>, Option<Key>)> {
-        self.intake.deps.vault.list_page(endpoint_list_key(owner), after, limit).await
+        self.intake.deps.vault.list_page(cache::endpoint_list_key(owner), after, limit).await
     }
 
     /// Updates an endpoint's health and returns the updated endpoint, if it exists.
@@ -172,10 +166,7 @@ impl WebhookEndpointService {
             endpoint.health = transition(endpoint.health, self.intake.deps.clock.now());
             Some(endpoint.clone())
         };
-        let document_key = endpoint_document_key(owner, name).logged();
-        let result = self.intake.deps.vault.update(document_key, update).await?;
-        self.intake.expire_endpoint_reads(document_key.key).await;
-        Ok(result)
+        self.intake.write_endpoint(owner, name, |key| self.intake.deps.vault.update(key, update)).await
     }
 
     /// Rotates the signing key once per idempotency `key`: a retry must not evict the secret that the receiver still
@@ -210,10 +201,7 @@ impl WebhookEndpointService {
             }
             RotateKeyResult::Done(Box::new(endpoint.clone()))
         };
-        let document_key = endpoint_document_key(&caller.owner(), name).logged();
-        let result = self.intake.deps.vault.update(document_key, rotate).await?;
-        self.intake.expire_endpoint_reads(document_key.key).await;
-        Ok(result)
+        self.intake.write_endpoint(&caller.owner(), name, |key| self.intake.deps.vault.update(key, rotate)).await
     }
 
     /// Redrives the endpoint's parked and failed deliveries, newest first, each once per idempotency `key`. Deliveries
