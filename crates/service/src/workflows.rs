@@ -71,7 +71,7 @@ pub enum DerivedOutcome {
     Duplicate,
     /// A different trigger was accepted under the same id.
     Mismatch,
-    /// If a problem has `timed_out`, the trigger is not invalid and may be retried.
+    /// If a problem `is_retryable`, the trigger is not invalid and may be retried.
     Refused(Vec<FieldProblem>),
 }
 

@@ -46,7 +46,7 @@ impl LazyDestinations {
         let stored = match loaded.as_ref().map_err(|_| unreadable::destinations())?.get(recipient) {
             Some(Ok(Some(stored))) => stored,
             Some(Ok(None)) | None => return Ok(()),
-            Some(Err(error)) if error.missing_key().is_some() => return Err(unreadable::destinations_key()),
+            Some(Err(error)) if let Some(key) = error.missing_key() => return Err(unreadable::destinations_key(key)),
             // Waiting cannot repair it, and would block the rest of the batch.
             Some(Err(StoreError::Corrupt(_))) => {
                 return Err(FieldProblem::new("/to/recipient", "has corrupt destinations; delete the recipient"));

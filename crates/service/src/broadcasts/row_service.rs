@@ -18,7 +18,7 @@ use crate::accept::response::AcceptOutcome;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
 use crate::accept::submission::Refusal;
 use crate::accept::templates::LoadedTemplates;
-use crate::accept::unreadable::is_missing_key;
+use crate::accept::unreadable::missing_key;
 use crate::accept::{Candidate, Intake};
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
@@ -174,8 +174,8 @@ impl RowService {
         prepared_rows: Vec<PreparedRow>,
     ) -> Result<AcceptedRows, StoreError> {
         // A refused row is never sent, whereas the key can be restored.
-        if prepared_rows.iter().flat_map(|row| row.candidate.problems()).any(is_missing_key) {
-            return Err(StoreError::Unavailable("the encryption key of a recipient's destinations is missing".into()));
+        if let Some(key) = prepared_rows.iter().find_map(|row| missing_key(row.candidate.problems())) {
+            return Err(StoreError::for_missing_key(key));
         }
         let (rows, candidates): (Vec<_>, Vec<Candidate>) =
             prepared_rows.into_iter().map(|row| ((row.line, row.id, row.candidate.lanes()), row.candidate)).unzip();

@@ -5,6 +5,7 @@ use belfry_core::ports::StoreError;
 use futures::future::try_join_all;
 
 use super::{EventOutcome, EventService, Result, RoutedEvent};
+use crate::accept::unreadable;
 use crate::request::caller::Caller;
 use crate::request::fields::summarize_problems;
 use crate::workflows::{DerivedOutcome, DerivedTrigger, TriggerTarget};
@@ -66,6 +67,9 @@ fn to_event_outcome(route: &str, outcome: DerivedOutcome) -> EventOutcome {
         DerivedOutcome::Mismatch => EventOutcome::DeadLetter(format!(
             "route {route}: an event with the same source and id but a different type or data was already accepted"
         )),
+        DerivedOutcome::Refused(problems) if let Some(subject) = unreadable::subject(&problems) => {
+            EventOutcome::Failed(format!("route {route}: the {subject} cannot be read"))
+        }
         DerivedOutcome::Refused(problems) if problems.iter().any(|problem| problem.timed_out) => {
             EventOutcome::Failed(format!("route {route}: rendering the template timed out"))
         }

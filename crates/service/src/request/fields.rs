@@ -3,6 +3,7 @@
 
 use std::fmt::Display;
 
+use belfry_core::crypto::links::KeyId;
 use belfry_core::policy::regions::HomeRegion;
 use belfry_templates::RenderErrorKind;
 use serde::Serialize;
@@ -19,6 +20,9 @@ pub struct FieldProblem {
     /// Whether validation timed out; the field itself is not invalid.
     #[serde(skip)]
     pub timed_out: bool,
+    /// What validation failed to read; the field itself is not invalid.
+    #[serde(skip)]
+    pub unreadable: Option<Unreadable>,
     /// Set if the problem is that a message could not be rendered.
     #[serde(skip)]
     pub render_error: Option<RenderErrorKind>,
@@ -28,6 +32,14 @@ pub struct FieldProblem {
     /// Where the problem is, if the field holds a file.
     #[serde(skip)]
     pub position: Option<Box<FilePosition>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unreadable {
+    Categories,
+    Destinations,
+    /// One recipient's destinations are encrypted with this key, which the node lacks.
+    DestinationsKey(KeyId),
 }
 
 /// A place in a file. Lines and columns are 1-based, and 0 if unknown.
@@ -54,10 +66,17 @@ impl FieldProblem {
             pointer: pointer.into(),
             detail: detail.into(),
             timed_out: false,
+            unreadable: None,
             render_error: None,
             home_region: None,
             position: None,
         }
+    }
+
+    /// Whether validation did not finish, so that the same request may be accepted later.
+    #[must_use]
+    pub const fn is_retryable(&self) -> bool {
+        self.timed_out || self.unreadable.is_some()
     }
 }
 

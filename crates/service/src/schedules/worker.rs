@@ -267,7 +267,7 @@ async fn trigger_slots(
 
 async fn should_retry(deps: &SchedulerDeps, slot: UnixMs, problems: &[FieldProblem]) -> bool {
     deps.clock.now().since(slot) < RETRY_PERIOD
-        && (problems.iter().any(|problem| problem.timed_out) || deps.intake.should_await_rollout(problems).await)
+        && (problems.iter().any(FieldProblem::is_retryable) || deps.intake.should_await_rollout(problems).await)
 }
 
 fn run_outcome(schedule: &Schedule, slot: UnixMs, outcome: AcceptOutcome) -> ScheduleRunOutcome {

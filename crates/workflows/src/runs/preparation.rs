@@ -139,7 +139,7 @@ impl WorkflowService {
     pub(crate) async fn is_message_too_large(&self, run: ActiveRun, step: u8, due_at: UnixMs) -> Result<bool> {
         let results = ExpectedResults::for_send(&run.trigger.workflow, step).to_json();
         let problems = self.probe_send(run, step, results).await?;
-        if problems.iter().any(|problem| problem.timed_out) && self.now().since(due_at) < SLOW_TEMPLATE_RETRY_PERIOD {
+        if problems.iter().any(FieldProblem::is_retryable) && self.now().since(due_at) < SLOW_TEMPLATE_RETRY_PERIOD {
             return Err(StoreError::Unavailable("a batch's message was not rendered in time".into()));
         }
         let mut reasons = problems.iter().filter_map(skip_reason);
@@ -150,7 +150,7 @@ impl WorkflowService {
 /// Returns `None` if the problem concerns the whole notification, or if a retry may succeed.
 fn skip_reason(problem: &FieldProblem) -> Option<ChannelSkipReason> {
     match problem.render_error {
-        _ if problem.timed_out => None,
+        _ if problem.is_retryable() => None,
         Some(RenderErrorKind::UnknownTemplate | RenderErrorKind::UnknownVersion) => None,
         Some(RenderErrorKind::TooLarge | RenderErrorKind::LimitExceeded) => Some(ChannelSkipReason::TooLarge),
         Some(_) => Some(ChannelSkipReason::RenderFailed),

@@ -60,7 +60,7 @@ pub enum TriggerOutcome {
     UnknownWorkflow,
     /// The trigger or its workflow uses this field, and version 0.2 may still need the store.
     NeedsUpgrade(&'static str),
-    /// If a problem has `timed_out`, the request is not invalid and may be retried.
+    /// If a problem `is_retryable`, the request is not invalid and may be retried.
     Refused(Vec<FieldProblem>),
 }
 

@@ -58,10 +58,11 @@ impl WorkflowService {
         let context = RequestContext { recipients: &recipients, ..context };
         let request = StepRequest { content, send: &send, to: FULL_SAMPLE_RECIPIENT.to_owned(), items, collapse };
         let mut problems = self.validate_step(context, &request, &results).await;
-        // Keep only timeouts and problems with the data. Other problems may concern channels on which no recipient has
+        // Keep only retryable problems and those with the data. Others may concern channels on which no recipient has
         // an address.
-        problems
-            .retain(|problem| problem.timed_out || problem.pointer.starts_with("/data") || problem.pointer == "/actor");
+        problems.retain(|problem| {
+            problem.is_retryable() || problem.pointer.starts_with("/data") || problem.pointer == "/actor"
+        });
         problems
     }
 

@@ -349,7 +349,7 @@ async fn submit_trigger(
     let body = trigger.body().to_string();
     match service.trigger(&caller, &arrival, &parse(body.as_bytes()).unwrap()).await.ok()? {
         TriggerOutcome::Created(receipt) | TriggerOutcome::Duplicate(receipt) => Some(receipt),
-        TriggerOutcome::Refused(problems) if problems.iter().any(|problem| problem.timed_out) => None,
+        TriggerOutcome::Refused(problems) if problems.iter().any(|problem| problem.is_retryable()) => None,
         outcome => panic!("the simulation sends only valid triggers: {outcome:?}"),
     }
 }
