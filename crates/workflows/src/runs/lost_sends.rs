@@ -9,9 +9,11 @@ use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
 use belfry_domain::workflow::StepKind;
 use belfry_domain::{Key, UnixMs};
+use belfry_service::accept::Candidate;
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::accept::replacement::LostOriginal;
 use belfry_service::accept::response::AcceptOutcome;
+use belfry_service::request::caller::Caller;
 use futures::{StreamExt as _, stream};
 use jiff::tz::Offset;
 
@@ -77,22 +79,34 @@ impl WorkflowService {
         let mut is_done = true;
         for (step, accepted_at) in recent_sends {
             let Some(definition) = workflow.step(step) else { continue };
-            let StepKind::Send(send) = &definition.kind else { continue };
+            if !matches!(definition.kind, StepKind::Send(_)) {
+                continue;
+            }
             let id = run.id().notification_id(&definition.name);
             if recovery.detector.is_lost(id).await? {
                 self.load_step_data(&mut run).await?;
-                let collapse = self.evaluate_for_run(&run, |evaluator| send.render_collapse(evaluator)).await?;
-                let pending = PendingSend { run: run.clone(), step, id, collapse: collapse.unwrap_or_default() };
+                let pending = PendingSend { run: run.clone(), step, id, collapse: None };
                 is_done &= self.replace_send(recovery, pending, accepted_at, pass).await?;
             }
         }
         Ok(is_done)
     }
 
+    /// Returns `None` if the notification cannot be built. Like the first send, it never goes without its collapse key.
+    async fn prepare_replacement(&self, caller: &Caller, send: &mut PendingSend) -> Result<Option<Candidate>> {
+        let Some((_, step)) = send.send_step() else { return Ok(None) };
+        let collapse = self.evaluate_for_run(&send.run, |evaluator| step.render_collapse(evaluator)).await?;
+        let Ok(collapse) = collapse else { return Ok(None) };
+        send.collapse = collapse;
+        let (recipients, templates) = self.load_send_inputs(caller, std::slice::from_ref(send)).await?;
+        let intake = &self.deps.intake;
+        Ok(SendPreparer { intake, caller, recipients, templates, stand_in_results: None }.prepare(send).await)
+    }
+
     async fn replace_send(
         &self,
         recovery: &Recovery,
-        send: PendingSend,
+        mut send: PendingSend,
         accepted_at: UnixMs,
         pass: Pass,
     ) -> Result<bool> {
@@ -106,14 +120,9 @@ impl WorkflowService {
         }
         let _memory = self.reserve_attachment_memory(std::slice::from_ref(&send.run)).await;
         let caller = send.run.trigger.caller();
-        let candidate = match self.load_send_inputs(&caller, std::slice::from_ref(&send)).await {
-            Ok((recipients, templates)) => {
-                SendPreparer { intake, caller: &caller, recipients, templates, stand_in_results: None }
-                    .prepare(&send)
-                    .await
-            }
+        let candidate = match self.prepare_replacement(&caller, &mut send).await {
             Err(error) if pass == Pass::Final && error.is_newer_or_missing_key() => None,
-            Err(error) => return Err(error),
+            candidate => candidate?,
         };
         let problems = candidate.as_ref().map(|candidate| candidate.problems().to_vec()).unwrap_or_default();
         if pass != Pass::Final && !retry_period(&problems, intake.should_await_rollout(&problems).await).is_zero() {
