@@ -7,10 +7,13 @@ use anyhow::Context as _;
 use belfry_client::Page;
 use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::policy::routing::SLACK_APP;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::Value;
 
 use super::client::Client;
 use crate::config::Config;
+
+const MAX_CONCURRENT_REQUESTS: usize = 8;
 
 pub fn has_slack_app(config: &Config) -> bool {
     config.providers.values().any(|provider| provider.kind == SLACK_APP)
@@ -30,12 +33,11 @@ async fn scan(client: &Client) -> anyhow::Result<Vec<String>> {
         brands.extend(page.data.iter().filter_map(|brand| brand["id"].as_str()).map(str::to_owned));
         next_path = page.next_cursor.map(|cursor| format!("/v1/brands?cursor={cursor}"));
     }
-    let mut revoked = Vec::new();
-    for brand in brands {
+    let checks = stream::iter(brands).map(|brand| async move {
         let response = client.get(&format!("/v1/brands/{brand}/connections/slack")).await?;
-        if response.status != 404 && response.error_for_status()?.body["status"] == "revoked" {
-            revoked.push(brand);
-        }
-    }
-    Ok(revoked)
+        let is_revoked = response.status != 404 && response.error_for_status()?.body["status"] == "revoked";
+        anyhow::Ok(is_revoked.then_some(brand))
+    });
+    let revoked: Vec<_> = checks.buffered(MAX_CONCURRENT_REQUESTS).try_collect().await?;
+    Ok(revoked.into_iter().flatten().collect())
 }

@@ -189,7 +189,7 @@ impl Intake {
     pub(super) async fn assign_digest_slots(&self, batch: &mut [NewNotification]) -> Result<(), StoreError> {
         let policy = (self.deps.policy)();
         let mut delivery_positions = Vec::new();
-        let mut join_requests = Vec::new();
+        let mut items = Vec::new();
         for (batch_index, new_notification) in batch.iter().enumerate() {
             let notification = &new_notification.notification;
             let (Some(rules), Some(class)) =
@@ -202,10 +202,10 @@ impl Intake {
                 deliveries.filter(|(_, delivery)| delivery.state.is_waiting() && delivery.digest_membership.is_none())
             {
                 delivery_positions.push((batch_index, delivery_index, class));
-                let group_key = self.stable_group_key(notification, delivery).await?;
-                join_requests.push(join_request(notification, delivery, group_key, rules));
+                items.push(DigestItem { notification, delivery, rules });
             }
         }
+        let mut join_requests = self.join_requests(&items).await?;
         if self.deps.deliveries.live_store().is_some() {
             let ids = delivery_positions.iter().map(|(batch_index, ..)| batch[*batch_index].notification.id).collect();
             let mut has_tombstone = self.have_tombstones(ids).await?.into_iter();
@@ -228,18 +228,15 @@ impl Intake {
         Ok(())
     }
 
-    /// Like [`digest_group_key`], but a stored destination keeps its key when its URL is rotated. Its id alone would
-    /// not do: the id's next holder would get the earlier items.
-    async fn stable_group_key(&self, notification: &Notification, delivery: &Delivery) -> Result<Key, StoreError> {
-        let Some((id, recipient)) = delivery.destination_id().zip(notification.recipient.as_deref()) else {
-            return Ok(digest_group_key(notification, delivery));
-        };
-        let key = Owner::from_notification(notification).destinations_key(recipient);
-        let stored = Box::pin(self.deps.vault.get::<DestinationMap>(key)).await?.unwrap_or_default();
-        let destination = stored.get(id).filter(|destination| destination.hash == delivery.address_hash);
-        let hash =
-            destination.and_then(|destination| destination.first_hash.as_ref()).unwrap_or(&delivery.address_hash);
-        Ok(group_key_for(notification, delivery, &format!("{id}/{hash}")))
+    /// Returns each item's request, reading the stored destinations in batches.
+    async fn join_requests(&self, items: &[DigestItem<'_>]) -> Result<Vec<JoinSlotRequest>, StoreError> {
+        let keys: BTreeSet<Key> = items.iter().filter_map(DigestItem::destinations_key).collect();
+        let mut destinations = BTreeMap::new();
+        for keys in Vec::from_iter(keys).chunks(MAX_BATCH_ITEMS) {
+            let stored = Box::pin(self.deps.vault.get_all::<DestinationMap>(keys.to_vec())).await?;
+            destinations.extend(keys.iter().copied().zip(stored.into_iter().map(Option::unwrap_or_default)));
+        }
+        Ok(items.iter().map(|item| item.join_request(&destinations)).collect())
     }
 
     /// Returns whether each id has a tombstone, which is all that remains in the live store of a record that has moved
@@ -272,17 +269,39 @@ impl Intake {
     }
 }
 
-fn join_request(
-    notification: &Notification,
-    delivery: &Delivery,
-    group_key: Key,
+struct DigestItem<'a> {
+    notification: &'a Notification,
+    delivery: &'a Delivery,
     rules: DigestRules,
-) -> JoinSlotRequest {
-    JoinSlotRequest {
-        group_key,
-        item: delivery.id,
-        owner: Owner::from_notification(notification),
-        at: delivery.due_at.max(delivery.created_at),
-        rules,
+}
+
+impl DigestItem<'_> {
+    fn destinations_key(&self) -> Option<Key> {
+        let recipient = self.delivery.destination_id().and(self.notification.recipient.as_deref())?;
+        Some(Owner::from_notification(self.notification).destinations_key(recipient))
+    }
+
+    /// Like [`digest_group_key`], but a stored destination keeps its key when its URL is rotated. Its id alone would
+    /// not do: the id's next holder would get the earlier items.
+    fn stable_group_key(&self, destinations: &BTreeMap<Key, DestinationMap>) -> Key {
+        let Self { notification, delivery, .. } = self;
+        let stored = self.destinations_key().and_then(|key| destinations.get(&key));
+        let Some((id, stored)) = delivery.destination_id().zip(stored) else {
+            return digest_group_key(notification, delivery);
+        };
+        let destination = stored.get(id).filter(|destination| destination.hash == delivery.address_hash);
+        let hash =
+            destination.and_then(|destination| destination.first_hash.as_ref()).unwrap_or(&delivery.address_hash);
+        group_key_for(notification, delivery, &format!("{id}/{hash}"))
+    }
+
+    fn join_request(&self, destinations: &BTreeMap<Key, DestinationMap>) -> JoinSlotRequest {
+        JoinSlotRequest {
+            group_key: self.stable_group_key(destinations),
+            item: self.delivery.id,
+            owner: Owner::from_notification(self.notification),
+            at: self.delivery.due_at.max(self.delivery.created_at),
+            rules: self.rules,
+        }
     }
 }
