@@ -44,17 +44,16 @@ pub mod topics;
 pub mod webhook_endpoints;
 pub mod workflows;
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
+use axum::Router;
 use axum::http::header;
 use axum::response::IntoResponse as _;
-use axum::{Router, middleware};
 
-use self::handler::RouterExt as _;
-use self::problem::{Code, Problem};
+use self::handler::{Endpoint, Middleware, RouterExt as _};
+use self::problem::Code;
 use self::routes::Routes;
 use self::state::{Api, SharedApi};
-use server::observe;
 
 pub use self::privacy::to_archive_line;
 pub use self::server::drain::Drain;
@@ -65,10 +64,9 @@ pub fn router(deps: Deps) -> Router {
     finish_router(api_routes(), Api::shared(deps))
 }
 
-/// Builds the router for the full API, with the routes and middleware that `extend` adds to it.
-pub fn extended_router(deps: Deps, extend: impl FnOnce(Router<SharedApi>, &SharedApi) -> Router<SharedApi>) -> Router {
-    let api = Api::shared(deps);
-    finish_router(extend(api_routes(), &api), api)
+/// Builds the router for the full API and further `routes`. `middleware` applies to both.
+pub fn extended_router(deps: Deps, routes: Router<SharedApi>, middleware: Middleware) -> Router {
+    finish_router(api_routes().merge(routes), Api::with_middleware(deps, Some(middleware)))
 }
 
 /// The serialised OpenAPI document. Built on first request.
@@ -96,11 +94,11 @@ pub fn ops_router(deps: Deps) -> Router {
 
 fn finish_router(routes: Router<SharedApi>, api: SharedApi) -> Router {
     routes
-        .fallback(|| async { Problem::new(Code::NotFound, "No endpoint exists at this path.") })
-        .method_not_allowed_fallback(|| async {
-            Problem::new(Code::MethodNotAllowed, "This path does not support this method.")
-        })
-        .layer(middleware::from_fn_with_state(Arc::clone(&api), observe::observe))
+        .fallback(Endpoint::Fallback(Code::NotFound, "No endpoint exists at this path."))
+        .method_not_allowed_fallback(Endpoint::Fallback(
+            Code::MethodNotAllowed,
+            "This path does not support this method.",
+        ))
         .with_state(api)
 }
 

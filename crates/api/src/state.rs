@@ -38,9 +38,10 @@ use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
 use tokio::sync::OwnedSemaphorePermit;
 
+use crate::handler::Middleware;
 use crate::inbox::budget::StreamBudget;
 use crate::problem::{Code, Problem};
-use crate::request::auth::KeyCache;
+use crate::request::auth::{Identity, KeyCache};
 use crate::request::budget::BodyBudget;
 use crate::request::rate_limit::{ApiRateLimiter, CurrentRateLimit, RateLimitError, RateLimitHeaders};
 use crate::restore::HoldCache;
@@ -138,7 +139,8 @@ pub struct Api {
     pub deps: Deps,
     pub services: Services,
     pub key_cache: KeyCache,
-    pub(super) bootstrap_key: Option<Arc<ApiKey>>,
+    pub(super) bootstrap_identity: Option<Identity>,
+    pub(super) middleware: Option<Middleware>,
     pub hold_cache: HoldCache,
     pub rate_limiter: ApiRateLimiter,
     pub(super) stream_budget: Arc<StreamBudget>,
@@ -149,12 +151,17 @@ pub type SharedApi = Arc<Opaque<Api>>;
 impl Api {
     #[must_use]
     pub fn shared(deps: Deps) -> SharedApi {
+        Self::with_middleware(deps, None)
+    }
+
+    pub(crate) fn with_middleware(deps: Deps, middleware: Option<Middleware>) -> SharedApi {
         let key_cache = KeyCache::new(deps.limits.key_cache_ttl);
         let limiter = ApiRateLimiter::new(deps.rate_limit.clone(), deps.clock.clone());
         Arc::new(Opaque::new(Self {
             services: Services::new(&deps.intake),
             stream_budget: StreamBudget::new(deps.limits.max_streams, deps.telemetry.clone()),
-            bootstrap_key: deps.bootstrap_key.clone().map(Arc::new),
+            bootstrap_identity: deps.bootstrap_key.clone().map(Identity::new),
+            middleware,
             deps,
             key_cache,
             hold_cache: HoldCache::default(),

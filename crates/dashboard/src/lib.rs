@@ -25,10 +25,10 @@ mod users;
 use std::sync::Arc;
 
 use axum::routing::MethodFilter;
-use axum::{Extension, Json, Router, middleware};
+use axum::{Extension, Json, Router};
 use belfry_admin::Admin;
 use belfry_api::Deps;
-use belfry_api::handler::RouterExt as _;
+use belfry_api::handler::{Middleware, RouterExt as _};
 use belfry_api::problem::Problem;
 use belfry_api::state::SharedApi;
 
@@ -37,12 +37,14 @@ type JsonResult = Result<Json<serde_json::Value>, Problem>;
 
 /// Builds the router for the full API and the dashboard.
 pub fn router(deps: Deps, admin: Arc<Admin>) -> Router {
-    belfry_api::extended_router(deps, |routes, api| add_routes(routes, api, admin))
+    let middleware: Middleware = Box::new(move |api, request, next| {
+        Box::pin(session_auth::session_middleware(api, Arc::clone(&admin), request, next))
+    });
+    belfry_api::extended_router(deps, routes(), middleware)
 }
 
-fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<Admin>) -> Router<SharedApi> {
-    routes
-        .merge(assets::routes())
+fn routes() -> Router<SharedApi> {
+    assets::routes()
         .get("/admin/login", sso::sign_in_methods)
         .post("/admin/login", users::log_in)
         .get("/admin/oidc/start", sso::start)
@@ -92,5 +94,4 @@ fn add_routes(routes: Router<SharedApi>, api: &SharedApi, admin: Arc<Admin>) -> 
         .get("/admin/api/templates", messages::list_templates)
         .get("/admin/api/templates/{id}", messages::render_samples)
         .post("/admin/api/templates/{id}", messages::send_test_email)
-        .layer(middleware::from_fn_with_state((Arc::clone(api), admin), session_auth::session_middleware))
 }

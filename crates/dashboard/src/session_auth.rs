@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Method, StatusCode, header};
-use axum::middleware::Next;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use belfry_admin::Admin;
 use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::api_keys::secret;
 use belfry_api::broadcasts::MAX_CREATE_BYTES;
+use belfry_api::handler::Next;
 use belfry_api::key_audit::{AUDITED_PREFIXES, PendingAudit};
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::body::{MAX_BODY_BYTES, MAX_SMALL_BODY_BYTES};
@@ -91,11 +91,12 @@ pub(crate) fn cookie_value<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h
 }
 
 pub(crate) async fn session_middleware(
-    State((api, admin)): State<(SharedApi, Arc<Admin>)>,
-    route: Option<MatchedPath>,
+    api: SharedApi,
+    admin: Arc<Admin>,
     mut request: Request,
     next: Next,
 ) -> Response {
+    let route = request.extensions().get::<MatchedPath>().cloned();
     let route = route.as_ref().map_or("", MatchedPath::as_str);
     let bearer =
         request.headers().get(header::AUTHORIZATION).filter(|value| !value.as_bytes().starts_with(b"Basic ")).cloned();
@@ -112,30 +113,32 @@ pub(crate) async fn session_middleware(
             .into_response();
     }
     let method = request.method().clone();
-    let response = next.run(request).await;
+    let response = next.run(&api, request).await;
     let Some(bearer) = bearer else { return response };
-    let bearer = bearer.to_str().unwrap_or_default();
     if method == Method::POST && SEND_ROUTES.contains(&route) {
-        record_send_outcome(&admin, route, bearer, &response);
+        record_send_outcome(&admin, route, &bearer, &response);
     }
     if response.status() == StatusCode::FORBIDDEN {
         let reason = response.extensions().get::<Problem>().map(|problem| problem.detail.clone()).unwrap_or_default();
-        Box::pin(audit_key_denial(&api, &admin, bearer, &format!("{method} {route}"), &reason)).await;
+        Box::pin(audit_key_denial(&api, &admin, &bearer, &format!("{method} {route}"), &reason)).await;
     }
     response
 }
 
+fn token_of(bearer: &HeaderValue) -> &str {
+    bearer.to_str().unwrap_or_default().rsplit(' ').next().unwrap_or_default()
+}
+
 /// Audits a denied request if its bearer token is a valid API key.
-async fn audit_key_denial(api: &SharedApi, admin: &Admin, bearer: &str, action: &str, reason: &str) {
-    let token = bearer.rsplit(' ').next().unwrap_or_default();
-    if let Ok(key) = api.authenticate_token(token).await {
-        admin.audit_denial(DeniedActor::ApiKey(&key.id), action, reason).await;
+async fn audit_key_denial(api: &SharedApi, admin: &Admin, bearer: &HeaderValue, action: &str, reason: &str) {
+    if let Ok(identity) = api.authenticate_token(token_of(bearer)).await {
+        admin.audit_denial(DeniedActor::ApiKey(&identity.key.id), action, reason).await;
     }
 }
 
 /// Records duplicate and rejected send requests for the dashboard, by API key.
-fn record_send_outcome(admin: &Admin, route: &str, bearer: &str, response: &Response) {
-    let sender_key_id = || secret::public_id(&secret::hash(bearer.rsplit(' ').next().unwrap_or_default()));
+fn record_send_outcome(admin: &Admin, route: &str, bearer: &HeaderValue, response: &Response) {
+    let sender_key_id = || secret::public_id(&secret::hash(token_of(bearer)));
     if response.headers().contains_key("idempotency-replayed") {
         admin.record_duplicate(&sender_key_id());
     }
@@ -208,7 +211,7 @@ async fn handle_session_request(
     parts.extensions.insert(key);
     parts.extensions.insert(session.clone());
     let Some(reason) = reason else {
-        let response = next.run(Request::from_parts(parts, body)).await;
+        let response = next.run(api, Request::from_parts(parts, body)).await;
         let sees_personal_data = session.permissions.contains(&DashboardPermission::Support);
         return if sees_personal_data || crate::masking::is_authored_content(route) {
             Ok(response)
@@ -224,7 +227,7 @@ async fn handle_session_request(
         &reason,
     );
     let audit = PendingAudit::begin(api, admin, audit_entry).await?;
-    let response = next.run(Request::from_parts(parts, body)).await;
+    let response = next.run(api, Request::from_parts(parts, body)).await;
     let status = response.status();
     audit.finish(status).await;
     Ok(response)

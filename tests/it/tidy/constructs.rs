@@ -3,11 +3,16 @@
 use super::source::SourceFile;
 use super::{Finding, Rule};
 
-/// Finds `let _ =` on a call, unbounded queues, and placeholder or debugging macros.
+/// Finds `let _ =` on a call, unbounded queues, API routes that bypass `RouterExt`, and placeholder or debugging macros.
 pub(super) fn find_forbidden_constructs(file: &SourceFile) -> Vec<Finding> {
     let has_call_before_semicolon =
         |index: usize| file.tokens[index..].iter().take_while(|token| token.text != ";").any(|token| token.text == "(");
+    let has_api_routes =
+        ["crates/api/src/", "crates/dashboard/src/"].iter().any(|folder| file.path.starts_with(folder));
     scan_tokens(file, |index, text| match text {
+        "route" | "route_service" if has_api_routes && file.matches_at(index - 1, &[".", text, "("]) => {
+            Some(Rule::RouteWithoutMiddleware)
+        }
         "todo" | "unimplemented" | "dbg" if file.matches_at(index + 1, &["!"]) => Some(Rule::Placeholder),
         "let" if file.matches_at(index + 1, &["_", "="]) && has_call_before_semicolon(index) => {
             Some(Rule::DiscardedResult)

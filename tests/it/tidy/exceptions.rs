@@ -22,6 +22,8 @@ impl Exception {
 }
 
 pub(super) const EXCEPTIONS: &[Exception] = &[
+    Exception::new(Rule::RouteWithoutMiddleware, "crates/api/src/handler.rs", "it implements `RouterExt`"),
+    Exception::new(Rule::RouteWithoutMiddleware, "crates/api/src/server/startup.rs", "this router has its own layer"),
     Exception::new(
         Rule::SleepInTest,
         "crates/store-redis/tests/it/clock_skew.rs",

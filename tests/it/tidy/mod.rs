@@ -17,6 +17,7 @@ enum Rule {
     DuplicateSchemaName,
     OrphanFile,
     Placeholder,
+    RouteWithoutMiddleware,
     SleepInTest,
     StraySnapshot,
     SystemAccess,

@@ -101,7 +101,7 @@ pub async fn send(
         traceparent: traceparent(request.headers()),
     };
     let body = api.json_body(request, MAX_BODY_WITH_ATTACHMENTS_BYTES).await?;
-    let caller = Arc::new(auth.caller);
+    let caller = auth.caller;
     let (parsed, references) = ParsedBody::new(&body, parse_notification, |json| References::find([json])).await?;
     let stored = StoredContent::load(&api, &caller, references).await?;
     let prepare = {

@@ -27,9 +27,28 @@ const MAX_CACHED_KEYS: usize = 1024;
 /// than 128, but recipient tokens are longer.
 const MAX_BEARER_TOKEN_BYTES: usize = 512;
 
+/// A valid API key, with the values derived from it that its requests share.
+#[derive(Clone)]
+pub struct Identity {
+    pub key: Arc<ApiKey>,
+    pub(crate) sender: BodySender,
+    /// Without the environment's generation; see [`Api::caller`].
+    caller: Arc<Caller>,
+}
+
+impl Identity {
+    pub(crate) fn new(key: ApiKey) -> Self {
+        Self {
+            sender: BodySender::Key(key.id.as_str().into()),
+            caller: Arc::new(Caller::from_api_key(&key)),
+            key: Arc::new(key),
+        }
+    }
+}
+
 /// A short-lived cache of valid API keys, which avoids a store lookup on every request.
 pub struct KeyCache {
-    keys: Mutex<HashMap<String, (Arc<ApiKey>, MonotonicTime)>>,
+    keys: Mutex<HashMap<String, (Identity, MonotonicTime)>>,
     ttl: Duration,
 }
 
@@ -39,11 +58,11 @@ impl KeyCache {
         Self { keys: Mutex::new(HashMap::new()), ttl }
     }
 
-    fn get(&self, key_hash: &str, now: MonotonicTime) -> Option<Arc<ApiKey>> {
+    fn get(&self, key_hash: &str, now: MonotonicTime) -> Option<Identity> {
         let keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         keys.get(key_hash)
             .filter(|(_, cached_at)| now.saturating_sub(*cached_at) < self.ttl)
-            .map(|(key, _)| key.clone())
+            .map(|(identity, _)| identity.clone())
     }
 
     /// Evicts a key that was revoked on this node, so that its next use is checked against the store.
@@ -51,25 +70,26 @@ impl KeyCache {
         self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner).remove(key_hash);
     }
 
-    fn put(&self, key: &Arc<ApiKey>, now: MonotonicTime) {
+    fn put(&self, identity: &Identity, now: MonotonicTime) {
         let mut keys = self.keys.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         if keys.len() >= MAX_CACHED_KEYS {
             keys.retain(|_, (_, cached_at)| now.saturating_sub(*cached_at) < self.ttl);
         }
         // If the cache is still full, the key is not cached.
         if keys.len() < MAX_CACHED_KEYS {
-            keys.insert(key.hash.clone(), (key.clone(), now));
+            keys.insert(identity.key.hash.clone(), (identity.clone(), now));
         }
     }
 }
 
 impl Api {
-    /// Returns the identity of a key's requests, in its environment's current generation.
-    pub(crate) async fn caller(&self, key: &ApiKey) -> Result<Caller, Problem> {
-        let caller = Caller::from_api_key(key);
-        let Owner { tenant, environment } =
-            self.current_owner(Owner { tenant: caller.tenant, environment: caller.environment }).await?;
-        Ok(Caller { tenant, environment, ..caller })
+    /// Returns the caller of a key's requests, in its environment's current generation.
+    pub(crate) async fn caller(&self, Identity { caller, .. }: &Identity) -> Result<Arc<Caller>, Problem> {
+        if !is_resettable(&caller.environment) {
+            return Ok(Arc::clone(caller));
+        }
+        let Owner { tenant, environment } = self.current_owner(caller.owner()).await?;
+        Ok(Arc::new(Caller { tenant, environment, ..Caller::clone(caller) }))
     }
 
     pub(crate) async fn current_owner(&self, owner: Owner) -> Result<Owner, Problem> {
@@ -79,10 +99,10 @@ impl Api {
         Box::pin(self.call_store("generation", owner.current(&self.deps.intake.deps().vault))).await
     }
 
-    async fn authenticate_request(&self, parts: &Parts) -> Result<Arc<ApiKey>, Problem> {
+    async fn authenticate_request(&self, parts: &Parts) -> Result<Identity, Problem> {
         // The dashboard's middleware sets this key for a session that it has authorised for this request.
         if let Some(session_key) = parts.extensions.get::<ApiKey>() {
-            return Ok(Arc::new(session_key.clone()));
+            return Ok(Identity::new(session_key.clone()));
         }
         match bearer_token(parts) {
             Some(token) => self.authenticate_token(token).await,
@@ -100,10 +120,10 @@ impl Api {
     ///
     /// # Errors
     /// 401 for an invalid key, or 503 if the store is unavailable.
-    pub async fn authenticate_token(&self, token: &str) -> Result<Arc<ApiKey>, Problem> {
+    pub async fn authenticate_token(&self, token: &str) -> Result<Identity, Problem> {
         let key_hash = secret::hash(token);
-        if let Some(bootstrap_key) = self.bootstrap_key.as_ref().filter(|key| key.hash == key_hash) {
-            return Ok(bootstrap_key.clone());
+        if let Some(identity) = self.bootstrap_identity.as_ref().filter(|identity| identity.key.hash == key_hash) {
+            return Ok(identity.clone());
         }
         if is_recipient_token(token) {
             return Err(unauthenticated_problem("This request needs an API key, not a recipient's token."));
@@ -112,14 +132,14 @@ impl Api {
             return Err(unauthenticated_problem("The API key is malformed or contains a typo."));
         }
         let now = self.deps.clock.monotonic();
-        if let Some(key) = self.key_cache.get(&key_hash, now) {
-            return Ok(key);
+        if let Some(identity) = self.key_cache.get(&key_hash, now) {
+            return Ok(identity);
         }
         let stored_key = self.call_store("by_hash", self.deps.api_keys.find_key_by_hash(&key_hash)).await?;
-        let key = stored_key.filter(|key| key.revoked_at.is_none()).map(Arc::new);
-        let key = key.ok_or_else(|| unauthenticated_problem("The API key is unknown or revoked."))?;
-        self.key_cache.put(&key, now);
-        Ok(key)
+        let identity = stored_key.filter(|key| key.revoked_at.is_none()).map(Identity::new);
+        let identity = identity.ok_or_else(|| unauthenticated_problem("The API key is unknown or revoked."))?;
+        self.key_cache.put(&identity, now);
+        Ok(identity)
     }
 }
 
@@ -203,7 +223,7 @@ impl Permission for CanReadTemplates {
 
 /// A caller whose API key grants the permission `P`.
 pub struct Authorized<P> {
-    pub caller: Caller,
+    pub caller: Arc<Caller>,
     /// The API key, for endpoints that manage keys.
     pub key: Arc<ApiKey>,
     /// Rate limit headers, for handlers that charge the rate limit themselves.
@@ -215,16 +235,17 @@ impl<P: Permission> FromRequestParts<SharedApi> for Authorized<P> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, api: &SharedApi) -> Result<Self, Problem> {
-        let key = api.authenticate_request(parts).await?;
+        let identity = api.authenticate_request(parts).await?;
+        let key = &identity.key;
         let limit_headers = parts.extensions.get::<RateLimitHeaders>().cloned().unwrap_or_default();
         if P::COST > 0 {
             api.charge_rate_limit(&key.hash, &limit_headers, P::COST)?;
         }
-        if !P::is_granted(&key) {
+        if !P::is_granted(key) {
             return Err(Problem::new(Code::Forbidden, format!("The API key lacks the {} permission.", P::NAME)));
         }
-        api.check_region(&key, parts)?;
-        parts.extensions.insert(BodySender::Key(key.id.as_str().into()));
-        Ok(Self { caller: api.caller(&key).await?, key, limit_headers, permission: PhantomData })
+        api.check_region(key, parts)?;
+        parts.extensions.insert(identity.sender.clone());
+        Ok(Self { caller: api.caller(&identity).await?, key: identity.key, limit_headers, permission: PhantomData })
     }
 }

@@ -300,7 +300,7 @@ pub async fn release(
     let read =
         |problems: &mut Problems| CancelHeld::read_known(&json, ReleaseHeld::field_names(), problems)?.hold.restored_at;
     let restored_at = Problems::collect(read).map_err(Problem::invalid)?;
-    let hold_request = HoldRequest { requested_by: auth.caller.key_id, restored_at, note: String::new() };
+    let hold_request = HoldRequest { requested_by: auth.caller.key_id.clone(), restored_at, note: String::new() };
     let release_result = api.call_store("release", api.deps.restore_holds.release(&hold_request)).await?;
     api.hold_cache.set(None);
     let mut response = Json(ReleasedView::new(hold_request.restored_at, release_result)?).into_response();
@@ -336,7 +336,11 @@ pub async fn cancel(
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let (hold_request, classes, after) = body.parse(|CancelHeld { hold, classes, why, cursor }, _| {
         let note = why.unwrap_or_default();
-        Some((HoldRequest { requested_by: auth.caller.key_id, restored_at: hold.restored_at?, note }, classes, cursor))
+        Some((
+            HoldRequest { requested_by: auth.caller.key_id.clone(), restored_at: hold.restored_at?, note },
+            classes,
+            cursor,
+        ))
     })?;
     let outcome = api.call_store("apply", api.deps.restore_holds.cancel(&hold_request, &classes, after)).await?;
     Ok(Json(CancelledView::new(outcome)?))

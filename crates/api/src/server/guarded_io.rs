@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
 /// Request progress on one connection. Updated by the service and read by [`GuardedIo`].
 #[derive(Debug, Default)]
@@ -52,7 +52,9 @@ pub struct GuardedIo<S> {
     tracker: Arc<RequestTracker>,
     /// The tracker's `started_count` at the previous read. A change means that a request head is complete.
     last_started_count: u64,
-    /// Runs while a request head is being received.
+    /// Set while a request head is being received.
+    head_deadline: Option<Instant>,
+    /// Created only if the head has to be waited for. Most arrive in one read.
     head_timer: Option<Pin<Box<Sleep>>>,
     head_timeout: Duration,
     /// Runs while the client is not reading.
@@ -64,8 +66,17 @@ impl<S> GuardedIo<S> {
     /// Wraps `stream`. The timeout for the first request head starts immediately.
     #[must_use]
     pub fn new(stream: S, tracker: Arc<RequestTracker>, head_timeout: Duration, write_timeout: Duration) -> Self {
-        let head_timer = Some(Box::pin(sleep(head_timeout)));
-        Self { stream, tracker, last_started_count: 0, head_timer, head_timeout, write_timer: None, write_timeout }
+        let head_deadline = Some(Instant::now() + head_timeout);
+        Self {
+            stream,
+            tracker,
+            last_started_count: 0,
+            head_deadline,
+            head_timer: None,
+            head_timeout,
+            write_timer: None,
+            write_timeout,
+        }
     }
 
     fn apply_write_timeout<T>(&mut self, cx: &mut Context<'_>, poll: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
@@ -85,17 +96,19 @@ impl<S: AsyncRead + Unpin> AsyncRead for GuardedIo<S> {
         let started_count = this.tracker.started_count.load(Ordering::Relaxed);
         if started_count != this.last_started_count {
             this.last_started_count = started_count;
+            this.head_deadline = None;
             this.head_timer = None;
         }
         let filled_before = buf.filled().len();
         let poll = Pin::new(&mut this.stream).poll_read(cx, buf);
         if buf.filled().len() > filled_before {
-            if this.head_timer.is_none() && !this.tracker.in_flight.load(Ordering::Relaxed) {
-                this.head_timer = Some(Box::pin(sleep(this.head_timeout)));
+            if this.head_deadline.is_none() && !this.tracker.in_flight.load(Ordering::Relaxed) {
+                this.head_deadline = Some(Instant::now() + this.head_timeout);
             }
             return poll;
         }
-        if let (Poll::Pending, Some(timer)) = (&poll, &mut this.head_timer) {
+        if let (Poll::Pending, Some(deadline)) = (&poll, this.head_deadline) {
+            let timer = this.head_timer.get_or_insert_with(|| Box::pin(sleep_until(deadline)));
             ready!(timer.as_mut().poll(cx));
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }

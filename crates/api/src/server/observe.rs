@@ -3,9 +3,8 @@
 use std::panic::AssertUnwindSafe;
 
 use axum::body::Body;
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderValue, Method, Response as HttpResponse, header};
-use axum::middleware::Next;
 use axum::response::Response;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::store_deadline;
@@ -13,6 +12,7 @@ use belfry_service::slack::CALLBACK_PATH;
 use futures::FutureExt as _;
 
 use super::cors::Cors;
+use crate::handler::Endpoint;
 use crate::notifications::lists;
 use crate::paging::{CURSOR_PARAMETER, PAGE_PARAMETERS};
 use crate::problem::{Code, Problem};
@@ -176,7 +176,7 @@ pub const ROUTES: &[&str] = &[
 ];
 
 /// Runs the request, converts problems and panics to problem responses, and reports the response to telemetry.
-pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: Next) -> Response {
+pub(crate) async fn observe(api: SharedApi, mut request: Request, endpoint: Endpoint) -> Response {
     let started_at = api.deps.clock.monotonic();
     let matched_path = request.extensions().get::<MatchedPath>().cloned();
     let matched_route = matched_path.as_ref().map(MatchedPath::as_str);
@@ -196,7 +196,7 @@ pub async fn observe(State(api): State<SharedApi>, mut request: Request, next: N
                 axum::response::IntoResponse::into_response(axum::http::StatusCode::NO_CONTENT)
             }
             Some(problem) => axum::response::IntoResponse::into_response(problem),
-            None => run_catching_panics(&api, request, next).await,
+            None => run_catching_panics(&api, request, endpoint).await,
         };
     if let Some(problem) = response.extensions_mut().remove::<Problem>() {
         problem.set_location(&uri, &mut response);
@@ -236,8 +236,8 @@ pub(super) fn redact_path<'a>(path: &'a str, matched_route: Option<&'a str>) -> 
     prefix.map_or(path, |prefix| matched_route.unwrap_or(prefix))
 }
 
-async fn run_catching_panics(api: &SharedApi, request: Request, next: Next) -> Response {
-    match AssertUnwindSafe(store_deadline::scope(next.run(request))).catch_unwind().await {
+async fn run_catching_panics(api: &SharedApi, request: Request, endpoint: Endpoint) -> Response {
+    match AssertUnwindSafe(store_deadline::scope(endpoint.run(api, request))).catch_unwind().await {
         Ok(response) => response,
         Err(_) => {
             api.deps.telemetry.record(&TelemetryEvent::TaskPanicked { task: "http" });

@@ -247,9 +247,9 @@ impl Session {
         };
         let Some(password) = password else { return Ok("501 5.5.2 Cannot decode the credentials as base64") };
         let refusal_reply = match self.api.authenticate_token(&password).await {
-            Ok(key) if key.permissions.contains(&KeyPermission::Send) => {
+            Ok(identity) if identity.key.permissions.contains(&KeyPermission::Send) => {
                 self.api_key = Some(password.into());
-                self.sender = BodySender::Key(key.id.as_str().into());
+                self.sender = identity.sender;
                 return Ok("235 2.7.0 Authentication successful");
             }
             Ok(_) => "535 5.7.8 The API key lacks the send permission",
@@ -295,9 +295,10 @@ impl Session {
         recipients: Vec<String>,
     ) -> Result<String, Problem> {
         let api = &self.api;
-        let key = api.authenticate_token(self.api_key.as_ref().map_or("", |secret| secret.expose_secret())).await?;
+        let identity =
+            api.authenticate_token(self.api_key.as_ref().map_or("", |secret| secret.expose_secret())).await?;
         api.charge_rate_limit(
-            &key.hash,
+            &identity.key.hash,
             &RateLimitHeaders::default(),
             u32::try_from(recipients.len()).unwrap_or(u32::MAX),
         )?;
@@ -310,7 +311,7 @@ impl Session {
         let parse_result =
             tokio::task::spawn_blocking(move || mail::parse_email(&raw_email, &recipients, &rules, fallback_key)).await;
         match parse_result.unwrap_or(Err("it cannot be parsed")) {
-            Ok(message) => Ok(reply::format_accepted(&relay(api, &api.caller(&key).await?, message).await?)),
+            Ok(message) => Ok(reply::format_accepted(&relay(api, &*api.caller(&identity).await?, message).await?)),
             Err(reason) => Ok(format!("554 5.6.0 The email was rejected: {reason}")),
         }
     }
