@@ -44,7 +44,7 @@ pub fn encode_text(text: &str) -> Body {
 fn is_safe_as_7bit(text: &str) -> bool {
     lines(text).all(|line| {
         line.len() <= 76
-            && scan::position(line, is_unprintable).is_none()
+            && scan::count(line, is_unprintable) == 0
             && !line.ends_with(b" ")
             && !line.starts_with(b"From ")
             && !line.starts_with(b"--")
@@ -82,6 +82,7 @@ fn encode_quoted_printable(text: &str) -> Vec<u8> {
 
 fn append_quoted_line(mut line: &[u8], out: &mut Vec<u8>) {
     const HEX: &[u8; 16] = b"0123456789ABCDEF";
+    let is_printable = scan::count(line, is_unprintable) == 0;
     let mut column = 0_usize;
     while let Some((&byte, rest)) = line.split_first() {
         let is_last = rest.is_empty();
@@ -98,10 +99,12 @@ fn append_quoted_line(mut line: &[u8], out: &mut Vec<u8>) {
             out.push(byte);
             column += 1;
         }
-        // Copy up to the next escape, soft line break or last byte. The search covers whole blocks, which is faster.
+        // Copy up to the next escape, soft line break or last byte.
         let max_len = 75_usize.saturating_sub(column).min(rest.len().saturating_sub(1));
-        let next_escape = scan::position(&rest[..rest.len().min(80)], needs_escape);
-        let run_len = next_escape.map_or(max_len, |index| index.min(max_len));
+        let window = &rest[..max_len];
+        let next_escape =
+            if is_printable { memchr::memchr(b'=', window) } else { window.iter().copied().position(needs_escape) };
+        let run_len = next_escape.unwrap_or(max_len);
         out.extend_from_slice(&rest[..run_len]);
         column += run_len;
         line = &rest[run_len..];
