@@ -16,8 +16,9 @@ use belfry_domain::{ChannelKind, Delivery, NotificationId, Priority};
 use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
 use belfry_sandbox::{Purpose, Requester};
 use belfry_service::accept::Intake;
+use belfry_service::accept::address_slot::AddressSlot;
 use belfry_service::accept::canonical::Secret;
-use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage, person_pointer};
+use belfry_service::accept::content_check::{ContentCheck, InspectMessage, person_pointer};
 use belfry_service::accept::links::LinkSealer;
 use belfry_service::accept::recent_renders::{HashedMessage, RecentRenders};
 use belfry_service::request::fields::FieldProblem;
@@ -331,18 +332,18 @@ impl ContentCheck for Templates {
         &self,
         requester: Requester<'_>,
         inputs: &RenderInputs,
-        slots: &[ChannelSlot],
+        slots: &[AddressSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
-        let has_email = slots.iter().any(|(channel, _)| *channel == ChannelKind::Email);
+        let has_email = slots.iter().any(|slot| slot.channel == ChannelKind::Email);
         let with_text = self.add_text_part(requester, inputs, has_email).await;
         let with_text = with_text.map_err(|problem| vec![to_field_problem(inputs, problem.at_pointer("/html"))])?;
         let inputs = with_text.as_deref().unwrap_or(inputs);
         let catalog = self.catalog();
         let mut hashes = Vec::with_capacity(slots.len());
         let mut problems = Vec::new();
-        for (index, (channel, slot)) in slots.iter().enumerate() {
-            match catalog.render(inputs, *channel, slot) {
+        for (index, slot) in slots.iter().enumerate() {
+            match catalog.render(inputs, slot.channel, &slot.name) {
                 Ok(message) => {
                     hashes.push(hash(&message));
                     inspect(index, message);

@@ -112,6 +112,7 @@ fn render_in_process(
     if abandoned_renders.load(Ordering::Acquire) > 0 {
         return Err(timeout_error("", "an earlier render of this template timed out and is still running"));
     }
+    let current_file = Arc::new(current_file);
     let job = {
         let inputs = inputs.clone();
         let slot = slot.to_owned();

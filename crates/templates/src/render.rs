@@ -2,7 +2,7 @@
 //! after any crash, which makes it safe to repeat.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 use belfry_core::message::{Attachment, EmailMessage, RenderedContent, mail as mail_rules};
 use belfry_domain::ChannelKind;
@@ -34,7 +34,7 @@ use crate::{attachments, brand, language, people, slack, text};
 const BUILTIN_VARIABLE: &str = "belfry";
 
 /// Path of the file being rendered, shared with the caller that waits for the result.
-pub type CurrentFile = Arc<Mutex<String>>;
+pub type CurrentFile = Mutex<String>;
 
 /// Whether to verify that the template's logic gives the same result if text-preserving `ExactNumber`s are replaced by
 /// floats. The check takes two more renders, so it is omitted for a template that cannot fail it.

@@ -20,7 +20,8 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{ChannelKind, Delivery, DeliveryId, NotificationId, Outcome, Reason, ReasonCode, UnixMs};
 use belfry_engine::{Engine, EngineSettings, MessageRenderError, MessageRenderer, RenderedMessage};
 use belfry_sandbox::Requester;
-use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage};
+use belfry_service::accept::address_slot::AddressSlot;
+use belfry_service::accept::content_check::{ContentCheck, InspectMessage};
 use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
@@ -108,7 +109,7 @@ impl ContentCheck for FixedContent {
         &self,
         _: Requester<'_>,
         _inputs: &RenderInputs,
-        slots: &[ChannelSlot],
+        slots: &[AddressSlot],
         _inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
         Ok(slots.iter().map(|_| "frozen".to_owned()).collect())

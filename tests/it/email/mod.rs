@@ -3,6 +3,7 @@
 mod account_errors;
 mod attachments;
 mod message_ids;
+mod render_once;
 mod routes;
 mod suppressions;
 mod unsubscribe;

@@ -15,8 +15,9 @@ use belfry_domain::notification::TemplateRef;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, NotificationId};
 use belfry_sandbox::Requester;
+use belfry_service::accept::address_slot::AddressSlot;
 use belfry_service::accept::brands::LoadedBrands;
-use belfry_service::accept::content_check::{ChannelSlot, ContentCheck, InspectMessage};
+use belfry_service::accept::content_check::{ContentCheck, InspectMessage};
 use belfry_service::accept::plan::Arrival;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
@@ -84,7 +85,7 @@ impl ContentCheck for FixedContentCheck {
         &self,
         _: Requester<'_>,
         inputs: &RenderInputs,
-        slots: &[ChannelSlot],
+        slots: &[AddressSlot],
         _inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
         if inputs.source.template_ref().is_some() && self.0.faults_enabled() && self.0.sim.chance(3) {
@@ -138,6 +139,9 @@ impl AcceptPath {
         }
         match intent.channel {
             ChannelKind::Email => format!(r#""content":{{"subject":"Hello","text":"{key}"}}"#),
+            channel @ (ChannelKind::Webhook | ChannelKind::WhatsApp) => {
+                format!(r#""content":{{"{channel}":{{"text":"{key}"}}}}"#)
+            }
             _ => format!(r#""content":{{"sms":"{key}"}}"#),
         }
     }
@@ -158,6 +162,7 @@ impl AcceptPath {
             ChannelKind::Email => {
                 format!(r#""email":"{}@example.com""#, intent.key.strip_prefix("to-").unwrap_or("ann"))
             }
+            ChannelKind::Webhook => r#""webhook":"endpoint:shop""#.to_owned(),
             _ => r#""phone":"+46701234567""#.to_owned(),
         };
         let content_fields = self.content_fields(intent);

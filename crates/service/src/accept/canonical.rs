@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use belfry_core::text::scan;
 use belfry_domain::hex;
 use belfry_domain::notification::Fingerprint;
 use ring::hmac;
@@ -17,6 +16,8 @@ const MAX_PARTS: usize = 64;
 /// A member with a longer name is hashed as a single part, because the JSON pointer of each nested member would repeat
 /// that name. No valid request has such a name.
 const MAX_SPLIT_NAME_BYTES: usize = 64;
+/// Initial capacity for the members of an object.
+const USUAL_MEMBERS: usize = 16;
 
 /// The installation's secret, prepared as an HMAC key.
 #[derive(Clone)]
@@ -50,50 +51,77 @@ impl Secret {
 /// Serializes `node` as canonical JSON.
 #[must_use]
 pub fn to_canonical_json(node: &Node<'_>) -> String {
-    let mut out = String::with_capacity(node.raw.len());
-    write_value(node.source(), &mut out);
-    out
+    let mut writer = Writer::new(node);
+    writer.write_value(node.source());
+    writer.out
 }
+
+type Member<'a> = (Cow<'a, str>, RawJson<'a>);
 
 /// Writes canonical JSON directly from the source text, so that large template data is never turned into nodes.
-fn write_value(json: RawJson<'_>, out: &mut String) {
-    match json.kind() {
-        JsonKind::Null | JsonKind::Bool | JsonKind::Number => out.push_str(json.as_str()),
-        // Valid JSON has no quote or control character in a string unless it is escaped.
-        JsonKind::Text if !json.as_str().contains('\\') => out.push_str(json.as_str()),
-        JsonKind::Text => write_string(&json.text().unwrap_or_default(), out),
-        JsonKind::List => {
-            out.push('[');
-            for (index, item) in json.items().enumerate() {
-                if index > 0 {
-                    out.push(',');
-                }
-                write_value(item, out);
-            }
-            out.push(']');
-        }
-        JsonKind::Object => write_object(json.members().collect(), out),
-    }
+struct Writer<'a> {
+    out: String,
+    /// The members of the open objects that are still to be written, the next one last.
+    pending_members: Vec<Member<'a>>,
 }
 
-fn write_object(mut members: Vec<(Cow<'_, str>, RawJson<'_>)>, out: &mut String) {
-    members.sort_unstable_by(|(left, _), (right, _)| left.as_bytes().cmp(right.as_bytes()));
-    out.push('{');
-    for (index, (key, member)) in members.into_iter().enumerate() {
-        if index > 0 {
-            out.push(',');
-        }
-        write_string(&key, out);
-        out.push(':');
-        write_value(member, out);
+impl<'a> Writer<'a> {
+    fn new(node: &Node<'a>) -> Self {
+        Self { out: String::with_capacity(node.raw.len()), pending_members: Vec::with_capacity(USUAL_MEMBERS) }
     }
-    out.push('}');
+
+    fn write_value(&mut self, json: RawJson<'a>) {
+        match json.kind() {
+            JsonKind::Null | JsonKind::Bool | JsonKind::Number => self.out.push_str(json.as_str()),
+            // Valid JSON has no quote or control character in a string unless it is escaped.
+            JsonKind::Text if !json.as_str().contains('\\') => self.out.push_str(json.as_str()),
+            JsonKind::Text => write_string(&json.text().unwrap_or_default(), &mut self.out),
+            JsonKind::List => {
+                self.out.push('[');
+                for (index, item) in json.items().enumerate() {
+                    if index > 0 {
+                        self.out.push(',');
+                    }
+                    self.write_value(item);
+                }
+                self.out.push(']');
+            }
+            JsonKind::Object => self.write_object(json.members()),
+        }
+    }
+
+    fn write_object(&mut self, members: impl IntoIterator<Item = Member<'a>>) {
+        let start = self.pending_members.len();
+        self.pending_members.extend(members);
+        self.pending_members[start..].sort_unstable_by(|(left, _), (right, _)| left.as_bytes().cmp(right.as_bytes()));
+        self.pending_members[start..].reverse();
+        self.out.push('{');
+        while self.pending_members.len() > start
+            && let Some((key, member)) = self.pending_members.pop()
+        {
+            write_string(&key, &mut self.out);
+            self.out.push(':');
+            self.write_value(member);
+            if self.pending_members.len() > start {
+                self.out.push(',');
+            }
+        }
+        self.out.push('}');
+    }
+
+    /// Returns `pointer` and a short keyed hash of the JSON value there. The output must be empty, and is left empty.
+    fn hash_part(&mut self, secret: &Secret, pointer: String, part: RawJson<'a>) -> (String, String) {
+        self.write_value(part);
+        let hash = secret.hash(&[pointer.as_bytes(), self.out.as_bytes()]);
+        self.out.clear();
+        (pointer, hex(&hash[..4]))
+    }
 }
 
 fn write_string(text: &str, out: &mut String) {
     out.push('"');
     let mut rest = text;
-    while let Some(index) = scan::position(rest.as_bytes(), |byte| (byte < b' ') | (byte == b'"') | (byte == b'\\')) {
+    while let Some(index) = rest.bytes().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
         out.push_str(&rest[..index]);
         match rest.as_bytes()[index] {
             b'"' => out.push_str("\\\""),
@@ -118,36 +146,29 @@ pub fn fingerprint(secret: &Secret, node: &Node<'_>, excluded_member: Option<&st
             field_hashes: BTreeMap::new().into(),
         };
     }
-    let members: Vec<_> = node.source().members().filter(|(key, _)| Some(&**key) != excluded_member).collect();
-    // One buffer, reused for the text of each part and finally of the whole request.
-    let mut text = String::with_capacity(node.raw.len());
+    let mut members = Vec::with_capacity(USUAL_MEMBERS);
+    members.extend(node.source().members().filter(|(key, _)| Some(&**key) != excluded_member));
+    let mut nested_members = Vec::with_capacity(USUAL_MEMBERS);
+    let mut writer = Writer::new(node);
     let mut field_hashes = BTreeMap::new();
     let mut remaining_part_count = MAX_PARTS.saturating_sub(members.len());
     for (key, member) in members.iter().take(MAX_PARTS) {
         let pointer = child_pointer("", key);
-        let nested_members: Vec<_> = member.members().take(remaining_part_count + 2).collect();
+        nested_members.clear();
+        nested_members.extend(member.members().take(remaining_part_count + 2));
         if (1..=remaining_part_count + 1).contains(&nested_members.len()) && key.len() <= MAX_SPLIT_NAME_BYTES {
             remaining_part_count -= nested_members.len() - 1;
             field_hashes.extend(
                 nested_members
                     .iter()
-                    .map(|(name, part)| hash_part(secret, child_pointer(&pointer, name), *part, &mut text)),
+                    .map(|(name, part)| writer.hash_part(secret, child_pointer(&pointer, name), *part)),
             );
         } else {
-            field_hashes.extend([hash_part(secret, pointer, *member, &mut text)]);
+            field_hashes.extend([writer.hash_part(secret, pointer, *member)]);
         }
     }
-    text.clear();
-    write_object(members, &mut text);
-    Fingerprint { request_hash: hex(&secret.hash(&[text.as_bytes()])), field_hashes: field_hashes.into() }
-}
-
-/// Returns `pointer` and a short keyed hash of the JSON value there. `buffer` is scratch space.
-fn hash_part(secret: &Secret, pointer: String, part: RawJson<'_>, buffer: &mut String) -> (String, String) {
-    buffer.clear();
-    write_value(part, buffer);
-    let hash = secret.hash(&[pointer.as_bytes(), buffer.as_bytes()]);
-    (pointer, hex(&hash[..4]))
+    writer.write_object(members);
+    Fingerprint { request_hash: hex(&secret.hash(&[writer.out.as_bytes()])), field_hashes: field_hashes.into() }
 }
 
 #[cfg(test)]
@@ -185,6 +206,12 @@ mod tests {
         let text = r#"{"b": "é\"\\\n\u001f/ü", "a": [1.0, "\t"]}"#;
         let canonical_json = to_canonical_json(&parse(text.as_bytes()).unwrap());
         assert_eq!(canonical_json, r#"{"a":[1.0,"\u0009"],"b":"é\"\\\u000a\u001f/ü"}"#);
+    }
+
+    #[test]
+    fn nested_objects_are_sorted_separately() {
+        let node = parse(br#"{"c":{},"a":{"z":[{"y":1,"b":2}],"d":3},"b":4}"#).unwrap();
+        assert_eq!(to_canonical_json(&node), r#"{"a":{"d":3,"z":[{"b":2,"y":1}]},"b":4,"c":{}}"#);
     }
 
     #[test]

@@ -93,18 +93,17 @@ fn select_named_channels(
     let ChannelSelection { mut channels, mut considered } = ChannelSelection::default();
     for (index, requested_channels) in rules::valid_items(items) {
         let pointer = || format!("/channels/{index}");
-        let addressable_channels: Vec<_> =
-            requested_channels.iter().copied().filter(|channel| to.has_address(*channel)).collect();
-        if addressable_channels.is_empty()
+        let addressable_channels = || requested_channels.iter().copied().filter(|channel| to.has_address(*channel));
+        if addressable_channels().next().is_none()
             && problems.permanent.iter().all(|problem| !problem.pointer.starts_with("/to"))
         {
-            report_missing_address(pointer(), &requested_channels, to, problems);
+            report_missing_address(pointer(), requested_channels, to, problems);
             // Select the channel anyway, so that its content is still validated.
             channels.extend(requested_channels.first());
-        } else if addressable_channels.iter().any(|channel| channels.contains(channel)) {
+        } else if addressable_channels().any(|channel| channels.contains(&channel)) {
             problems.add(pointer(), "names a channel twice");
         } else {
-            channels.extend(addressable_channels);
+            channels.extend(addressable_channels());
         }
         considered.extend(requested_channels);
     }
@@ -137,18 +136,18 @@ pub fn channel_list<'a, T>(item: Rule<impl Reader<'a, T>>) -> Rule<impl Reader<'
     })
 }
 
-pub(super) fn named_channels<'a>() -> Rule<impl Reader<'a, Vec<Option<Vec<ChannelKind>>>>> {
+pub(super) fn named_channels<'a>() -> Rule<impl Reader<'a, Vec<Option<&'static [ChannelKind]>>>> {
     channel_list(rules::identifier(parse_channel))
         .doc_as::<closed_sets::ChannelAsked>()
         .doc_bounds(1..=ChannelKind::ALL.len())
 }
 
 /// Parses one entry of `channels`. Returns a list because `push` expands to every push channel.
-pub(crate) fn parse_channel(name: &str) -> Result<Vec<ChannelKind>, String> {
+pub(crate) fn parse_channel(name: &str) -> Result<&'static [ChannelKind], String> {
     if name == ALL_PUSH_CHANNELS {
-        return Ok(ChannelKind::PUSH.to_vec());
+        return Ok(&ChannelKind::PUSH);
     }
-    name.parse().map(|channel| vec![channel]).map_err(|_| {
+    ChannelKind::ALL.iter().find(|channel| channel.name() == name).map(std::slice::from_ref).ok_or_else(|| {
         let names: Vec<_> = ChannelKind::ALL.iter().map(|channel| channel.name()).collect();
         format!("must be one of {} or {ALL_PUSH_CHANNELS}", names.join(", "))
     })

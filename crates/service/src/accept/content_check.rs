@@ -12,13 +12,11 @@ use belfry_templates::inputs::{ContentSource, RenderInputs};
 use belfry_templates::people::PeopleUsed;
 use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog};
 
+use super::address_slot::AddressSlot;
 use crate::request::fields::FieldProblem;
 
 /// Number of requests that one caller prepares concurrently, so that their jobs reach the sandbox in batches.
 pub const MAX_CONCURRENT_RENDERS: usize = 16;
-
-/// A channel and the name of one of its address slots.
-pub type ChannelSlot = (ChannelKind, String);
 
 /// Receives a rendered message and the index of its slot.
 pub type InspectMessage<'a> = &'a mut (dyn FnMut(usize, RenderedContent) + Send);
@@ -68,7 +66,7 @@ pub trait ContentCheck: Send + Sync + 'static {
         &self,
         requester: Requester<'_>,
         inputs: &RenderInputs,
-        slots: &[ChannelSlot],
+        slots: &[AddressSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>>;
 }
@@ -107,13 +105,13 @@ impl ContentCheck for TemplateCatalog {
         &self,
         requester: Requester<'_>,
         inputs: &RenderInputs,
-        slots: &[ChannelSlot],
+        slots: &[AddressSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
         let mut hashes = Vec::with_capacity(slots.len());
         let mut problems: Vec<FieldProblem> = Vec::new();
-        for (index, (channel, slot)) in slots.iter().enumerate() {
-            match self.render_for(requester, inputs, *channel, slot).await {
+        for (index, slot) in slots.iter().enumerate() {
+            match self.render_for(requester, inputs, slot.channel, &slot.name).await {
                 Ok(message) => {
                     hashes.push(belfry_templates::hash(&message));
                     inspect(index, message);

@@ -71,19 +71,30 @@ pub fn derive_notification_id(caller: &Caller, key: &str, business_key: Option<(
 /// Builds the notification and its deliveries for `submission`, under `id`.
 #[must_use]
 pub fn plan(
-    mut submission: Submission,
+    submission: Submission<'_>,
+    id: NotificationId,
+    arrival: &Arrival,
+    fingerprint: Fingerprint,
+    context: PlanContext<'_>,
+) -> NewNotification {
+    let deliveries = plan_deliveries(&submission, id, arrival.via, context);
+    plan_notification(submission, deliveries, id, arrival, fingerprint, context)
+}
+
+pub(super) fn plan_notification(
+    mut submission: Submission<'_>,
+    deliveries: Vec<Delivery>,
     id: NotificationId,
     arrival: &Arrival,
     fingerprint: Fingerprint,
     context: PlanContext<'_>,
 ) -> NewNotification {
     let PlanContext { secret, caller, now, .. } = context;
-    let class = &submission.class;
+    let class = submission.class;
     let expires_at = submission.effective_expiry(now);
     // Quiet hours never hold a required class.
     let requested_expires_at =
         submission.expires_at.filter(|requested| !class.required && *requested >= submission.class_expiry(now));
-    let deliveries = plan_deliveries(&submission, id, arrival.via, context);
     let message_id_version = message_id_version(&submission, context.policy);
     let recipient = submission.inputs.to.recipient.clone();
     if let Some(people) = &mut submission.inputs.people {
@@ -138,7 +149,7 @@ pub fn plan(
 }
 
 /// Chooses how Message-IDs are derived. A notification without email gets the default, which takes no space in a store.
-fn message_id_version(submission: &Submission, policy: &Policy) -> MessageIdVersion {
+fn message_id_version(submission: &Submission<'_>, policy: &Policy) -> MessageIdVersion {
     let has_email = submission.slots.iter().any(|slot| slot.channel == ChannelKind::Email);
     if !has_email || policy.legacy_email_format {
         MessageIdVersion::V1
@@ -149,14 +160,14 @@ fn message_id_version(submission: &Submission, policy: &Policy) -> MessageIdVers
     }
 }
 
-fn plan_deliveries(
-    submission: &Submission,
+pub(super) fn plan_deliveries(
+    submission: &Submission<'_>,
     id: NotificationId,
     via: EntryPoint,
     context: PlanContext<'_>,
 ) -> Vec<Delivery> {
     let PlanContext { policy, caller, now, .. } = context;
-    let (class, expires_at) = (&submission.class, submission.effective_expiry(now));
+    let (class, expires_at) = (submission.class, submission.effective_expiry(now));
     let brand = submission.inputs.brand.as_ref().map(|brand| brand.id.as_str());
     let route_subject = RouteSubject { class: &class.name, tenant: &caller.tenant, brand };
     let slots = submission.slots.iter().zip(&submission.content_hashes);
@@ -194,7 +205,7 @@ fn plan_deliveries(
     deliveries.collect()
 }
 
-impl Submission {
+impl Submission<'_> {
     fn escalation_stage(&self, channel: ChannelKind) -> Option<EscalationStage> {
         self.escalation.as_ref()?.stage_for(channel, self.slots.first()?.channel)
     }
@@ -211,7 +222,7 @@ impl Submission {
 }
 
 #[expect(clippy::expect_used, reason = "serializing plain data and parsed JSON cannot fail")]
-fn serialize_inputs(submission: &Submission) -> String {
+fn serialize_inputs(submission: &Submission<'_>) -> String {
     let mut json = Vec::with_capacity(1024);
     serde_json::to_writer(&mut json, &submission.inputs).expect("render inputs serialize to JSON");
     String::from_utf8(json).expect("JSON is UTF-8")

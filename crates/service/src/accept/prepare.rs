@@ -14,7 +14,7 @@ use belfry_templates::cells::Cells;
 use belfry_templates::people::{People, sample_recipient};
 
 use super::canonical::fingerprint;
-use super::plan::{Arrival, PlanContext, derive_notification_id, plan};
+use super::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries, plan_notification};
 use super::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES};
 use super::stored_recipients::RequestContext;
 use super::submission::{Refusal, Submission, ValidationContext, validate_in_any_region, validate_request};
@@ -177,14 +177,16 @@ impl Intake {
     /// Plans a submission, and keeps the messages that this node's worker may be about to send.
     pub(crate) fn plan(
         &self,
-        mut submission: Submission,
+        mut submission: Submission<'_>,
         id: NotificationId,
         arrival: &Arrival,
         fingerprint: Fingerprint,
         context: PlanContext<'_>,
     ) -> NewNotification {
-        let messages = std::mem::take(&mut submission.messages).into_iter().zip(submission.content_hashes.clone());
-        let planned = plan(submission, id, arrival, fingerprint, context);
+        let deliveries = plan_deliveries(&submission, id, arrival.via, context);
+        let hashes = std::mem::take(&mut submission.content_hashes);
+        let messages = std::mem::take(&mut submission.messages).into_iter().zip(hashes);
+        let planned = plan_notification(submission, deliveries, id, arrival, fingerprint, context);
         if self.worker.get().is_none()
             || !planned.attachments.is_empty()
             || planned.inputs.len() > MAX_NOTIFICATION_BYTES

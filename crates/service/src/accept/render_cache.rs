@@ -9,7 +9,8 @@ use belfry_domain::ChannelKind;
 use belfry_sandbox::Requester;
 use belfry_templates::inputs::{ContentSource, RenderInputs};
 
-use super::content_check::{ChannelSlot, ContentCheck, InspectMessage};
+use super::address_slot::AddressSlot;
+use super::content_check::{ContentCheck, InspectMessage};
 use crate::request::fields::FieldProblem;
 
 /// Maximum number of cached results. Recipients with another locale, time zone or set of devices need their own.
@@ -32,7 +33,7 @@ impl RenderCache {
         renderer: &dyn ContentCheck,
         requester: Requester<'_>,
         inputs: &RenderInputs,
-        slots: &[ChannelSlot],
+        slots: &[AddressSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
         let reads_recipient =
@@ -63,11 +64,11 @@ impl RenderCache {
 
 /// Builds the cache key from everything that the messages depend on. Returns `None` if they differ per recipient or use
 /// no template.
-fn cache_key(inputs: &RenderInputs, slots: &[ChannelSlot]) -> Option<String> {
+fn cache_key(inputs: &RenderInputs, slots: &[AddressSlot]) -> Option<String> {
     // Destructure every field, so that the compiler flags a new one that is missing from the key.
     let RenderInputs { people, to: _, source, locale, time_zone, links, code, push_format, brand, tracking: _ } =
         inputs;
-    let channels: Vec<&str> = slots.iter().map(|(channel, _)| channel.name()).collect();
+    let channels: Vec<&str> = slots.iter().map(|slot| slot.channel.name()).collect();
     let is_recipient_specific = links.is_some() || code.is_some() || channels.contains(&ChannelKind::Email.name());
     if is_recipient_specific || !matches!(source, ContentSource::Template { envelope: None, .. }) {
         return None;
@@ -103,7 +104,7 @@ mod tests {
             &self,
             requester: Requester<'_>,
             inputs: &RenderInputs,
-            slots: &[ChannelSlot],
+            slots: &[AddressSlot],
             inspect: InspectMessage<'_>,
         ) -> Result<Vec<String>, Vec<FieldProblem>> {
             self.1.fetch_add(1, Ordering::SeqCst);
@@ -138,7 +139,8 @@ mod tests {
             let json = comment_inputs(&template, recipient, title, time_zone).to_string();
             let mut inputs: RenderInputs = serde_json::from_str(&json).unwrap();
             inputs.to.email = Some(parse_stored_mailbox(&format!("{recipient}@example.com")).unwrap());
-            let slots = [(channel, inputs.to.slots(channel).remove(0).0)];
+            let (name, address) = inputs.to.slots(channel).remove(0);
+            let slots = [AddressSlot { channel, name, address }];
             let mut inspected = Vec::new();
             let hashes = cache
                 .render_and_hash(&renderer, requester, &inputs, &slots, &mut |_, message| {

@@ -30,7 +30,7 @@ request! {
         /// The id of the brand to send with. Defaults to the brand named `default`, if there is one.
         pub brand: Field<String> = brand_id(),
         /// The channels to send on. Defaults to the first of the class's channels for which the recipient has an address.
-        pub channels: Field<Vec<Option<Vec<ChannelKind>>>> = named_channels(),
+        pub channels: Field<Vec<Option<&'static [ChannelKind]>>> = named_channels(),
         /// What the notification is about, such as `order:42`. Used by caps.
         pub scope: Field<String> = label(),
         /// Your own identifier for the notification, for searching.

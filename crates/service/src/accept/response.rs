@@ -40,7 +40,7 @@ pub struct Receipt {
     pub class: String,
     /// `scheduled`, `queued`, `deferred` while it is being batched into a digest or a later channel is waiting, or
     /// `suppressed` if none of its deliveries may be sent.
-    pub state: String,
+    pub state: &'static str,
     #[schema(format = DateTime)]
     pub created_at: String,
     /// Duplicate requests are recognized until this time.
@@ -53,8 +53,8 @@ pub struct Receipt {
 pub struct ReceiptDelivery {
     #[schema(pattern = "^dlv_[0-9a-f]{24}$", examples("dlv_a442935c72d410964c9d5c2b"))]
     pub id: String,
-    pub channel: String,
-    pub state: String,
+    pub channel: &'static str,
+    pub state: &'static str,
     /// A one-sentence, human-readable explanation of the state.
     pub reason: String,
 }
@@ -80,15 +80,15 @@ impl Receipt {
         Self {
             id: notification.id.to_string(),
             class: notification.class.clone(),
-            state: least_finished_state(deliveries.iter().map(|delivery| delivery.state.name())).to_string(),
+            state: least_finished_state(deliveries.iter().map(|delivery| delivery.state.name())).name(),
             created_at: rfc3339(notification.created_at),
             remembered_until: rfc3339(notification.dedup_until),
             deliveries: deliveries
                 .iter()
                 .map(|delivery| ReceiptDelivery {
                     id: delivery.id.to_string(),
-                    channel: delivery.channel.to_string(),
-                    state: delivery.state.name().to_string(),
+                    channel: delivery.channel.name(),
+                    state: delivery.state.name().name(),
                     reason: delivery.explain_state(),
                 })
                 .collect(),

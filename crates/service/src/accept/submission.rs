@@ -135,8 +135,8 @@ impl ValidationContext<'_> {
 
 /// A validated request, ready to be planned.
 #[derive(Debug)]
-pub struct Submission {
-    pub class: Class,
+pub struct Submission<'a> {
+    pub class: &'a Class,
     /// `None` if it is the class.
     pub category: Option<String>,
     pub inputs: RenderInputs,
@@ -186,11 +186,11 @@ impl Refusal {
 ///
 /// # Errors
 /// Every invalid field.
-pub async fn validate_request(
+pub async fn validate_request<'a>(
     node: &Node<'_>,
     extra_member: Option<&str>,
-    context: ValidationContext<'_>,
-) -> Result<Submission, Refusal> {
+    context: ValidationContext<'a>,
+) -> Result<Submission<'a>, Refusal> {
     if let Some(refusal) =
         super::regions::other_region_refusal(&context.policy.regions, context.request_context.caller, node)
     {
@@ -206,28 +206,29 @@ pub async fn validate_request(
 }
 
 /// Validates one request, regardless of the region it belongs to.
-pub(super) async fn validate_in_any_region(
+pub(super) async fn validate_in_any_region<'a>(
     node: &Node<'_>,
     extra_member: Option<&str>,
-    context: ValidationContext<'_>,
-) -> Result<Submission, Refusal> {
+    context: ValidationContext<'a>,
+) -> Result<Submission<'a>, Refusal> {
     let mut problems = Problems::default();
-    let known_names = [NewNotification::field_names(), extra_member.as_slice()].concat();
-    let Some(request) = NewNotification::read_known(node, &known_names, &mut problems) else {
+    let extended_names = extra_member.map(|name| [NewNotification::field_names(), &[name]].concat());
+    let known_names = extended_names.as_deref().unwrap_or(NewNotification::field_names());
+    let Some(request) = NewNotification::read_known(node, known_names, &mut problems) else {
         return Err(to_refusal(problems, false, false));
     };
     let context = context.for_template(node.member("template").and_then(Node::text));
     let mut validator = RequestValidator::new(request, node, context, problems);
     let (class, category) = validator.read_class().await;
-    let is_digest_class = class.as_ref().is_some_and(|class| context.is_digest_class(class));
+    let is_digest_class = class.is_some_and(|class| context.is_digest_class(class));
     let mut parsed_to = validator.request.to.take().map(ParsedRecipient::from).unwrap_or_default();
     let mut skipped_devices = context.request_context.recipients.fill_from_profile(&mut parsed_to);
     let ParsedRecipient { to, locale, time_zone } = parsed_to;
     let names_recipient = to.recipient.is_some();
     let (source, cc_and_bcc) = validator.read_source(locale.as_deref(), is_digest_class);
     let mut to = belfry_templates::inputs::Destinations { cc: cc_and_bcc.0, bcc: cc_and_bcc.1, ..to };
-    let escalation = validator.resolve_escalation(class.as_ref());
-    let selection = validator.select_channels(class.as_ref(), escalation.as_ref(), &mut to).await;
+    let escalation = validator.resolve_escalation(class);
+    let selection = validator.select_channels(class, escalation.as_ref(), &mut to).await;
     skipped_devices.retain(|device| selection.considered.contains(&device.channel));
     let slots = validator.build_slots(&selection.channels, &to, source.as_ref());
     validator.check_sender(source.as_ref(), &slots);
@@ -238,14 +239,14 @@ pub(super) async fn validate_in_any_region(
     validator.request.unique.take(&mut validator.problems);
     let collapse = validator.read_collapse();
     let RequestValidator { request, problems, .. } = &mut validator;
-    let digest = digest_items::read_digest_key(request, node, class.as_ref(), is_digest_class, problems);
+    let digest = digest_items::read_digest_key(request, node, class, is_digest_class, problems);
     let (send_at, expires_at) = send_window::read_send_window(request, (context.now, time_zone.as_deref()), problems);
     let metadata = request.metadata.take(problems);
-    let is_too_old = validator.check_too_old(class.as_ref());
+    let is_too_old = validator.check_too_old(class);
     if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
         let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
-        inputs.links = context.create_links(&class, category.as_deref(), &inputs, &slots);
-        if let Some(content_hashes) = validator.render_content_hashes(&class, &inputs, &slots, is_digest_class).await {
+        inputs.links = context.create_links(class, category.as_deref(), &inputs, &slots);
+        if let Some(content_hashes) = validator.render_content_hashes(class, &inputs, &slots, is_digest_class).await {
             return Ok(Submission {
                 class,
                 category,
@@ -284,30 +285,30 @@ fn to_refusal(problems: Problems, too_old: bool, names_recipient: bool) -> Refus
     Refusal { too_old, transient: transient || names_recipient, errors: problems.into_sorted() }
 }
 
-struct RequestValidator<'n, 'a> {
+struct RequestValidator<'c, 'n, 'a> {
     request: NewNotification<'a>,
     node: &'n Node<'a>,
-    context: ValidationContext<'n>,
+    context: ValidationContext<'c>,
     problems: Problems,
     messages: Vec<RenderedContent>,
     capable_routes: Vec<Route>,
 }
 
-impl<'n, 'a> RequestValidator<'n, 'a> {
+impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
     fn new(
         request: NewNotification<'a>,
         node: &'n Node<'a>,
-        context: ValidationContext<'n>,
+        context: ValidationContext<'c>,
         problems: Problems,
     ) -> Self {
         Self { request, node, context, problems, capable_routes: Vec::new(), messages: Vec::new() }
     }
 
     /// Returns the class, and the category if it is not the class.
-    async fn read_class(&mut self) -> (Option<Class>, Option<String>) {
+    async fn read_class(&mut self) -> (Option<&'c Class>, Option<String>) {
         let names = categories::read_class_and_category(&mut self.request, self.context, &mut self.problems).await;
         let Some((name, category)) = names else { return (None, None) };
-        let class = self.context.policy.classes.get(&name).cloned();
+        let class = self.context.policy.classes.get(&name);
         if class.is_none() {
             let class_names: Vec<_> = self.context.policy.classes.keys().map(String::as_str).collect();
             let detail = format!("is not a configured class; must be one of {}", class_names.join(", "));
@@ -348,7 +349,6 @@ impl<'n, 'a> RequestValidator<'n, 'a> {
         slots: &[AddressSlot],
         is_digest_class: bool,
     ) -> Option<Vec<String>> {
-        let render_slots: Vec<_> = slots.iter().map(|slot| (slot.channel, slot.name.clone())).collect();
         let (context, mut unsupported_problem) = (self.context, None::<FieldProblem>);
         let mut message_bytes = 0;
         let mut inspect = |index: usize, message: RenderedContent| {
@@ -366,10 +366,8 @@ impl<'n, 'a> RequestValidator<'n, 'a> {
         let tenant = &context.request_context.caller.tenant;
         let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
         let rendered = match &context.request_context.templates.render_cache {
-            Some(cache) => {
-                cache.render_and_hash(context.content_check, requester, inputs, &render_slots, &mut inspect).await
-            }
-            None => context.content_check.render_and_hash(requester, inputs, &render_slots, &mut inspect).await,
+            Some(cache) => cache.render_and_hash(context.content_check, requester, inputs, slots, &mut inspect).await,
+            None => context.content_check.render_and_hash(requester, inputs, slots, &mut inspect).await,
         };
         match unsupported_problem.map_or(rendered, |problem| Err(vec![problem])) {
             Ok(hashes) => Some(hashes),
@@ -499,7 +497,7 @@ impl<'n, 'a> RequestValidator<'n, 'a> {
         let mut seen_addresses = HashSet::new();
         let mut unique_slots = Vec::with_capacity(slots.len());
         for slot in slots {
-            if seen_addresses.insert((slot.channel, address::normalize(slot.channel, &slot.address.0))) {
+            if seen_addresses.insert((slot.channel, address::normalize(slot.channel, &slot.address.0).into_owned())) {
                 unique_slots.push(slot);
             } else if !slot.name.starts_with(DEVICE_SLOT_PREFIX) {
                 self.problems.add(slot_pointer(&slot), "duplicates another address in this notification");

@@ -11,7 +11,7 @@ use crate::categories::Catalog;
 /// The built-in templates that are security mail in any class.
 const SECURITY_TEMPLATES: [&str; 3] = ["login_code", "password_reset", "security_alert"];
 
-pub(super) async fn decide(submission: &Submission, context: &ValidationContext<'_>) -> Option<Box<Tracking>> {
+pub(super) async fn decide(submission: &Submission<'_>, context: &ValidationContext<'_>) -> Option<Box<Tracking>> {
     let Submission { class, category, inputs, slots, .. } = submission;
     let links = &context.policy.links;
     if context.id.is_none()

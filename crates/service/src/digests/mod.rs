@@ -384,21 +384,19 @@ impl DigestService {
         };
         let links = self.intake.link_sealer().create_links(policy, link_context);
         let inputs = RenderInputs { people, links, ..inputs };
-        let render_slots = [(slots[0].channel, slots[0].name.clone())];
         let requester = Requester::new(&caller.tenant, Purpose::Background);
-        let content_hashes =
-            match content_check.render_and_hash(requester, &inputs, &render_slots, &mut |_, _| {}).await {
-                Ok(hashes) => hashes,
-                Err(problems) if problems.iter().any(|problem| problem.timed_out) => return DigestPlan::RenderTimeout,
-                Err(_) => return DigestPlan::Unrenderable,
-            };
+        let content_hashes = match content_check.render_and_hash(requester, &inputs, &slots, &mut |_, _| {}).await {
+            Ok(hashes) => hashes,
+            Err(problems) if problems.iter().any(|problem| problem.timed_out) => return DigestPlan::RenderTimeout,
+            Err(_) => return DigestPlan::Unrenderable,
+        };
         let common_value = |field: fn(&NotificationRecord) -> &Option<String>| {
             let value = field(&oldest_item.record);
             items.iter().all(|item| field(&item.record) == value).then(|| value.clone()).flatten()
         };
         let submission = Submission {
             escalation: None,
-            class: class.clone(),
+            class,
             category: category.clone(),
             inputs,
             slots,

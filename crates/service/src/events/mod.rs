@@ -275,7 +275,7 @@ impl EventService {
             let submission =
                 validate_request(&node, None, ValidationContext { id: Some(routed_event.id), ..validation }).await?;
             // Reject expired events; otherwise yesterday's login codes would be sent when an outage or a pause ends.
-            if !rules.accepts_expired && is_expired(&submission.class, routed_event.time.max(submission.send_at), now) {
+            if !rules.accepts_expired && is_expired(submission.class, routed_event.time.max(submission.send_at), now) {
                 return Err(to_refusal(FieldProblem::new(
                     "/time",
                     "is older than the class's expiry, so the event has expired",

@@ -76,7 +76,7 @@ impl Addressee {
     /// Returns the destination's kind and normalised address, which do not depend on spelling.
     fn normalized_destination(&self) -> (&'static str, String) {
         match &self.destination {
-            Destination::Email(email) => ("email", address::normalize(ChannelKind::Email, email)),
+            Destination::Email(email) => ("email", address::normalize(ChannelKind::Email, email).into_owned()),
             Destination::Phone(phone) => ("sms", phone.clone()),
             Destination::Recipient(recipient) => ("recipient", recipient.clone()),
             Destination::Chat(chat) => ("chat", chat.clone()),

@@ -158,13 +158,13 @@ impl OtpService {
     }
 
     /// Refuses early what accept would refuse after the request has used up a limit.
-    async fn require_format(&self, submission: &Submission) -> Result<(), SendCodeError> {
+    async fn require_format(&self, submission: &Submission<'_>) -> Result<(), SendCodeError> {
         let channel = ChannelKind::find_newer(submission.slots.iter().map(|slot| slot.channel));
         self.intake.newer_channel_refusal(channel).await?.map_or(Ok(()), |refusal| Err(SendCodeError::Refused(refusal)))
     }
 
     /// Returns the hashes of the addresses whose ownership a code can prove: all except push devices.
-    fn verifiable_address_hashes(&self, submission: &Submission) -> BTreeMap<ChannelKind, String> {
+    fn verifiable_address_hashes(&self, submission: &Submission<'_>) -> BTreeMap<ChannelKind, String> {
         let slots = submission.slots.iter().filter(|slot| !ChannelKind::PUSH.contains(&slot.channel));
         // Phone channels share one entry, or a code sent to one number by SMS would verify another on WhatsApp.
         let entry = |channel: ChannelKind| if channel.uses_phone() { ChannelKind::Sms } else { channel };
@@ -303,7 +303,10 @@ impl OtpService {
     }
 }
 
-async fn parse_notification(request_json: &str, context: ValidationContext<'_>) -> Result<Submission, SendCodeError> {
+async fn parse_notification<'a>(
+    request_json: &str,
+    context: ValidationContext<'a>,
+) -> Result<Submission<'a>, SendCodeError> {
     let invalid_request_error = |detail| validation_error(vec![FieldProblem::new("", detail)]);
     let node = json::parse(request_json.as_bytes())
         .map_err(|_| invalid_request_error("cannot be converted to a notification"))?;

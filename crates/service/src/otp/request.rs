@@ -158,7 +158,7 @@ fn invalid_stage() -> String {
 
 fn parse_stage(name: &str) -> Result<Vec<ChannelKind>, String> {
     let is_allowed = name == ALL_PUSH_CHANNELS || login_code_channels().contains(&name);
-    parse_channel(name).ok().filter(|_| is_allowed).ok_or_else(invalid_stage)
+    parse_channel(name).ok().filter(|_| is_allowed).map(<[_]>::to_vec).ok_or_else(invalid_stage)
 }
 
 fn distinct_stages(items: Vec<Option<Vec<ChannelKind>>>, problems: &mut Problems) -> Option<Vec<Vec<ChannelKind>>> {

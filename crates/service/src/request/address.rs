@@ -1,6 +1,8 @@
 //! Addresses: syntax, normalization, keyed hashes for search, and masks for display. The rules are simple and strict:
 //! an address that passes is safe in a header and in an SMTP command.
 
+use std::borrow::Cow;
+
 use belfry_core::message::{Address, Mailbox, mail};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::slack::{self, SlackAddress};
@@ -145,20 +147,22 @@ pub fn is_chat_address(text: &str) -> bool {
 /// Normalizes an address so that different spellings compare equal. Only email addresses are changed: a phone number
 /// is normalized when it is parsed, and in a webhook path the text around an `@` is as significant as the rest.
 #[must_use]
-pub fn normalize(channel: ChannelKind, address: &str) -> String {
+pub fn normalize(channel: ChannelKind, address: &str) -> Cow<'_, str> {
     match address.rsplit_once('@') {
         // For ASCII, IDNA and NFC amount to nothing more than lowercasing.
-        Some(_) if channel == ChannelKind::Email && address.is_ascii() => address.to_ascii_lowercase(),
+        Some(_) if channel == ChannelKind::Email && address.is_ascii() => address.to_ascii_lowercase().into(),
         Some((local, domain)) if channel == ChannelKind::Email => {
             let domain = idna::domain_to_ascii(domain).unwrap_or_else(|_| domain.to_lowercase());
             // Apply NFC, as IDNA does for domains: "é" as one code point or two is typed and displayed alike. The
             // lowercase form of a capital sigma depends on its position, so fold the two forms.
             let lowercase_local_part = local.to_lowercase().replace('ς', "σ");
             let local = ComposingNormalizerBorrowed::new_nfc().normalize(&lowercase_local_part).into_owned();
-            format!("{local}@{domain}")
+            format!("{local}@{domain}").into()
         }
-        Some(_) if channel == ChannelKind::Chat && address.starts_with(slack::ADDRESS_PREFIX) => address.to_lowercase(),
-        _ => address.to_owned(),
+        Some(_) if channel == ChannelKind::Chat && address.starts_with(slack::ADDRESS_PREFIX) => {
+            address.to_lowercase().into()
+        }
+        _ => address.into(),
     }
 }
 

@@ -29,14 +29,14 @@ pub enum Value<'a> {
 #[derive(Clone, Debug)]
 pub struct Items<'a> {
     source: RawJson<'a>,
-    parsed_items: OnceLock<Box<[Node<'a>]>>,
+    parsed_items: OnceLock<Vec<Node<'a>>>,
 }
 
 /// The members of an object in source order, with unique keys.
 #[derive(Clone, Debug)]
 pub struct Members<'a> {
     source: RawJson<'a>,
-    parsed_members: OnceLock<Box<[Member<'a>]>>,
+    parsed_members: OnceLock<Vec<Member<'a>>>,
 }
 
 type Member<'a> = (Cow<'a, str>, Node<'a>);
@@ -88,7 +88,7 @@ impl<'a> Deref for Items<'a> {
     type Target = [Node<'a>];
 
     fn deref(&self) -> &Self::Target {
-        self.parsed_items.get_or_init(|| self.source.items().map(Node::from).collect::<Box<[_]>>())
+        self.parsed_items.get_or_init(|| self.source.items().map(Node::from).collect::<Vec<_>>())
     }
 }
 
@@ -97,7 +97,7 @@ impl<'a> Deref for Members<'a> {
 
     fn deref(&self) -> &Self::Target {
         let to_member = |(name, value): (Cow<'a, str>, RawJson<'a>)| (name, Node::from(value));
-        self.parsed_members.get_or_init(|| self.source.members().map(to_member).collect::<Box<[_]>>())
+        self.parsed_members.get_or_init(|| self.source.members().map(to_member).collect::<Vec<_>>())
     }
 }
 

@@ -147,7 +147,7 @@ fn parse_member<'a>(cell: &FieldCell<'a>, country: Option<Country>) -> Result<To
         "email" => {
             let text = email::clean(text);
             let mailbox = address::parse_mailbox(&text)?;
-            (text, address::normalize(ChannelKind::Email, &mailbox.email.0))
+            (text, address::normalize(ChannelKind::Email, &mailbox.email.0).into_owned())
         }
         "phone" => {
             let text = phone::parse(text, country)?;
