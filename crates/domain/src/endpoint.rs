@@ -10,6 +10,7 @@ use crate::admission::AdmissionVerdict;
 use crate::channel::ChannelKind;
 use crate::class::Class;
 use crate::delivery::{DeferReason, Delivery, ParkReason, State};
+use crate::hex::hex_digits;
 use crate::key::{Key, KeyKind, derive_key};
 use crate::lane::named_enum;
 use crate::notification::Notification;
@@ -290,8 +291,12 @@ impl Delivery {
         if self.channel != ChannelKind::Webhook {
             return Cow::from(&self.tenant);
         }
-        let receiver_hash = derive_key(KeyKind::Queue, &[self.address_mask.as_bytes()]).to_string();
-        Cow::from(format!("{}{QUEUE_SEPARATOR}{}", self.tenant, &receiver_hash[..8]))
+        let receiver_hash = derive_key(KeyKind::Queue, &[self.address_mask.as_bytes()]);
+        let mut name = String::with_capacity(self.tenant.len() + 9);
+        name.push_str(&self.tenant);
+        name.push(QUEUE_SEPARATOR);
+        name.extend(receiver_hash.as_bytes()[..4].iter().copied().flat_map(hex_digits).map(char::from));
+        Cow::from(name)
     }
 
     /// Whether expiry parks the delivery so that an operator can replay it. It is then not lost if its endpoint is down

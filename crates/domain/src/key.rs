@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::hex::hex_digit;
+use crate::hex::hex_digits;
 use crate::sha256::sha256_of_parts;
 use crate::time::UnixMs;
 
@@ -161,7 +161,7 @@ impl Key {
         let text = &mut buffer[..prefix.len() + 24];
         text[..prefix.len()].copy_from_slice(prefix.as_bytes());
         for (pair, byte) in text[prefix.len()..].chunks_exact_mut(2).zip(self.0) {
-            pair.copy_from_slice(&[hex_digit(byte >> 4), hex_digit(byte & 15)]);
+            pair.copy_from_slice(&hex_digits(byte));
         }
         out.write_str(std::str::from_utf8(text).unwrap_or_default())
     }

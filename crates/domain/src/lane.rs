@@ -81,10 +81,10 @@ impl Lane {
         Self { provider: provider.into(), priority }
     }
 
-    /// Returns the `Display` text, built in a single allocation.
+    /// Returns `prefix` and the `Display` text, built in a single allocation.
     #[must_use]
-    pub fn to_text(&self) -> String {
-        [&self.provider, "/", self.priority.name()].concat()
+    pub fn to_text_after(&self, prefix: &str) -> String {
+        [prefix, &self.provider, "/", self.priority.name()].concat()
     }
 }
 

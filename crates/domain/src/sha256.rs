@@ -22,7 +22,9 @@ pub fn sha256_of_parts<'a>(prefix: &[u8], parts: impl IntoIterator<Item = &'a [u
 }
 
 fn to_array(digest: Digest) -> [u8; 32] {
-    std::array::from_fn(|index| digest.as_ref()[index])
+    let mut bytes = [0; 32];
+    bytes.copy_from_slice(digest.as_ref());
+    bytes
 }
 
 #[cfg(test)]

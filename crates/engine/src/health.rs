@@ -195,14 +195,20 @@ impl ProviderHealthTracker {
     }
 
     pub(super) fn record_first_attempt(&self, lane: &Lane, now: MonotonicTime) {
-        let mut budgets = self.budgets.lock().unwrap_or_else(PoisonError::into_inner);
-        budgets.entry(lane.clone()).or_insert_with(|| RetryBudget::new(now)).record_first_attempt();
+        self.with_budget(lane, now, RetryBudget::record_first_attempt);
     }
 
     /// Takes one retry from the lane's budget. Returns whether one was available.
     pub(super) fn try_acquire_retry(&self, lane: &Lane, now: MonotonicTime) -> bool {
+        self.with_budget(lane, now, |budget| budget.try_acquire(now))
+    }
+
+    fn with_budget<T>(&self, lane: &Lane, now: MonotonicTime, action: impl FnOnce(&mut RetryBudget) -> T) -> T {
         let mut budgets = self.budgets.lock().unwrap_or_else(PoisonError::into_inner);
-        budgets.entry(lane.clone()).or_insert_with(|| RetryBudget::new(now)).try_acquire(now)
+        match budgets.get_mut(lane) {
+            Some(budget) => action(budget),
+            None => action(budgets.entry(lane.clone()).or_insert_with(|| RetryBudget::new(now))),
+        }
     }
 }
 

@@ -15,7 +15,7 @@ impl Announcer for RedisStore {
         let call = ScriptCall {
             script: &self.scripts.announce,
             keys: vec![self.key_names.sequence(self.key_names.shard_of(first))],
-            args: vec![self.key_names.wake_channel().into_bytes(), wakes::encode_inboxes(inboxes, self.instance_id)],
+            args: vec![self.key_names.wake_channel().into(), wakes::encode_inboxes(inboxes, self.instance_id)],
             wait_for: WaitFor::Executed,
             generation: None,
         };

@@ -20,13 +20,17 @@ impl ArgList {
 
     /// Adds one argument, which is the concatenation of `parts`.
     pub(super) fn push_joined(&mut self, parts: &[&[u8]]) {
-        parts.iter().for_each(|part| self.bytes.extend_from_slice(part));
-        self.ends.push(self.bytes.len());
+        self.push_with(|out| parts.iter().for_each(|part| out.extend_from_slice(part)));
     }
 
     pub(super) fn push_display(&mut self, value: impl Display) {
         // Writing to a vector cannot fail.
-        write!(self.bytes, "{value}").unwrap_or_default();
+        self.push_with(|out| write!(out, "{value}").unwrap_or_default());
+    }
+
+    /// Adds one argument: the bytes that `write` appends.
+    pub(super) fn push_with(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+        write(&mut self.bytes);
         self.ends.push(self.bytes.len());
     }
 

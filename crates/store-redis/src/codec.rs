@@ -24,7 +24,7 @@ use belfry_domain::delivery::StateName;
 use belfry_domain::endpoint::QUEUE_SEPARATOR;
 use belfry_domain::{Delivery, DeliveryId, Key, Notification, NotificationId, State, UnixMs};
 
-use compression::{decode_inputs, encode_inputs};
+use compression::{decode_inputs, encode_inputs, max_compressed_len};
 use delivery_body::DeliveryHeader;
 use header::HeaderWriter;
 use index::index_entries;
@@ -35,6 +35,7 @@ use layout::{
 
 pub(crate) use claim::encode_release;
 pub use claim::{ClaimHeader, read_claim, read_claim_fences};
+pub use delivery_body::encode_delivery_body;
 pub(crate) use header::HeaderReader;
 pub use hex::decode_hex;
 pub use index::{IndexKind, encode_index_entry, index_hash, phone_term, provider_hash, state_hash};
@@ -56,6 +57,8 @@ pub const DELIVERY_HEADER_LEN: usize = layout::delivery::LEN;
 pub const NOTIFICATION_PREFIX_LEN: usize = layout::notification::ORDINAL.end();
 /// Bytes that the script prepends to a new delivery: its position.
 pub const DELIVERY_PREFIX_LEN: usize = layout::delivery::POSITION.end();
+/// Bytes to reserve for the body of a notification or delivery.
+pub const TYPICAL_BODY_LEN: usize = 512;
 
 /// States by stored code, from least to most finished, so the lowest code among a notification's deliveries is its
 /// state. The codes are persisted: a new state gets a new number, and existing ones never change.
@@ -132,7 +135,7 @@ pub fn encode_worker_name(name: &str) -> Result<[u8; WORKER_NAME_LEN]> {
 }
 
 /// Encodes a delivery's state and times as `put.lua` expects them.
-pub fn encode_header_fields(delivery: &Delivery) -> Vec<u8> {
+pub fn encode_header_fields(delivery: &Delivery, out: &mut Vec<u8>) {
     use layout::update as field;
     let mut header = HeaderWriter::<{ field::LEN }>::new();
     header.set(field::STATE, [state_code(delivery.state.name())]);
@@ -143,16 +146,14 @@ pub fn encode_header_fields(delivery: &Delivery) -> Vec<u8> {
     header.set(field::DUE_AT, encode_time(Some(delivery.due_at)));
     header.set(field::RECEIPT_UNTIL, encode_time(receipt_deadline(delivery)));
     header.set(field::CHANGED_AT, encode_time(delivery.changed_at()));
-    let Some(provider_ref) = &delivery.provider_ref else { return header.0[..field::PROVIDER_TERM.offset].to_vec() };
+    let Some(provider_ref) = &delivery.provider_ref else {
+        return out.extend(&header.0[..field::PROVIDER_TERM.offset]);
+    };
     header.set(
         field::PROVIDER_TERM,
         encode_index_entry(IndexKind::Provider, provider_hash(&delivery.tenant, provider_ref)),
     );
-    header.0.to_vec()
-}
-
-pub fn encode_body(delivery: &Delivery) -> Vec<u8> {
-    delivery_body::encode_delivery_body(delivery)
+    out.extend(header.0);
 }
 
 fn lease_ms(delivery: &Delivery) -> u64 {
@@ -184,11 +185,15 @@ pub fn encode_claim_token(token: ClaimToken) -> [u8; layout::token::LEN] {
 }
 
 /// Encodes a new delivery, without the position prefix.
-fn encode_new_delivery(delivery: &Delivery, lane: &str, index: u8, group: Option<&CollapseGroup>) -> Result<Vec<u8>> {
+fn encode_new_delivery(
+    delivery: &Delivery,
+    lane: &str,
+    queue: &str,
+    index: u8,
+    group: Option<&CollapseGroup>,
+) -> Result<Vec<u8>> {
     use layout::delivery as field;
     let collapse = group.map(encode_collapse_group).unwrap_or_default();
-    let body = encode_body(delivery);
-    let queue = delivery.queue();
     let len_as_u8 = |bytes: &[u8]| {
         u8::try_from(bytes.len())
             .map_err(|_| StoreError::Unavailable("a tenant, lane or collapse group is too long".into()))
@@ -206,12 +211,12 @@ fn encode_new_delivery(delivery: &Delivery, lane: &str, index: u8, group: Option
     header.set(field::REV, encode_u48(delivery.rev));
     header.set(field::LEASE_MS, encode_u48(lease_ms(delivery)));
     header.set(field::DUE_AT, encode_time(Some(delivery.due_at)));
-    let mut out = Vec::with_capacity(field::LEN + queue.len() + collapse.len() + lane.len() + body.len());
+    let mut out = Vec::with_capacity(field::LEN + queue.len() + collapse.len() + lane.len() + TYPICAL_BODY_LEN);
     out.extend(&header.0[DELIVERY_PREFIX_LEN..]);
     out.extend(queue.as_bytes());
     out.extend(collapse);
     out.extend(lane.as_bytes());
-    out.extend(body);
+    encode_delivery_body(delivery, &mut out);
     Ok(out)
 }
 
@@ -257,17 +262,14 @@ pub struct EncodedDelivery {
 
 impl EncodedDelivery {
     fn new(delivery: &Delivery, index: u8, group: Option<&CollapseGroup>) -> Result<Self> {
-        let lane = delivery.lane.to_text();
         let isolation_prefix = if delivery.must_run_alone() { "a" } else { "n" };
+        let prefixed_lane = delivery.lane.to_text_after(isolation_prefix);
+        let queue = delivery.queue();
         Ok(Self {
             id: delivery.id,
-            value: encode_new_delivery(delivery, &lane, index, group)?,
-            lane: if delivery.state.is_waiting() {
-                [isolation_prefix, &lane].concat().into_bytes()
-            } else {
-                Vec::new()
-            },
-            tenant: delivery.queue().as_bytes().to_vec(),
+            value: encode_new_delivery(delivery, &prefixed_lane[isolation_prefix.len()..], &queue, index, group)?,
+            lane: if delivery.state.is_waiting() { prefixed_lane.into_bytes() } else { Vec::new() },
+            tenant: queue.into_owned().into_bytes(),
             due_at: delivery.due_at,
         })
     }
@@ -317,8 +319,16 @@ fn encode_new_notification(new_notification: &NewNotification, delivery_count: u
     let end_times: Option<Vec<UnixMs>> = new_notification.deliveries.iter().map(|delivery| delivery.ended_at).collect();
     let states = new_notification.deliveries.iter().map(|delivery| delivery.state.name());
     let needs_attention = states.clone().any(|state| matches!(state, StateName::Failed | StateName::Parked));
-    let body = notification::encode_notification_body(notification);
-    let inputs = encode_inputs(new_notification.inputs.as_bytes(), &new_notification.attachments)?;
+    let inputs = new_notification.inputs.as_bytes();
+    let header_len = field::LEN - NOTIFICATION_PREFIX_LEN;
+    let body_start = header_len + usize::from(delivery_count) * ID_LEN;
+    let mut out = Vec::with_capacity(body_start + TYPICAL_BODY_LEN + max_compressed_len(inputs));
+    // The header is filled in last, because it contains the lengths.
+    out.resize(header_len, 0);
+    new_notification.deliveries.iter().for_each(|delivery| out.extend(delivery.id.0.as_bytes()));
+    notification::encode_notification_body(notification, &mut out);
+    let inputs_start = out.len();
+    encode_inputs(inputs, &new_notification.attachments, &mut out)?;
     let len_as_u32 = |bytes: &[u8]| {
         u32::try_from(bytes.len())
             .map_err(|_| StoreError::Unavailable("the notification or its inputs are too large".into()))
@@ -331,14 +341,10 @@ fn encode_new_notification(new_notification: &NewNotification, delivery_count: u
     header.set(field::REMEMBERED_UNTIL, encode_time(Some(notification.dedup_until)));
     header.set(field::KEEP_CONTENT_MS, encode_u48(notification.keep_content_ms));
     header.set(field::OWNER_HASH, encode_u48(owner_hash));
-    header.set(field::BODY_LEN, len_as_u32(&body)?.to_be_bytes());
-    header.set(field::INPUTS_LEN, len_as_u32(&inputs)?.to_be_bytes());
+    header.set(field::BODY_LEN, len_as_u32(&out[body_start..inputs_start])?.to_be_bytes());
+    header.set(field::INPUTS_LEN, len_as_u32(&out[inputs_start..])?.to_be_bytes());
     header.set(field::FINGERPRINT, decode_fingerprint(&notification.fingerprint.request_hash)?);
-    let mut out = Vec::with_capacity(field::LEN + usize::from(delivery_count) * ID_LEN + body.len() + inputs.len());
-    out.extend(&header.0[NOTIFICATION_PREFIX_LEN..]);
-    new_notification.deliveries.iter().for_each(|delivery| out.extend(delivery.id.0.as_bytes()));
-    out.extend(body);
-    out.extend(inputs);
+    out[..header_len].copy_from_slice(&header.0[NOTIFICATION_PREFIX_LEN..]);
     Ok(out)
 }
 

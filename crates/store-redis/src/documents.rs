@@ -37,10 +37,10 @@ impl DocumentStore for RedisStore {
 
     async fn get_documents(&self, keys: Vec<Key>, part: DocumentPart) -> Vec<Result<Vec<u8>>> {
         match part {
-            DocumentPart::Whole => self.document_lookups.lookup_all(self, &keys).await,
+            DocumentPart::Whole => self.document_lookups.lookup_all(self, keys).await,
             DocumentPart::Stamp => {
                 let last_byte = decimal_arg(document::STAMP.end() as u64 - 1);
-                self.fetch_grouped(&keys, |keys| self.read_documents(keys, &last_byte)).await
+                self.fetch_grouped(keys, |keys| self.read_documents(keys, &last_byte)).await
             }
         }
     }

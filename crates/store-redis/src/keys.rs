@@ -9,6 +9,8 @@ use belfry_domain::{BroadcastId, DeliveryId, Key, NotificationId, sha256};
 use crate::arg_list::ArgList;
 use crate::wipe::escape_glob;
 
+const SEQUENCE_NAME: &[u8] = b"seq";
+
 /// Returns the digest that identifies an owner in key names.
 pub(crate) fn hash_owner(owner: &Owner) -> [u8; 16] {
     hash_parts(&[&owner.tenant, &owner.environment])
@@ -21,13 +23,14 @@ pub struct KeyNames {
     shard_count: u16,
     /// The start of each shard's key names.
     shard_prefixes: Vec<String>,
+    wake_channel: String,
 }
 
 impl KeyNames {
     #[must_use]
     pub fn new(prefix: String, shard_count: u16) -> Self {
         let shard_prefixes = (0..shard_count).map(|shard| format!("{prefix}:{{{shard}}}:")).collect();
-        Self { prefix, shard_count, shard_prefixes }
+        Self { wake_channel: format!("{prefix}:wake"), prefix, shard_count, shard_prefixes }
     }
 
     #[must_use]
@@ -53,7 +56,7 @@ impl KeyNames {
     /// from it.
     #[must_use]
     pub fn sequence(&self, shard: u16) -> Vec<u8> {
-        self.key_in_shard(shard, b"seq")
+        self.key_in_shard(shard, SEQUENCE_NAME)
     }
 
     #[must_use]
@@ -213,8 +216,8 @@ impl KeyNames {
 
     /// The pub/sub channel that notifies workers that something may be due.
     #[must_use]
-    pub fn wake_channel(&self) -> String {
-        format!("{}:wake", self.prefix)
+    pub fn wake_channel(&self) -> &str {
+        &self.wake_channel
     }
 
     /// Key of data that belongs to the whole installation.
@@ -230,6 +233,10 @@ impl KeyNames {
         let mut key = format!("{}:{{s}}:", self.prefix).into_bytes();
         key.extend(name);
         key
+    }
+
+    pub(super) fn push_sequence(&self, shard: u16, keys: &mut ArgList) {
+        keys.push_joined(&[self.shard_prefixes[usize::from(shard)].as_bytes(), SEQUENCE_NAME]);
     }
 
     pub(super) fn push_notification(&self, id: NotificationId, keys: &mut ArgList) {

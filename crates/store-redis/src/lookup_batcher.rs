@@ -52,7 +52,7 @@ impl<T: Clone + Send + 'static> LookupBatcher<T> {
     }
 
     /// Looks up every key and returns the results in the order of `keys`.
-    pub(super) async fn lookup_all(&self, store: &RedisStore, keys: &[Key]) -> Vec<Result<T>> {
+    pub(super) async fn lookup_all(&self, store: &RedisStore, keys: Vec<Key>) -> Vec<Result<T>> {
         let enqueue = async |keys: Vec<Key>| {
             let (key_count, (reply, reply_rx)) = (keys.len(), oneshot::channel());
             let sender = &self.0[keys.first().map_or(0, |key| usize::from(store.script_group(key)))];

@@ -20,14 +20,14 @@ impl RedisStore {
     /// call can access and returns one result per key.
     pub(super) async fn fetch_grouped<T, Fetch>(
         &self,
-        keys: &[Key],
+        keys: Vec<Key>,
         fetch: impl Fn(Vec<Key>) -> Fetch,
     ) -> Vec<Result<T>>
     where
         Fetch: Future<Output = Vec<Result<T>>>,
     {
-        if let [key] = keys {
-            return fetch(vec![*key]).await;
+        if keys.len() == 1 || !self.client.is_cluster() && (1..=MAX_BATCH_ITEMS).contains(&keys.len()) {
+            return fetch(keys).await;
         }
         let group_of = |index: &usize| self.script_group(&keys[*index]);
         let mut grouped_indexes: Vec<usize> = (0..keys.len()).collect();

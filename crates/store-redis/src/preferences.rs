@@ -63,7 +63,7 @@ impl PreferenceStore for RedisStore {
 
     async fn get_preferences(&self, recipients: Vec<RecipientRef>) -> Vec<PreferenceLookup> {
         let keys: Vec<Key> = recipients.iter().map(RecipientRef::preferences_key).collect();
-        self.preference_lookups.lookup_all(self, &keys).await
+        self.preference_lookups.lookup_all(self, keys).await
     }
 }
 

@@ -30,13 +30,13 @@ pub struct TrackedClaim {
 
 /// A settle, encoded as it was passed to the settle script.
 #[derive(Clone, Debug)]
-pub struct EncodedSettle {
+pub struct EncodedSettle<Bytes = Vec<u8>> {
     pub id: DeliveryId,
     pub token: ClaimToken,
     pub rev: u64,
-    pub header: Vec<u8>,
-    pub lane: Vec<u8>,
-    pub body: Vec<u8>,
+    pub header: Bytes,
+    pub lane: Bytes,
+    pub body: Bytes,
 }
 
 /// A settle whose encoded bytes are stored in the shared buffer of [`RecentWritesState`].
@@ -112,7 +112,7 @@ impl RecentWrites {
     }
 
     /// Records a settle. With `keeps_claim`, the claim continues under the new revision.
-    pub fn record_settle(&self, now: UnixMs, settle: &EncodedSettle, keeps_claim: bool) {
+    pub fn record_settle(&self, now: UnixMs, settle: &EncodedSettle<&[u8]>, keeps_claim: bool) {
         let mut state = self.lock_state();
         match state.claims.get_mut(&settle.id).filter(|claim| claim.token == settle.token) {
             Some(claim) if keeps_claim => claim.rev = settle.rev,
@@ -121,7 +121,7 @@ impl RecentWrites {
         }
         let EncodedSettle { id, token, rev, header, lane, body } = settle;
         let parts = [header, lane, body];
-        let lengths = parts.map(Vec::len);
+        let lengths = parts.map(|part| part.len());
         let is_full =
             |state: &RecentWritesState| state.settle_bytes.len() + lengths.iter().sum::<usize>() > MAX_SETTLE_BYTES;
         while state.settles.front().is_some_and(|oldest| now.0 - oldest.at.0 > RETENTION_MS) || is_full(&state) {
@@ -204,9 +204,9 @@ mod tests {
             id,
             token,
             rev: marker.into(),
-            header: vec![marker],
-            lane: vec![!marker; 2],
-            body: vec![marker; body_len],
+            header: &[marker][..],
+            lane: &[!marker; 2][..],
+            body: &vec![marker; body_len][..],
         };
         writes.record_settle(UnixMs(at), &settle, false);
     }

@@ -102,7 +102,7 @@ impl RedisStore {
         let known_era = shard_state.era();
         let inspection = self.inspect_shard(shard).await?;
         if inspection.sequence >= seen_sequence
-            && known_era.as_deref() == Some(&inspection.era)
+            && known_era.as_deref() == Some(inspection.era.as_str())
             && !inspection.has_server_changed()
         {
             // Another call has already recovered the shard.

@@ -3,7 +3,7 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use belfry_core::ports::clock::MonotonicTime;
@@ -91,7 +91,7 @@ pub struct Shard {
     /// The highest sequence number seen in any reply.
     sequence: AtomicU64,
     /// The shard's last known era (an id that changes with each failover recovery); `None` before its first use.
-    era: Mutex<Option<String>>,
+    era: Mutex<Option<Arc<str>>>,
     /// Generation of the server topology that the shard was last queried on.
     generation: AtomicU64,
     paused_until: Mutex<MonotonicTime>,
@@ -117,7 +117,7 @@ impl Shard {
     }
 
     #[must_use]
-    pub fn era(&self) -> Option<String> {
+    pub fn era(&self) -> Option<Arc<str>> {
         self.era.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -127,7 +127,7 @@ impl Shard {
     }
 
     pub fn set_era(&self, era: String) {
-        *self.era.lock().unwrap_or_else(PoisonError::into_inner) = Some(era);
+        *self.era.lock().unwrap_or_else(PoisonError::into_inner) = Some(era.into());
     }
 
     /// Records the current server generation. Servers of a new generation may lack data this node has seen, so the era
@@ -136,7 +136,7 @@ impl Shard {
         if self.generation.swap(generation, Ordering::SeqCst) != generation {
             let mut era = self.era.lock().unwrap_or_else(PoisonError::into_inner);
             if let Some(known_era) = era.as_mut().filter(|known_era| !known_era.ends_with(UNVERIFIED_ERA_SUFFIX)) {
-                known_era.push_str(UNVERIFIED_ERA_SUFFIX);
+                *known_era = format!("{known_era}{UNVERIFIED_ERA_SUFFIX}").into();
             }
         }
     }

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use redis::Value;
 
 use crate::arg_list::ArgList;
-use crate::client::{RedisErrorKind, ScriptCall, WaitFor, classify, wakes};
+use crate::client::{RedisErrorKind, ScriptCall, WaitFor, classify};
 use crate::codec::Result;
 use crate::recovery::is_rollback_error;
 use crate::script::Script;
@@ -121,14 +121,15 @@ impl RedisStore {
         wait_for: WaitFor,
         generation: u64,
     ) -> Vec<ShardReply> {
-        let call_args = [signed_arg(self.clock.now().0), self.time_arg(), self.key_names.wake_channel().into_bytes()];
+        let call_args = [signed_arg(self.clock.now().0), self.time_arg()];
         let headers = self.shard_headers(batches);
         let mut headers = headers.iter();
         let mut keys = Vec::with_capacity(batches.iter().map(|batch| batch.keys.len() + 1).sum());
         let arg_count: usize = batches.iter().map(|batch| batch.args.len() + SHARD_HEADER_ARGS).sum();
-        let mut args = Vec::with_capacity(1 + call_args.len() + arg_count);
+        let mut args = Vec::with_capacity(2 + call_args.len() + arg_count);
         args.push(b"0".as_slice());
         args.extend(call_args.iter().map(Vec::as_slice));
+        args.push(self.key_names.wake_channel().as_bytes());
         for batch in batches {
             keys.extend(headers.next().into_iter().chain(batch.keys.iter()));
             args.extend(headers.by_ref().take(SHARD_HEADER_ARGS).chain(batch.args.iter()));
@@ -148,10 +149,10 @@ impl RedisStore {
         let mut headers = ArgList::with_capacity(batches.len() * (1 + SHARD_HEADER_ARGS), batches.len() * 128);
         for batch in batches {
             let watermark = ShardWatermark::from_shard(&self.shards[usize::from(batch.shard)]);
-            headers.push(self.key_names.sequence(batch.shard));
+            self.key_names.push_sequence(batch.shard, &mut headers);
             headers.push_display(watermark.sequence);
-            headers.push(watermark.era);
-            headers.push(wakes::encode_wake(batch.shard, self.instance_id));
+            headers.push(&*watermark.era);
+            headers.push(&self.wake_messages[usize::from(batch.shard)]);
             headers.push_display(batch.keys.len());
             headers.push_display(batch.args.len());
         }

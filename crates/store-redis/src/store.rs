@@ -85,6 +85,8 @@ pub struct RedisStore {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) store_clock: StoreClock,
     pub(super) shards: Vec<Shard>,
+    /// What a script publishes to wake the other nodes, for each shard.
+    pub(super) wake_messages: Vec<Vec<u8>>,
     pub(super) due_signal: DueSignal,
     /// The shard at which the next claim starts polling.
     pub(super) next_claim_shard: AtomicUsize,
@@ -133,7 +135,7 @@ pub struct RedisStore {
 /// The sequence number and era that this node has seen for a shard. Scripts compare them to detect a rollback.
 pub(super) struct ShardWatermark {
     pub sequence: u64,
-    pub era: String,
+    pub era: Arc<str>,
 }
 
 impl ShardWatermark {
@@ -179,6 +181,7 @@ impl RedisStore {
             supervisor: new_supervisor(&clock, &*health_listener),
             client,
             shards: (0..key_names.shard_count()).map(|_| Shard::default()).collect(),
+            wake_messages: (0..key_names.shard_count()).map(|shard| wakes::encode_wake(shard, instance_id)).collect(),
             key_names,
             scripts: Scripts::new(),
             clock,
@@ -297,7 +300,7 @@ impl RedisStore {
             call.generation = Some(Box::pin(self.recover_after_rollback(request.shard)).await?);
             let watermark = ShardWatermark::from_shard(shard);
             call.args[0] = decimal_arg(watermark.sequence);
-            call.args[1] = watermark.era.into_bytes();
+            call.args[1] = watermark.era.as_bytes().to_vec();
             reply = self.client.try_run(&call.borrowed()).await;
         }
         self.read_shard_reply(request.shard, reply)
@@ -353,8 +356,8 @@ impl RedisStore {
         all_keys.push(self.key_names.sequence(shard));
         all_keys.extend(keys);
         let mut all_args = Vec::with_capacity(args.len() + 5);
-        all_args.extend([decimal_arg(watermark.sequence), watermark.era.clone().into_bytes(), self.time_arg()]);
-        all_args.extend([self.key_names.wake_channel().into_bytes(), wakes::encode_wake(shard, self.instance_id)]);
+        all_args.extend([decimal_arg(watermark.sequence), watermark.era.as_bytes().to_vec(), self.time_arg()]);
+        all_args.extend([self.key_names.wake_channel().into(), self.wake_messages[usize::from(shard)].clone()]);
         all_args.extend(args);
         (all_keys, all_args)
     }

@@ -9,8 +9,8 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{
-    Addressee, MAX_SUPPRESSIONS_PER_PAGE, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage,
-    SuppressionId, SuppressionLookupResult, SuppressionStore, max_entries,
+    MAX_SUPPRESSIONS_PER_PAGE, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage, SuppressionId,
+    SuppressionLookupResult, SuppressionStore, max_entries,
 };
 use belfry_core::store_rules::devices::{TIME_DIGITS, sortable_time};
 use belfry_core::store_rules::suppressions;
@@ -107,9 +107,8 @@ impl SuppressionStore for RedisStore {
         .map(drop)
     }
 
-    async fn find_suppressions(&self, addressees: Vec<Addressee>) -> Vec<SuppressionLookupResult> {
-        let addresses: Vec<Key> = addressees.iter().map(Addressee::key).collect();
-        self.suppression_lookups.lookup_all(self, &addresses).await
+    async fn find_suppressions_by_key(&self, addresses: Vec<Key>) -> Vec<SuppressionLookupResult> {
+        self.suppression_lookups.lookup_all(self, addresses).await
     }
 
     async fn list_suppressions(&self, owner: &Owner, after: Option<&str>, limit: u16) -> Result<SuppressionEntryPage> {

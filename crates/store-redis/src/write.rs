@@ -72,12 +72,15 @@ impl RedisStore {
     }
 
     pub(super) async fn settle_all(&self, batch: &[SettleRequest]) -> Result<Vec<WriteResult>> {
+        let mut parts = ArgList::with_capacity(3 * batch.len(), codec::TYPICAL_BODY_LEN * batch.len());
+        batch.iter().for_each(|request| push_delivery_args(&request.next, &mut parts));
+        let mut parts = parts.iter();
         let encode_settle = |request: &SettleRequest| {
-            let [header, lane, body] = encode_delivery_args(&request.next);
+            let [header, lane, body] = std::array::from_fn(|_| parts.next().unwrap_or_default());
             EncodedSettle { id: request.next.id, token: request.token, rev: request.next.rev, header, lane, body }
         };
-        let encoded: Vec<EncodedSettle> = batch.iter().map(encode_settle).collect();
-        let push_args = |(request, encoded): (&SettleRequest, &EncodedSettle), args: &mut ArgList| {
+        let encoded: Vec<EncodedSettle<&[u8]>> = batch.iter().map(encode_settle).collect();
+        let push_args = |(request, encoded): (&SettleRequest, &EncodedSettle<&[u8]>), args: &mut ArgList| {
             let expected_rev = match request.next.state {
                 // The delivery may remain `Sending` only with this claim's fence. Otherwise, force the comparison to
                 // fail.
@@ -86,7 +89,7 @@ impl RedisStore {
             };
             args.push_joined(&[&codec::encode_claim_token(encoded.token), &codec::encode_u48(encoded.rev)]);
             args.push(expected_rev);
-            [&encoded.header, &encoded.lane, &encoded.body].iter().for_each(|arg| args.push(arg));
+            [encoded.header, encoded.lane, encoded.body].iter().for_each(|arg| args.push(arg));
         };
         let items = self.group_by_shard(batch.iter().zip(&encoded), |(_, encoded)| encoded.id, push_args);
         let replies = self.run_write_batch(&self.scripts.settle, items, WaitFor::Executed).await;
@@ -120,7 +123,7 @@ impl RedisStore {
             } else {
                 args.push("");
             }
-            encode_delivery_args(updated).iter().for_each(|arg| args.push(arg));
+            push_delivery_args(updated, args);
         };
         let items = self.group_by_shard(batch.iter(), |updated| updated.id, push_args);
         let replies = self.run_write_batch(&self.scripts.apply, items, WaitFor::Durable).await;
@@ -155,7 +158,7 @@ impl RedisStore {
             args.push(codec::encode_claim_token(request.observed.token));
             args.push_display(request.observed.lease_until.0);
             args.push(codec::encode_u48(request.next.rev.wrapping_sub(1)));
-            encode_delivery_args(&request.next).iter().for_each(|arg| args.push(arg));
+            push_delivery_args(&request.next, args);
         };
         let items = self.group_by_shard(batch.iter(), |request| request.next.id, push_args);
         let replies = self.run_write_batch(&self.scripts.reclaim, items, WaitFor::Executed).await;
@@ -302,6 +305,9 @@ impl RedisStore {
     }
 }
 
-fn encode_delivery_args(delivery: &Delivery) -> [Vec<u8>; 3] {
-    [codec::encode_header_fields(delivery), delivery.lane.to_text().into_bytes(), codec::encode_body(delivery)]
+/// Adds a delivery's header fields, lane and body.
+fn push_delivery_args(delivery: &Delivery, args: &mut ArgList) {
+    args.push_with(|out| codec::encode_header_fields(delivery, out));
+    args.push_display(&delivery.lane);
+    args.push_with(|out| codec::encode_delivery_body(delivery, out));
 }

@@ -31,12 +31,12 @@ use belfry_core::ports::recipients::{
 };
 use belfry_core::ports::search::{SearchPage, SearchQuery};
 use belfry_core::ports::suppressions::{
-    Addressee, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage, SuppressionId,
-    SuppressionLookupResult, SuppressionStore,
+    OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage, SuppressionId, SuppressionLookupResult,
+    SuppressionStore,
 };
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::pace_share::PaceShares;
-use belfry_domain::{Delivery, DeliveryId, NotificationId, UnixMs};
+use belfry_domain::{Delivery, DeliveryId, Key, NotificationId, UnixMs};
 
 use crate::accept::NewNotificationRows;
 use crate::database::{Result, SqliteCore};
@@ -498,12 +498,12 @@ impl SuppressionStore for SqliteStore {
         self.write_logged(change, move |db, _| db.remove_suppression(&owner, id)).await
     }
 
-    async fn find_suppressions(&self, addressees: Vec<Addressee>) -> Vec<SuppressionLookupResult> {
-        let addressee_count = addressees.len();
+    async fn find_suppressions_by_key(&self, addresses: Vec<Key>) -> Vec<SuppressionLookupResult> {
+        let address_count = addresses.len();
         let query = move |reads: ReadQueries<'_>, _| {
-            Ok(addressees.iter().map(|addressee| Ok(reads.load_suppressions(addressee)?)).collect())
+            Ok(addresses.iter().map(|address| Ok(reads.load_suppressions(address)?)).collect())
         };
-        self.executor.read(query).await.unwrap_or_else(|error| vec![Err(error); addressee_count])
+        self.executor.read(query).await.unwrap_or_else(|error| vec![Err(error); address_count])
     }
 
     async fn list_suppressions(

@@ -3,11 +3,11 @@
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{
-    Addressee, MAX_SUPPRESSIONS_PER_PAGE, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage,
-    SuppressionId, max_entries,
+    MAX_SUPPRESSIONS_PER_PAGE, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage, SuppressionId,
+    max_entries,
 };
 use belfry_core::store_rules::suppressions;
-use belfry_domain::UnixMs;
+use belfry_domain::{Key, UnixMs};
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
@@ -117,9 +117,9 @@ impl ReadQueries<'_> {
 
     /// # Errors
     /// As [`SqliteCore::put_suppression`].
-    pub fn load_suppressions(&self, addressee: &Addressee) -> Result<Vec<SuppressionEntry>> {
+    pub fn load_suppressions(&self, address: &Key) -> Result<Vec<SuppressionEntry>> {
         let mut statement = self.conn.prepare_cached(sql::SUPPRESSIONS_OF_ADDRESS)?;
-        let bodies = statement.query_map([addressee.key().as_bytes()], |row| row.get::<_, String>(0))?;
+        let bodies = statement.query_map([address.as_bytes()], |row| row.get::<_, String>(0))?;
         bodies.map(|body| parse_suppression(&body?)).collect()
     }
 

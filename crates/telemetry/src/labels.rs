@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use prometheus_client::encoding::{EncodeLabelValue, LabelValueEncoder};
@@ -58,10 +59,26 @@ fn label_or_other(names: &BTreeSet<Arc<str>>, name: &str) -> Label {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Label(LabelText);
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum LabelText {
     Fixed(&'static str),
     Configured(Arc<str>),
+}
+
+impl LabelText {
+    fn as_str(&self) -> &str {
+        match self {
+            Self::Fixed(text) => text,
+            Self::Configured(text) => text,
+        }
+    }
+}
+
+/// Every metric update hashes its labels. This writes to the hasher once, and the derived code three times.
+impl Hash for LabelText {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write(self.as_str().as_bytes());
+    }
 }
 
 impl From<&'static str> for Label {
@@ -72,10 +89,7 @@ impl From<&'static str> for Label {
 
 impl EncodeLabelValue for Label {
     fn encode(&self, encoder: &mut LabelValueEncoder) -> fmt::Result {
-        match &self.0 {
-            LabelText::Fixed(text) => text.encode(encoder),
-            LabelText::Configured(text) => text.as_ref().encode(encoder),
-        }
+        self.0.as_str().encode(encoder)
     }
 }
 

@@ -10,12 +10,12 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{
-    Addressee, OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage, SuppressionId,
-    SuppressionLookupResult, SuppressionStore,
+    OnConflict, PutSuppressionResult, SuppressionEntry, SuppressionEntryPage, SuppressionId, SuppressionLookupResult,
+    SuppressionStore,
 };
-use belfry_domain::UnixMs;
 use belfry_domain::delivery::StateName;
 use belfry_domain::step::StepTelemetry;
+use belfry_domain::{Key, UnixMs};
 use belfry_service::request::instant::rfc3339;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -277,11 +277,11 @@ impl SuppressionStore for FailingSuppressionStore {
         Err(StoreError::Unavailable("on purpose".into()))
     }
 
-    async fn find_suppressions(&self, addressees: Vec<Addressee>) -> Vec<SuppressionLookupResult> {
+    async fn find_suppressions_by_key(&self, addresses: Vec<Key>) -> Vec<SuppressionLookupResult> {
         if self.hangs {
             std::future::pending::<()>().await;
         }
-        vec![Err(StoreError::Unavailable("on purpose".into())); addressees.len()]
+        vec![Err(StoreError::Unavailable("on purpose".into())); addresses.len()]
     }
 
     async fn list_suppressions(&self, _: &Owner, _: Option<&str>, _: u16) -> Result<SuppressionEntryPage, StoreError> {

@@ -49,8 +49,8 @@ impl SigningKey {
     #[must_use]
     pub fn sign(&self, content: &[u8]) -> String {
         match self {
-            Self::Hmac(key) => format!("v1,{}", STANDARD.encode(hmac::sign(key, content))),
-            Self::Ed25519(pair) => format!("v1a,{}", STANDARD.encode(pair.sign(content))),
+            Self::Hmac(key) => signature_entry("v1,", hmac::sign(key, content).as_ref()),
+            Self::Ed25519(pair) => signature_entry("v1a,", pair.sign(content).as_ref()),
         }
     }
 
@@ -62,6 +62,13 @@ impl SigningKey {
             Self::Ed25519(pair) => Some(format!("whpk_{}", STANDARD.encode(pair.public_key()))),
         }
     }
+}
+
+fn signature_entry(prefix: &str, signature: &[u8]) -> String {
+    let mut entry = String::with_capacity(prefix.len() + signature.len().div_ceil(3) * 4);
+    entry.push_str(prefix);
+    STANDARD.encode_string(signature, &mut entry);
+    entry
 }
 
 impl fmt::Debug for SigningKey {

@@ -3,7 +3,7 @@
 
 use belfry_domain::preferences::Preferences;
 use belfry_domain::suppression::Suppression;
-use belfry_domain::{Delivery, Notification};
+use belfry_domain::{Delivery, Key, Notification};
 
 use super::defaults::{DefaultsSource, LoadedDefaults};
 use crate::brand::DEFAULT_BRAND;
@@ -11,14 +11,18 @@ use crate::ports::StoreError;
 use crate::ports::deliveries::Owner;
 use crate::ports::preferences::{PreferenceStore, RecipientRef};
 use crate::ports::suppressions::{
-    Addressee, SuppressionEntry, SuppressionStore, shared_stop_owner, supports_suppression,
+    Addressee, SuppressionEntry, SuppressionStore, address_key, shared_stop_owner, supports_suppression,
 };
 
 /// The consent records to look up for one delivery.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConsentQuery {
-    /// The delivery's address first, then any other spellings of it.
-    addressees: Vec<Addressee>,
+    /// The key of the delivery's address, if suppressions apply to its channel.
+    address: Option<Key>,
+    /// The keys of the same address under the shared owner, and of its other spellings.
+    aliases: Vec<Key>,
+    /// The address, if it is a phone number.
+    phone: Option<Addressee>,
     recipient: Option<RecipientRef>,
     /// Set if the message can have a workspace's or a category's defaults.
     defaults: Option<DefaultsQuery>,
@@ -50,10 +54,13 @@ impl ConsentQuery {
         let brand = notification.brand.as_ref().filter(|id| *id != DEFAULT_BRAND);
         let has_category = notification.category.is_some();
         let recipient_ref = |recipient: &str| RecipientRef { owner: owner(), recipient: recipient.to_owned() };
+        let key = || address_key(&notification.tenant, &notification.environment, channel, address_hash);
         let shared =
             channel.spec().providers_ignore_stop.then(|| Addressee { owner: shared_stop_owner(), ..addressee() });
         Self {
-            addressees: supports_suppression(channel).then(addressee).into_iter().chain(shared).collect(),
+            address: supports_suppression(channel).then(key),
+            aliases: shared.iter().map(Addressee::key).collect(),
+            phone: channel.uses_phone().then(addressee),
             // Recipients cannot opt out of a required class.
             recipient: delivery.recipient_id(notification).filter(|_| !is_required).map(recipient_ref),
             defaults: (!is_required && (has_category || brand.is_some())).then(|| DefaultsQuery {
@@ -68,19 +75,20 @@ impl ConsentQuery {
     /// did not normalise numbers. `compute_hashes` is called only for a phone number.
     #[must_use]
     pub fn with_phone_hashes(mut self, compute_hashes: impl FnOnce() -> Vec<String>) -> Self {
-        if let Some(primary_addressee) =
-            self.addressees.first().filter(|primary_addressee| primary_addressee.channel.uses_phone()).cloned()
-        {
-            let other_hashes = compute_hashes().into_iter().filter(|hash| *hash != primary_addressee.address_hash);
-            self.addressees
-                .extend(other_hashes.map(|address_hash| Addressee { address_hash, ..primary_addressee.clone() }));
+        if let Some(phone) = &self.phone {
+            let other_hashes = compute_hashes().into_iter().filter(|hash| *hash != phone.address_hash);
+            self.aliases.extend(other_hashes.map(|address_hash| Addressee { address_hash, ..phone.clone() }.key()));
         }
         self
     }
 
     #[must_use]
     pub const fn is_empty(&self) -> bool {
-        self.addressees.is_empty() && self.recipient.is_none() && self.defaults.is_none()
+        self.address.is_none() && self.aliases.is_empty() && self.recipient.is_none() && self.defaults.is_none()
+    }
+
+    fn address_keys(&self) -> impl Iterator<Item = Key> {
+        self.address.iter().chain(&self.aliases).copied()
     }
 }
 
@@ -88,39 +96,38 @@ impl ConsentQuery {
 pub async fn load_consent(
     (suppression_store, preference_store): (&dyn SuppressionStore, &dyn PreferenceStore),
     defaults_source: Option<&DefaultsSource>,
-    queries: Vec<ConsentQuery>,
+    mut queries: Vec<ConsentQuery>,
 ) -> Vec<Result<Consent, StoreError>> {
     let mut results = vec![Ok(Consent::default()); queries.len()];
-    let (mut addressee_query_indexes, mut addressees) = (Vec::new(), Vec::new());
+    let mut addresses = Vec::with_capacity(queries.len());
     let (mut recipient_query_indexes, mut recipients) = (Vec::new(), Vec::new());
     let mut defaults_queries: Vec<(DefaultsQuery, Vec<usize>)> = Vec::new();
-    for (index, query) in queries.into_iter().enumerate() {
-        if let Some(query) = query.defaults {
+    for (index, query) in queries.iter_mut().enumerate() {
+        if let Some(query) = query.defaults.take() {
             match defaults_queries.iter_mut().find(|(known, _)| *known == query) {
                 Some((_, indexes)) => indexes.push(index),
                 None => defaults_queries.push((query, vec![index])),
             }
         }
-        for addressee in query.addressees {
-            addressee_query_indexes.push(index);
-            addressees.push(addressee);
-        }
-        if let Some(recipient) = query.recipient {
+        addresses.extend(query.address_keys());
+        if let Some(recipient) = query.recipient.take() {
             recipient_query_indexes.push(index);
             recipients.push(recipient);
         }
     }
     let address_results = async {
-        if addressees.is_empty() { Vec::new() } else { suppression_store.find_suppressions(addressees).await }
+        if addresses.is_empty() { Vec::new() } else { suppression_store.find_suppressions_by_key(addresses).await }
     };
     let preference_results =
         async { if recipients.is_empty() { Vec::new() } else { preference_store.get_preferences(recipients).await } };
     let (address_results, preference_results) = futures::future::join(address_results, preference_results).await;
-    for (index, lookup) in addressee_query_indexes.into_iter().zip(address_results) {
-        let suppression_rules = lookup.map(|lookup| lookup.iter().map(SuppressionEntry::to_rule).collect());
-        merge_result(&mut results[index], suppression_rules, |consent, suppression_rules: Vec<_>| {
-            consent.suppressions.extend(suppression_rules)
-        });
+    let mut address_results = address_results.into_iter();
+    for (query, result) in queries.iter().zip(&mut results) {
+        for lookup in address_results.by_ref().take(query.address_keys().count()) {
+            merge_result(result, lookup, |consent, entries| {
+                consent.suppressions.extend(entries.iter().map(SuppressionEntry::to_rule))
+            });
+        }
     }
     for (index, record) in recipient_query_indexes.into_iter().zip(preference_results) {
         let preferences = record.map(|record| record.map(|record| record.preferences).unwrap_or_default());

@@ -36,10 +36,9 @@ pub trait LeaseGate: Send + Sync {
 pub struct LeaseLostError;
 
 /// The context of one provider call made under a claim.
-#[derive(Clone)]
 pub struct CallContext {
     gate: Arc<dyn LeaseGate>,
-    committed: Arc<AtomicBool>,
+    committed: AtomicBool,
     /// The body of a webhook receiver's error response, for the endpoint's owner. It may quote the message, so it never
     /// goes into a timeline.
     pub response_body: OnceLock<String>,
@@ -62,7 +61,7 @@ impl CallContext {
     pub fn new(gate: Arc<dyn LeaseGate>) -> Self {
         Self {
             gate,
-            committed: Arc::new(AtomicBool::new(false)),
+            committed: AtomicBool::new(false),
             response_body: OnceLock::new(),
             store_error: OnceLock::new(),
             stop_request: OnceLock::new(),

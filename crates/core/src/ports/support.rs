@@ -1,6 +1,8 @@
 //! Store operations for support staff and operators, beyond what sending needs. Every method fails with a
 //! [`StoreError`] and is safe to retry.
 
+use std::fmt::Write as _;
+
 use async_trait::async_trait;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
@@ -50,7 +52,10 @@ impl DuplicateRequest {
 }
 
 fn format_line(at: UnixMs, entry_point: EntryPoint, requested_by: Option<&str>) -> String {
-    format!("{} {entry_point} {}", at.0, requested_by.unwrap_or_default())
+    let mut line = String::with_capacity(64);
+    // Writing to a string cannot fail.
+    write!(line, "{} {entry_point} {}", at.0, requested_by.unwrap_or_default()).unwrap_or_default();
+    line
 }
 
 /// How full a cap's ledger is.

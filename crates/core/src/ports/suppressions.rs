@@ -59,10 +59,13 @@ pub struct Addressee {
 impl Addressee {
     #[must_use]
     pub fn key(&self) -> Key {
-        let Owner { tenant, environment } = &self.owner;
-        let parts = [tenant, environment, self.channel.name(), &self.address_hash];
-        derive_key(KeyKind::SuppressionTarget, &parts.map(str::as_bytes))
+        address_key(&self.owner.tenant, &self.owner.environment, self.channel, &self.address_hash)
     }
+}
+
+/// Returns the key under which an address's entries are stored.
+pub(crate) fn address_key(tenant: &str, environment: &str, channel: ChannelKind, address_hash: &str) -> Key {
+    derive_key(KeyKind::SuppressionTarget, &[tenant, environment, channel.name(), address_hash].map(str::as_bytes))
 }
 
 /// A stored suppression. Its debug output contains only the hashed and masked address.
@@ -272,7 +275,12 @@ pub trait SuppressionStore: Send + Sync + 'static {
 
     /// Returns the entries of each address in input order, including expired ones. Sees every write acknowledged before
     /// the call. Each address has its own result, so one unavailable part of the store does not fail the rest.
-    async fn find_suppressions(&self, addressees: Vec<Addressee>) -> Vec<SuppressionLookupResult>;
+    async fn find_suppressions(&self, addressees: Vec<Addressee>) -> Vec<SuppressionLookupResult> {
+        self.find_suppressions_by_key(addressees.iter().map(Addressee::key).collect()).await
+    }
+
+    /// Like [`Self::find_suppressions`], given each [`Addressee::key`].
+    async fn find_suppressions_by_key(&self, addresses: Vec<Key>) -> Vec<SuppressionLookupResult>;
 
     /// Lists up to `limit` (at most [`MAX_SUPPRESSIONS_PER_PAGE`]) of the owner's entries. Each appears once unless
     /// entries change during paging. A cursor that the store did not issue starts at the beginning.

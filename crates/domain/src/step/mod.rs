@@ -625,7 +625,7 @@ impl TransitionBuilder<'_> {
         self.updated.possibly_duplicated |= outcome.reason().code == ReasonCode::PossibleDuplicate;
         // The call has an outcome, so `marked_attempted` is cleared. `maybe_sent` tracks an unknown outcome.
         self.updated.marked_attempted = false;
-        let reason = outcome.reason().clone();
+        let reason = outcome.reason();
         self.telemetry.push(StepTelemetry::Attempted { outcome: outcome.kind(), reason: reason.code, duration });
         self.updated.timeline.push(
             self.context.now,

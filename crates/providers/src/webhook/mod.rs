@@ -5,6 +5,7 @@ pub mod config;
 mod fetch;
 mod kind;
 
+use std::fmt::{Display, Write as _};
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -88,21 +89,25 @@ impl WebhookProvider {
         let uri: Uri = address.0.parse().map_err(|_| "the URL is invalid")?;
         let host = uri.host().filter(|host| !host.is_empty()).ok_or("the URL has no host")?;
         let port_suffix = uri.authority().and_then(|authority| authority.as_str().strip_prefix(host));
-        let host = host.trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
-        let matches_host = |host_pattern: &String| {
-            host_pattern.strip_prefix('*').map_or(*host_pattern == host, |suffix| host.ends_with(suffix))
-        };
+        let host = host.trim_matches(['[', ']']).trim_end_matches('.');
         if port_suffix != Some("") && uri.port_u16().is_none_or(|port_number| port_number == 0) {
             Err("the URL has an invalid port")
         } else if uri.scheme_str() != Some("https") && !self.egress_policy.allow_plain_http {
             Err("the URL is not https, and `allow_http` is disabled")
-        } else if !self.allowed_hosts.is_empty() && !self.allowed_hosts.iter().any(matches_host) {
+        } else if !self.allowed_hosts.is_empty() && !self.lists_host(host) {
             Err("the URL's host is not listed in `hosts`")
         } else if host.parse().is_ok_and(|address| !self.egress_policy.allows(address)) {
             Err(INTERNAL_NETWORK_REASON)
         } else {
             Ok(uri)
         }
+    }
+
+    fn lists_host(&self, host: &str) -> bool {
+        let host = host.to_ascii_lowercase();
+        self.allowed_hosts
+            .iter()
+            .any(|pattern| pattern.strip_prefix('*').map_or(*pattern == host, |suffix| host.ends_with(suffix)))
     }
 
     fn build_request(&self, outgoing: &OutgoingMessage) -> Result<Request<Bytes>, Reason> {
@@ -120,24 +125,27 @@ impl WebhookProvider {
             ));
         }
         // Use the delivery id, because `webhook-id` is the only reference a receiver can quote about a message.
-        let webhook_id = if outgoing.send == 1 {
-            outgoing.delivery.to_string()
-        } else {
-            format!("{}_{}", outgoing.delivery, outgoing.send)
+        let request = match outgoing.send {
+            1 => self.signed_post(uri, &outgoing.delivery, body, keys),
+            send => self.signed_post(uri, &format_args!("{}_{send}", outgoing.delivery), body, keys),
         };
-        self.signed_post(uri, &webhook_id, body, keys).ok_or_else(|| Reason::new(ReasonCode::RenderFailed))
+        request.ok_or_else(|| Reason::new(ReasonCode::RenderFailed))
     }
 
-    fn signed_post(&self, uri: Uri, id: &str, body: &str, keys: &[SigningKey]) -> Option<Request<Bytes>> {
+    fn signed_post(&self, uri: Uri, id: &dyn Display, body: &str, keys: &[SigningKey]) -> Option<Request<Bytes>> {
         // The body and two headers are slices of the signed text.
-        let signed = Bytes::from([id, &(self.clock.now().0 / 1000).to_string(), body].join("."));
+        let mut signed = String::with_capacity(64 + body.len());
+        write!(signed, "{id}").ok()?;
+        let id_len = signed.len();
+        write!(signed, ".{}.{body}", self.clock.now().0 / 1000).ok()?;
+        let signed = Bytes::from(signed);
         let body_start = signed.len() - body.len();
         let signatures = keys.iter().map(|key| key.sign(&signed)).reduce(|all, next| all + " " + &next);
         let mut request = common::post_request(uri, "application/json", String::new());
         *request.body_mut() = signed.slice(body_start..);
         for (name, value) in [
-            (ID_HEADER, signed.slice(..id.len())),
-            (TIMESTAMP_HEADER, signed.slice(id.len() + 1..body_start - 1)),
+            (ID_HEADER, signed.slice(..id_len)),
+            (TIMESTAMP_HEADER, signed.slice(id_len + 1..body_start - 1)),
             (SIGNATURE_HEADER, signatures.unwrap_or_default().into()),
         ] {
             request.headers_mut().insert(name, HeaderValue::from_maybe_shared(value).ok()?);

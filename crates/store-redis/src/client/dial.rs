@@ -169,11 +169,17 @@ impl Connection {
     /// # Errors
     /// The server's error, or as [`Self::query_pipeline`].
     pub async fn query(&self, command: &redis::Cmd, deadline: Instant) -> Result<Value, RedisErrorKind> {
+        check_reply(self.send(command, deadline).await?)
+    }
+
+    /// Sends one command and returns its reply, which may be the server's error.
+    ///
+    /// # Errors
+    /// As [`Self::query_pipeline`].
+    pub async fn send(&self, command: &redis::Cmd, deadline: Instant) -> Result<Value, RedisErrorKind> {
         let mut multiplexed = self.multiplexed.clone();
-        let reply = timeout_at(deadline, multiplexed.send_packed_command(command))
-            .await
-            .map_err(|_| RedisErrorKind::Timeout)??;
-        check_reply(reply)
+        let reply = timeout_at(deadline, multiplexed.send_packed_command(command)).await;
+        Ok(reply.map_err(|_| RedisErrorKind::Timeout)??)
     }
 }
 

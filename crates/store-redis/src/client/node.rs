@@ -354,8 +354,9 @@ impl RedisNode {
         command: Cmd,
         deadline: Instant,
     ) -> Result<Value, RedisErrorKind> {
-        let mut replies = connection.query_pipeline(&self.server, vec![command], deadline).await?;
-        replies.pop().map_or(Err(RedisErrorKind::Disconnected), check_reply)
+        let current = connection.get_or_connect(&self.server, deadline).await?.connection;
+        // Without a reply, discard the connection, so that a frozen server does not block later calls.
+        check_reply(current.send(&command, deadline).await.inspect_err(|_| connection.discard(&current))?)
     }
 
     /// Sends one plain command, as opposed to a script call.

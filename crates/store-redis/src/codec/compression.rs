@@ -14,27 +14,40 @@ const TAG_COMPRESSED: u8 = 1;
 /// Maximum size of decompressed inputs. Valid inputs are smaller: a request has at most 10 MiB of attachments.
 const MAX_DECOMPRESSED_BYTES: usize = 64 << 20;
 
-/// Compresses text, or stores it plain if compression saves nothing.
-pub fn compress(text: &[u8]) -> Vec<u8> {
-    let compressed = lz4_flex::block::compress_with_dict(text, DICTIONARY);
-    if compressed.len() + 4 >= text.len() {
-        return [&[TAG_PLAIN][..], text].concat();
-    }
-    let length = u32::try_from(text.len()).unwrap_or(u32::MAX).to_be_bytes();
-    [&[TAG_COMPRESSED][..], &length, &compressed].concat()
+/// Bytes before compressed text: the tag and the text's length.
+const COMPRESSED_PREFIX_LEN: usize = 5;
+
+/// Returns the room that [`compress`] needs for `text`.
+pub const fn max_compressed_len(text: &[u8]) -> usize {
+    COMPRESSED_PREFIX_LEN + lz4_flex::block::get_maximum_output_size(text.len())
 }
 
-/// Encodes inputs for storage, prefixed with the digests of their attachments.
-pub fn encode_inputs(text: &[u8], attachments: &[AttachmentBlob]) -> Result<Vec<u8>> {
-    let compressed = compress(text);
-    if attachments.is_empty() {
-        return Ok(compressed);
+/// Appends compressed text, or plain text if compression saves nothing.
+pub fn compress(text: &[u8], out: &mut Vec<u8>) {
+    let start = out.len();
+    out.push(TAG_COMPRESSED);
+    out.extend(u32::try_from(text.len()).unwrap_or(u32::MAX).to_be_bytes());
+    let block_start = out.len();
+    out.resize(start + max_compressed_len(text), 0);
+    match lz4_flex::block::compress_into_with_dict(text, &mut out[block_start..], DICTIONARY) {
+        Ok(block_len) if COMPRESSED_PREFIX_LEN + block_len <= text.len() => out.truncate(block_start + block_len),
+        _ => {
+            out.truncate(start);
+            out.push(TAG_PLAIN);
+            out.extend(text);
+        }
     }
-    let too_many_error = || StoreError::Unavailable(format!("too many attachments: {}", attachments.len()));
-    let mut encoded = vec![TAG_ATTACHMENTS, u8::try_from(attachments.len()).map_err(|_| too_many_error())?];
-    attachments.iter().for_each(|attachment| encoded.extend(attachment.id.as_bytes()));
-    encoded.extend(compressed);
-    Ok(encoded)
+}
+
+/// Appends inputs, prefixed with the digests of their attachments.
+pub fn encode_inputs(text: &[u8], attachments: &[AttachmentBlob], out: &mut Vec<u8>) -> Result<()> {
+    if !attachments.is_empty() {
+        let too_many_error = || StoreError::Unavailable(format!("too many attachments: {}", attachments.len()));
+        out.extend([TAG_ATTACHMENTS, u8::try_from(attachments.len()).map_err(|_| too_many_error())?]);
+        attachments.iter().for_each(|attachment| out.extend(attachment.id.as_bytes()));
+    }
+    compress(text, out);
+    Ok(())
 }
 
 pub fn decode_inputs(bytes: &[u8]) -> Result<Vec<u8>> {

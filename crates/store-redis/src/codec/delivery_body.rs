@@ -234,11 +234,9 @@ pub(super) fn parse_name<T: FromStr>(name: &str) -> Result<T> {
     name.parse().map_err(|_| NEWER_RECORD)
 }
 
-pub(super) fn to_cbor<T: Encode<()>>(value: &T) -> Vec<u8> {
-    let mut out = Vec::with_capacity(512);
+pub(super) fn write_cbor<T: Encode<()>>(value: &T, out: &mut Vec<u8>) {
     // Writing to a vector cannot fail.
-    minicbor::encode(value, &mut out).unwrap_or_default();
-    out
+    minicbor::encode(value, out).unwrap_or_default();
 }
 
 /// Decodes a body. The decoder skips unknown fields at any depth, so they show as bytes that the result does not need.
@@ -261,14 +259,14 @@ impl minicbor::encode::Write for ByteCount {
     }
 }
 
-pub fn encode_delivery_body(delivery: &Delivery) -> Vec<u8> {
+pub fn encode_delivery_body(delivery: &Delivery, out: &mut Vec<u8>) {
     let (state_until, state_reason) = match delivery.state {
         State::Scheduled { until } => (Some(until.0), None),
         State::Deferred { until, reason } => (Some(until.0), Some(reason.name())),
         State::Parked { reason } => (None, Some(reason.name())),
         _ => (None, None),
     };
-    to_cbor(&StoredDelivery {
+    let stored = StoredDelivery {
         id: (*delivery.id.0.as_bytes()).into(),
         channel: delivery.channel.name(),
         slot: &delivery.slot,
@@ -313,7 +311,8 @@ pub fn encode_delivery_body(delivery: &Delivery) -> Vec<u8> {
         unsubscribed_at: to_millis(delivery.unsubscribed_at),
         engagement_nonce: delivery.engagement_nonce,
         stage: delivery.escalation_stage.map(StoredStage::new),
-    })
+    };
+    write_cbor(&stored, out);
 }
 
 pub fn decode_delivery_body(body: &[u8], header: DeliveryHeader) -> Result<Delivery> {

@@ -11,7 +11,9 @@ use belfry_domain::{Key, NotificationId, UnixMs};
 use minicbor::bytes::ByteArray;
 use minicbor::{Decode, Encode};
 
-use super::delivery_body::{decode_notification_id, encode_notification_id, from_cbor, parse_name, to_cbor, to_millis};
+use super::delivery_body::{
+    decode_notification_id, encode_notification_id, from_cbor, parse_name, to_millis, write_cbor,
+};
 use super::hex::Hex;
 use super::{NEWER_RECORD, Result};
 
@@ -132,8 +134,8 @@ struct StoredFingerprintPart<'a> {
     hash: Hex<'a>,
 }
 
-pub fn encode_notification_body(notification: &Notification) -> Vec<u8> {
-    to_cbor(&StoredNotification {
+pub fn encode_notification_body(notification: &Notification, out: &mut Vec<u8>) {
+    let stored = StoredNotification {
         id: (*notification.id.0.as_bytes()).into(),
         tenant: &notification.tenant,
         environment: &notification.environment,
@@ -175,7 +177,8 @@ pub fn encode_notification_body(notification: &Notification) -> Vec<u8> {
         },
         digest_item_ids: Some(notification.digest_items.iter().copied().map(encode_notification_id).collect())
             .filter(|items: &Vec<_>| !items.is_empty()),
-    })
+    };
+    write_cbor(&stored, out);
 }
 
 /// Decodes a notification's body. `fingerprint` is the hash of the whole request, which is stored in the header.

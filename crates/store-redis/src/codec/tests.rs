@@ -14,6 +14,12 @@ use super::*;
 
 const NOW: UnixMs = UnixMs(1_800_000_000_000);
 
+fn written(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    let mut out = Vec::new();
+    write(&mut out);
+    out
+}
+
 fn fake_hex_hash(seed: u32) -> String {
     (0..8).map(|word| format!("{:08x}", seed.wrapping_mul(2_654_435_761 ^ word))).collect()
 }
@@ -42,7 +48,7 @@ fn a_notification_keeps_its_workflow_origin() {
         sources: Some(belfry_domain::inbox::MessageSources { keys: vec![run.0], at: notification.created_at }),
     };
     notification.workflow = Some(Box::new(origin));
-    let body = super::notification::encode_notification_body(&notification);
+    let body = written(|out| super::notification::encode_notification_body(&notification, out));
     let fingerprint = notification.fingerprint.request_hash.clone();
     assert_eq!(super::notification::decode_notification_body(&body, fingerprint).unwrap(), notification);
 }
@@ -149,7 +155,7 @@ fn recipient_and_excluded_devices_round_trip_and_take_no_space_when_absent() {
     let other_entries: Vec<u8> =
         index_entries_of(&with_recipient).chunks(7).filter(|entry| entry[0] != b'p').flatten().copied().collect();
     assert_eq!(other_entries, index_entries_of(&without_recipient));
-    let body = notification::encode_notification_body(&without_recipient.notification);
+    let body = written(|out| notification::encode_notification_body(&without_recipient.notification, out));
     let expected_tail = [&[0x12, 0x1a][..], &259_200_000_u32.to_be_bytes()].concat();
     assert!(body.ends_with(&expected_tail), "absent fields must add no bytes to the earlier layout");
     // A reason that only a newer version knows.
@@ -180,12 +186,12 @@ fn truncated_or_malformed_values_are_errors() {
 fn encoded_record_is_much_smaller_than_json() {
     let intent = sample_new_notification();
     let json_len = serde_json::to_vec(&intent.notification).unwrap().len();
-    let encoded_len = notification::encode_notification_body(&intent.notification).len();
+    let encoded_len = written(|out| notification::encode_notification_body(&intent.notification, out)).len();
     assert!(encoded_len * 100 < json_len * 40, "{encoded_len} of {json_len}");
     let json_len = serde_json::to_vec(&intent.deliveries[0]).unwrap().len();
-    let encoded_len = encode_body(&intent.deliveries[0]).len();
+    let encoded_len = written(|out| encode_delivery_body(&intent.deliveries[0], out)).len();
     assert!(encoded_len * 100 < json_len * 30, "{encoded_len} of {json_len}");
-    assert_eq!(compress(b"{}"), b"\0{}");
+    assert_eq!(written(|out| compress(b"{}", out)), b"\0{}");
 }
 
 #[test]
@@ -325,9 +331,31 @@ fn every_delivery_field_round_trips() {
 }
 
 #[test]
+fn text_is_compressed_only_if_that_is_shorter_and_earlier_bytes_stay() {
+    for len in 0..40_u8 {
+        let text = vec![b'x'; len.into()];
+        let block = lz4_flex::block::compress_with_dict(&text, include_bytes!("../inputs-1.json"));
+        let plain = [&[7, 0][..], &text].concat();
+        let compressed = [&[7, 1, 0, 0, 0, len][..], &block].concat();
+        let mut out = vec![7];
+        compress(&text, &mut out);
+        assert_eq!(out, if compressed.len() < plain.len() { compressed } else { plain }, "{len}");
+    }
+}
+
+#[test]
+fn a_webhook_is_queued_under_its_tenant_and_a_hash_of_its_receiver() {
+    use belfry_domain::key::{KeyKind, derive_key};
+    let delivery = Delivery { channel: ChannelKind::Webhook, ..sample_new_notification().deliveries.remove(0) };
+    let hash = derive_key(KeyKind::Queue, &[delivery.address_mask.as_bytes()]).to_string();
+    let queue = EncodedDelivery::new(&delivery, 0, None).unwrap().tenant;
+    assert_eq!(queue, format!("{}\u{1f}{}", delivery.tenant, &hash[..8]).as_bytes());
+}
+
+#[test]
 fn fields_added_by_a_newer_version_are_noticed() {
     let delivery = &sample_new_notification().deliveries[0];
-    let body = encode_body(delivery);
+    let body = written(|out| encode_delivery_body(delivery, out));
     // Append one entry to the CBOR map: key 99 with the value "new".
     let (field_count, map_entries) =
         minicbor::Decoder::new(&body).map().map(|count| (count.unwrap(), &body[1..])).unwrap();
