@@ -5,9 +5,14 @@ use serde_json::{Value, json};
 
 use super::copy::{COPY, prepare};
 use super::{NEW_KEY, OLD_KEY, TODAY, open, set_keys};
-use crate::api::expect_str;
+use crate::api::{Api, expect_str};
 use crate::installation::Store;
 use crate::wait::wait_for;
+
+fn count_missing_keys(api: &Api) -> u64 {
+    let metrics = api.metrics();
+    metrics.lines().find_map(|line| line.strip_prefix("belfry_encryption_key_missing_total ")?.parse().ok()).unwrap()
+}
 
 #[test]
 fn a_schedule_reaches_a_destination_after_every_procedure() {
@@ -42,10 +47,12 @@ fn a_schedule_reaches_a_destination_after_every_procedure() {
     let results = &api.call("POST /v1/notifications/batch", json!({"items": items}))["data"];
     assert_eq!([0, 1, 2].map(|index| results[index]["status"].clone()), [503, 202, 202], "{results}");
     assert!(results[0]["problem"]["errors"][0].to_string().contains("encryption key is missing"), "{results}");
+    let earlier_count = count_missing_keys(&api);
     api.call(&format!("POST {broadcast}/start"), Value::Null);
-    wait_for("the broadcast to find the key missing", || {
-        installation.log().into_iter().find(|line| line["verb"] == "walk").ok_or_else(String::new)
+    wait_for("the vault and the broadcast to report the key", || {
+        (count_missing_keys(&api) >= earlier_count + 2).then_some(()).ok_or_else(String::new)
     });
+    assert!(installation.log().iter().all(|line| line["verb"] != "walk"), "a missing key is not an outage");
 
     set_keys(&installation, &[NEW_KEY, OLD_KEY]);
     let api = installation.restart();

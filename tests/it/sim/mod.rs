@@ -26,6 +26,7 @@ mod rate_limits;
 mod render;
 mod scenario;
 mod schedules;
+mod scripted;
 mod timing_regressions;
 mod workflows;
 mod world;

@@ -225,6 +225,10 @@ impl SimRun {
     }
 
     pub fn start_node(&self, node: NodeId) -> Engine {
+        self.start_node_with(node, |_| {})
+    }
+
+    pub fn start_node_with(&self, node: NodeId, customize: impl FnOnce(&mut EngineDeps)) -> Engine {
         self.world.sim.mark_up(node);
         self.world.observations().loaded_pauses.remove(&node);
         let runtime = self.world.node_runtime(node);
@@ -237,8 +241,7 @@ impl SimRun {
         });
         let (receipt_tx, receipt_rx) = mpsc::channel(64);
         let policy = self.policy(node, &receipt_tx);
-        drop(receipt_tx);
-        let deps = EngineDeps {
+        let mut deps = EngineDeps {
             deliveries: self.start_history(faulty_store.clone()),
             wake_queue: Arc::default(),
             paces: faulty_store.clone(),
@@ -258,6 +261,7 @@ impl SimRun {
             telemetry: runtime.clone(),
             policy: watch::channel(policy.clone()).1,
         };
+        customize(&mut deps);
         let settings = EngineSettings {
             // As on a real server, the worker name changes at every start.
             worker_name: format!("node-{node}-{}", self.world.observations().crash_count),

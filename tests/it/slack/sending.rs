@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::connecting::{callback_url, grant, open};
 use super::{CONNECTION, Fixture, POST, SCOPES, error, history_with, message, posted};
+use crate::server::LiveServer;
 use crate::sms::expect_final_state;
 
 const SDK_SCRIPT: &str = r"
@@ -248,7 +249,17 @@ fn erasing_an_email_address_erases_its_direct_messages() {
 }
 
 #[test]
-fn a_chat_provider_alone_does_not_hide_email_from_preferences() {
-    let preferences = Fixture::start().server.get("/v1/preferences/ann");
-    assert!(preferences.to_string().contains(r#""channels_in_use":["email""#), "{preferences}");
+fn a_chat_or_webhook_provider_hides_email_from_preferences_but_the_slack_app_does_not() {
+    let server = LiveServer::start(tokio::runtime::Runtime::new().unwrap(), "", &[]);
+    for (channel, kinds, lists_email) in [
+        ("chat", &["chat"][..], false),
+        ("chat", &["slack_app"], true),
+        ("chat", &["slack_app", "chat"], false),
+        ("webhook", &["webhook"], false),
+    ] {
+        let providers = Vec::from_iter(kinds.iter().map(|kind| format!("[providers.{kind}]\nkind = '{kind}'\n")));
+        server.reload(&format!("[channels.{channel}]\nproviders = {kinds:?}\n{}", providers.concat()));
+        let preferences = server.get("/v1/preferences/ann").to_string();
+        assert_eq!(preferences.contains(r#""channels_in_use":["email""#), lists_email, "{kinds:?}");
+    }
 }

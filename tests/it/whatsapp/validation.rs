@@ -51,11 +51,13 @@ fn missing_and_invalid_parameters_are_refused() {
 }
 
 #[test]
-fn too_few_parameters_are_refused_once_the_template_is_known_but_a_duplicate_is_not() {
+fn too_few_parameters_are_refused_once_the_template_is_known_but_accepted_work_is_not() {
     let app = App::start("meta2", None, "business_account_id = '7'");
     let listing = app.api.next_request();
     let too_few = request(&json!({"template": "shipped", "language": "en", "parameters": ["Ann"]}));
     let id = app.server.send("early", &too_few);
+    let notification = json!({"class": "receipt", "channels": ["whatsapp"], "content": too_few["content"]});
+    let broadcast = app.server.post("/v1/broadcasts", "news", &json!({"name": "news", "notification": notification}));
     let template = json!({"name": "shipped", "language": "en", "status": "APPROVED",
         "components": [{"type": "BODY", "text": "{{1}}, order {{2}} has shipped"}]});
     listing.respond(200, &json!({"data": [template]}));
@@ -66,6 +68,14 @@ fn too_few_parameters_are_refused_once_the_template_is_known_but_a_duplicate_is_
     });
     assert_refused(&app.server, &too_few, "/content", "no value for {{2}}");
     assert_eq!(app.server.send("early", &too_few), id);
+
+    let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
+    app.server.put("/v1/recipients/ann", &json!({"phone": ANN}));
+    app.server.put(&format!("{path}/audience"), &json!({"recipients": {}}));
+    app.server.post(&format!("{path}/start"), "-", &json!({}));
+    wait_until("the row is accepted", Duration::from_secs(60), || {
+        (app.server.get(&path)["progress"]["accepted"] == 1).then_some(())
+    });
 }
 
 #[test]

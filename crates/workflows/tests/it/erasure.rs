@@ -28,7 +28,7 @@ async fn erase_ann(harness: &Harness) {
     erase(harness, "ann").await;
 }
 
-async fn erase(harness: &Harness, person: &str) {
+pub async fn erase(harness: &Harness, person: &str) {
     harness.store.erase_recipient_topics(&owner(), person).await.unwrap();
     while !harness.service.erase_runs(&owner(), person, &*harness.store).await.unwrap() {}
 }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use belfry_core::crypto::vault::Vault;
+use belfry_core::destination::DestinationMap;
 use belfry_core::policy::event_routes::{EventRoute, SourceRules};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::Owner;
@@ -35,6 +37,10 @@ async fn receive_event(harness: &Harness, workflow: &str, event: &Value) -> Even
         actor: Some("/data/author".into()),
         ..EventRoute::default()
     };
+    receive_events(harness, route, std::slice::from_ref(event)).await.remove(0)
+}
+
+async fn receive_events(harness: &Harness, route: EventRoute, events: &[Value]) -> Vec<EventOutcome> {
     let rules = SourceRules {
         owner: owner(),
         start_at: None,
@@ -44,10 +50,11 @@ async fn receive_event(harness: &Harness, workflow: &str, event: &Value) -> Even
         plain_json: None,
         routes: [("comments".to_owned(), route)].into(),
     };
-    let message = ReceivedMessage { body: event.to_string().into(), ..ReceivedMessage::default() };
-    let outcome = EventService::new(&harness.intake).accept("main", &rules, &[message]).await.unwrap().remove(0);
+    let to_message = |event: &Value| ReceivedMessage { body: event.to_string().into(), ..ReceivedMessage::default() };
+    let messages = Vec::from_iter(events.iter().map(to_message));
+    let outcomes = EventService::new(&harness.intake).accept("main", &rules, &messages).await.unwrap();
     harness.advance_time(Duration::ZERO).await;
-    outcome
+    outcomes
 }
 
 #[tokio::test(start_paused = true)]
@@ -110,4 +117,26 @@ async fn a_run_ended_event_is_queued_for_each_of_its_owners_sinks_and_published_
     assert!(after_erasure.id == event.id && !after_erasure.body.contains("ann"));
     harness.advance_time(400 * DAY).await;
     assert_eq!(harness.service.fetch_run_events("b", "one").await.unwrap().lag, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_destination_key_fails_only_its_own_event_until_the_destination_is_readable() {
+    let harness = new_harness().await;
+    let store_destination = async |recipient: &str, key: &str| {
+        harness.put_profile(recipient, &[]).await;
+        let team = json!({"team": {"channel": "chat", "address": "https://chat.invalid/1", "hash": "h", "mask": "m"}});
+        let store = |stored: &mut Option<DestinationMap>| *stored = serde_json::from_value(team.clone()).unwrap();
+        let vault = Vault::new(harness.store.clone(), harness.clock.clone(), key, &[7; 32]);
+        vault.replace(owner().destinations_key(recipient).into(), store).await.unwrap();
+    };
+    store_destination("ann", "lost").await;
+    store_destination("bob", "new").await;
+    let route = json!({"type": "commented", "class": "receipt", "template": "welcome", "channels": ["chat"],
+        "to": {"recipient": "/id"}});
+    let events = ["ann", "bob"].map(|id| comment_event(&harness, id));
+    let receive = || receive_events(&harness, serde_json::from_value(route.clone()).unwrap(), &events);
+    let failure = EventOutcome::Failed("route comments: the recipient's destinations cannot be read".into());
+    assert_eq!(receive().await, [failure, EventOutcome::Accepted]);
+    store_destination("ann", "new").await;
+    assert_eq!(receive().await, [EventOutcome::Accepted, EventOutcome::Duplicate]);
 }

@@ -28,6 +28,7 @@ use tokio::time::advance;
 
 use crate::attachments::{LARGE_BYTES, with_file};
 use crate::batches::comment;
+use crate::erasure::erase;
 use crate::harness::{Harness, MINUTE, owner, run_workers_for, send, to};
 
 /// Calls every notification lost. One that exists is then a duplicate.
@@ -271,4 +272,20 @@ async fn a_replacement_after_a_second_batch_has_its_items_and_attachments() {
     assert_eq!(restored.batch_titles().await, [["a", "b"]]);
     let inputs = restored.store.get_inputs(restored.accepted_ids()[0]).await.unwrap().unwrap();
     assert_eq!(serde_json::from_str::<RenderInputs>(&inputs).unwrap().detached_content_ids().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replacement_is_never_sent_without_its_collapse_key() {
+    let harness = Harness::recoverable().await;
+    let step =
+        json!({"channels": ["email"], "template": "welcome", "collapse": "by-{{ actor }}", "version": "{{ actor }}"});
+    harness.define(&[json!({"name": "mail", "send": step})]).await;
+    for actor in ["7", "8"] {
+        harness.start(actor, &json!({"to": {"recipients": ["ann"]}, "actor": actor})).await;
+    }
+    // The stand-in for an erased actor is not an integer.
+    erase(&harness, "7").await;
+    let records = harness.lose_store_after(MINUTE).await.recover().await;
+    let keys = records.into_iter().map(|record| record.notification.collapse.map(|collapse| collapse.key));
+    assert_eq!(Vec::from_iter(keys), [Some("by-8".to_owned())]);
 }
