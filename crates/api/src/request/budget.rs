@@ -8,7 +8,6 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use belfry_core::text::scan;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The default size of the budget, which leaves half of a 512 MiB container to the rest of the server.
@@ -57,7 +56,7 @@ impl BodySize {
 
     pub fn add_chunk(&mut self, chunk: &[u8]) {
         self.bytes += chunk.len();
-        self.element_count += scan::count(chunk, |byte| matches!(byte, b',' | b'{' | b'[' | b'\n'));
+        self.element_count += chunk.iter().filter(|byte| matches!(byte, b',' | b'{' | b'[' | b'\n')).count();
     }
 
     /// Estimates the memory that processing the body takes, in bytes.

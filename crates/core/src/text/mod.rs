@@ -5,7 +5,6 @@ pub mod column_name;
 pub mod file;
 pub mod origin;
 pub mod recipient_id;
-pub mod scan;
 pub mod schedule_name;
 pub mod suggestions;
 

@@ -1,7 +1,6 @@
 //! Encodes text bodies: normalises line endings and picks an encoding in which no line exceeds 76 octets and no relay
 //! has a reason to modify the text.
 
-use belfry_core::text::scan;
 use lettre::message::header::ContentTransferEncoding;
 use lettre::message::{Body, IntoBody as _};
 
@@ -32,7 +31,7 @@ pub fn encode_text(text: &str) -> Body {
         text.truncate(text.len() - 2);
         return Body::dangerous_pre_encoded(text.into_bytes(), ContentTransferEncoding::SevenBit);
     }
-    let escaped_byte_count = scan::count(text.as_bytes(), needs_escape);
+    let escaped_byte_count = count_bytes(text.as_bytes(), needs_escape);
     if escaped_byte_count * 6 > text.len() {
         return encode_binary(text.into_bytes());
     }
@@ -44,7 +43,7 @@ pub fn encode_text(text: &str) -> Body {
 fn is_safe_as_7bit(text: &str) -> bool {
     lines(text).all(|line| {
         line.len() <= 76
-            && scan::count(line, is_unprintable) == 0
+            && count_bytes(line, is_unprintable) == 0
             && !line.ends_with(b" ")
             && !line.starts_with(b"From ")
             && !line.starts_with(b"--")
@@ -80,9 +79,16 @@ fn encode_quoted_printable(text: &str) -> Vec<u8> {
     out
 }
 
+/// Counts matching bytes in blocks, which the compiler vectorizes if `predicate` has no branches.
+fn count_bytes(bytes: &[u8], predicate: impl Fn(u8) -> bool) -> usize {
+    // The count of a block fits in one byte.
+    let count_block = |block: &[u8]| block.iter().map(|byte| u8::from(predicate(*byte))).sum::<u8>();
+    bytes.chunks(128).map(count_block).map(usize::from).sum()
+}
+
 fn append_quoted_line(mut line: &[u8], out: &mut Vec<u8>) {
     const HEX: &[u8; 16] = b"0123456789ABCDEF";
-    let is_printable = scan::count(line, is_unprintable) == 0;
+    let is_printable = count_bytes(line, is_unprintable) == 0;
     let mut column = 0_usize;
     while let Some((&byte, rest)) = line.split_first() {
         let is_last = rest.is_empty();
