@@ -51,8 +51,9 @@ server() {
   esac
 }
 
+# On a busy machine, RabbitMQ can take over a minute to start.
 patiently() {
-  for _ in $(seq 600); do
+  for _ in $(seq 1800); do
     if ("$@"); then return; fi
     sleep 0.1
   done
