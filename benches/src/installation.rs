@@ -126,10 +126,9 @@ impl Installation {
         redis.data_bytes().await
     }
 
-    pub(crate) async fn stop(self) -> Result<()> {
-        for node in self.nodes {
-            node.stop().await?;
-        }
+    /// Stops the nodes and the store. The nodes exit normally, which is when an instrumented build writes its profile.
+    pub(crate) async fn stop(mut self) -> Result<()> {
+        self.stop_nodes().await?;
         self.store.stop().await
     }
 }
