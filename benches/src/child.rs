@@ -58,7 +58,7 @@ impl ChildServer {
                     return Ok(address);
                 }
             }
-            bail!("{name} exited without printing its address; see target/bench/{name}.log")
+            bail!("{name} exited without printing its address; see {}/bench/{name}.log", target_dir().display())
         })
         .await
         .with_context(|| format!("timed out waiting for {name} to print its address"))??;
@@ -80,7 +80,7 @@ impl ChildServer {
         let deadline = Instant::now() + START_STOP_TIMEOUT;
         while TcpStream::connect(address).await.is_err() {
             if let Some(status) = self.child.try_wait()? {
-                bail!("the child exited with {status} before listening; see target/bench/*.log");
+                bail!("the child exited with {status} before listening; see {}/bench/*.log", target_dir().display());
             }
             if Instant::now() > deadline {
                 bail!("timed out waiting for a listener at {address}");
@@ -93,7 +93,8 @@ impl ChildServer {
     /// Starts the command without waiting. The caller configures standard input and output.
     pub(crate) fn spawn(name: &str, command: &mut Command) -> Result<Self> {
         command.stderr(create_log(name)?).process_group(0);
-        let child = command.spawn().with_context(|| format!("{command:?}"))?;
+        let child =
+            command.spawn().with_context(|| format!("cannot run {}", command.as_std().get_program().display()))?;
         let pid = child.id().context("the child has already exited")?;
         let group = Pid::from_raw(i32::try_from(pid)?).context("invalid process id")?;
         Ok(Self { child, process_group: group, is_killed: false, address: String::new() })

@@ -60,8 +60,14 @@ fn main() -> Result<()> {
             result = measure_all(&plan, &mut report) => result,
         }
     });
-    report.print();
-    report.write(&plan)?;
+    // A run that measured nothing keeps the previous results.
+    if !report.is_empty() {
+        report.print();
+        if plan.is_quick {
+            println!("\nWith --quick, the sizes are too small for reliable figures.");
+        }
+        report.write(&plan)?;
+    }
     outcome
 }
 
@@ -69,6 +75,9 @@ async fn measure_all(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     for name in plan.benchmarks() {
         if plan.program.can_run(name).await? {
             eprintln!("running {name}");
+            if plan.ignores_store(name) {
+                eprintln!("warning: --store does not apply to {name}");
+            }
             Box::pin(measure(name, plan, report)).await.with_context(|| format!("the benchmark {name} failed"))?;
         } else {
             eprintln!("skipping {name}: {} lacks the feature", plan.program.path.display());

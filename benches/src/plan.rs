@@ -38,6 +38,8 @@ const BENCHMARKS: [&str; 26] = [
     "records-growth",
     "search",
 ];
+/// The benchmarks that take `--store`.
+const BENCHMARKS_ON_EITHER_STORE: [&str; 7] = ["email-api", "slack", "whatsapp", "templates", "code", "idle", "growth"];
 
 #[derive(Clone)]
 pub(crate) struct BenchPlan {
@@ -87,7 +89,8 @@ impl BenchPlan {
                 "--history-records" => history_records = Some(parse_count(&next_value()?)?),
                 "--bullmq" => bullmq = next_value()?.parse().context("--bullmq")?,
                 name if BENCHMARKS.contains(&name) => selected_benchmarks.push(name.to_owned()),
-                other => bail!("unknown argument {other}: expected an option or one of {}", BENCHMARKS.join(", ")),
+                option if option.starts_with('-') => bail!("unknown option {option}: see scripts/bench --help"),
+                other => bail!("unknown benchmark {other}: expected one of {}", BENCHMARKS.join(", ")),
             }
         }
         let size_for_mode = |quick: usize, full: usize| if is_quick { quick } else { full };
@@ -121,6 +124,11 @@ impl BenchPlan {
             .into_iter()
             .filter(|name| selected.is_empty() || selected.iter().any(|selected_name| selected_name == name))
             .collect()
+    }
+
+    /// Whether `--store` asks for a store that the benchmark will not use.
+    pub(crate) fn ignores_store(&self, benchmark: &str) -> bool {
+        matches!(self.store, StoreKind::Sqlite) && !BENCHMARKS_ON_EITHER_STORE.contains(&benchmark)
     }
 
     /// Scales a count: a tenth of it in quick mode.

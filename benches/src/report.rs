@@ -103,7 +103,7 @@ impl ReportRow {
             row: self,
             ours: if_finite(belfry_value),
             other: self.baseline.is_some().then_some(baseline_value).and_then(if_finite),
-            ratio: if_finite(self.ratio()),
+            ratio: if_finite(self.ratio()).filter(|_| self.baseline.is_some()),
             verdict: self.verdict(),
         }
     }
@@ -176,6 +176,10 @@ impl Report {
         }
     }
 
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
     pub(crate) fn print(&self) {
         println!(
             "\n{:<72} {:>10} {:>10} {:>8} {:>8} {:>8}  verdict",
@@ -192,8 +196,14 @@ impl Report {
         fs::create_dir_all(&folder)?;
         let path: PathBuf = folder.join("results.json");
         let rows: Vec<EvaluatedRow<'_>> = self.rows.iter().map(ReportRow::evaluate).collect();
-        let (machine, program) = (MachineInfo::detect(), &plan.program.path);
-        let document = json!({"machine": machine, "program": program, "quick": plan.is_quick, "rows": rows});
+        let document = json!({
+            "machine": MachineInfo::detect(),
+            "program": plan.program.path,
+            "baseline": plan.baseline.as_ref().map(|baseline| &baseline.path),
+            "benchmarks": plan.benchmarks(),
+            "quick": plan.is_quick,
+            "rows": rows,
+        });
         fs::write(&path, serde_json::to_vec_pretty(&document)?)?;
         println!("\n{}", path.display());
         Ok(())
@@ -204,13 +214,15 @@ fn format_row(row: &ReportRow) -> String {
     let evaluated_row = row.evaluate();
     let format_value =
         |value: Option<f64>, digits: usize| value.map_or_else(|| "–".to_owned(), |number| format!("{number:.digits$}"));
-    let format_target = |value: Option<f64>| value.map_or_else(|| "–".to_owned(), |number| format!("{number:.3}"));
+    let relation = if row.better == Some(BetterDirection::Higher) { '≥' } else { '≤' };
+    let format_target =
+        |value: Option<f64>| value.map_or_else(|| "–".to_owned(), |number| format!("{relation} {number}"));
     let name = row.baseline.as_ref().map_or_else(|| row.what.clone(), |baseline| format!("{} ÷ {baseline}", row.what));
     format!(
         "{name:<72} {:>10} {:>10} {:>8} {:>8} {:>8}  {}{}{}",
         format_value(evaluated_row.ours, 2),
         format_value(evaluated_row.other, 2),
-        format_value(evaluated_row.ratio.filter(|_| row.baseline.is_some()), 3),
+        format_value(evaluated_row.ratio, 3),
         format_target(row.target),
         format_target(row.goal),
         evaluated_row.verdict,
@@ -264,6 +276,14 @@ mod tests {
             "MISSED",
             "a row without rounds must not meet its target"
         );
+    }
+
+    #[test]
+    fn only_a_row_with_a_baseline_has_a_ratio() {
+        let absolute = ReportRow::informational("it", "s").with_values([6.0]);
+        assert_eq!(absolute.evaluate().ratio, None);
+        let compared = ReportRow { rounds: vec![(6.0, 4.0)], ..absolute.with_baseline("other") };
+        assert_eq!(compared.evaluate().ratio, Some(1.5));
     }
 
     #[test]

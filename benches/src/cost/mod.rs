@@ -70,7 +70,10 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
             row("instructions, node", &|cost| cost.node.instructions()),
         ]);
         report.add(cost.node.instructions_by_stage.keys().map(|stage| {
-            row(&format!("  {stage}"), &|cost| cost.node.instructions_by_stage.get(stage).copied().unwrap_or(0.0))
+            // Subtracting the idle sample can leave a stage that does no work slightly below zero.
+            let instructions =
+                |cost: &Cost| cost.node.instructions_by_stage.get(stage).map_or(0.0, |count| count.max(0.0));
+            row(&format!("instructions, node, {stage}"), &instructions)
         }));
         report.add([
             row("allocations, node", &|cost| cost.node.allocations),

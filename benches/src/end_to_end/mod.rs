@@ -150,15 +150,21 @@ pub(crate) async fn measure_trigger(plan: &BenchPlan, report: &mut Report) -> Re
 }
 
 /// Compares plain sends with those of the `--baseline` program. Without that option, the result is the machine's noise.
-/// The targets are for version 0.2.0 as the baseline.
 pub(crate) async fn compare_with_baseline(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let count = plan.scaled(MESSAGE_COUNT);
-    let mut rounds = Rounds::new("webhooks", Some("baseline"));
+    let mut rounds = Rounds::new("webhooks", Some(if plan.baseline.is_some() { "baseline" } else { "itself" }));
     for _ in 0..plan.rounds {
         let baseline_result = belfry::run(&plan.for_baseline(), Setup::DEFAULT, count).await?;
         rounds.push(belfry::run(plan, Setup::DEFAULT, count).await?, Some(baseline_result));
     }
-    report.add([rounds.rate_row().at_least(1.3, 2.6), rounds.cpu_row().at_most(0.75, 0.43), rounds.redis_cpu_row()]);
+    let rows = if plan.baseline.is_some() {
+        [rounds.rate_row().at_least(1.3, 2.6), rounds.cpu_row().at_most(0.75, 0.43)]
+            .map(|row| row.with_note("the target applies if the baseline is version 0.2.0"))
+    } else {
+        [rounds.rate_row(), rounds.cpu_row()].map(|row| row.with_note("without --baseline, this is the noise"))
+    };
+    report.add(rows);
+    report.add([rounds.redis_cpu_row()]);
     Ok(())
 }
 
