@@ -91,7 +91,7 @@ const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("opentelemetry-otlp", &["telemetry"]),
     ("opentelemetry_sdk", &["telemetry"]),
     ("prometheus-client", &["telemetry"]),
-    ("rdkafka", &["brokers"]),
+    ("rdkafka", &["belfry", "brokers"]),
     ("rusqlite", &["store-sqlite"]),
     ("sd-notify", &["belfry"]),
     ("smtp-proto", &["api"]),
