@@ -1,4 +1,4 @@
-//! "Upgrade" and "Roll back" in `docs/deploy.md`.
+//! "Upgrade" and "Roll back" in `docs/upgrades.md`.
 
 use rusqlite::Connection;
 use serde_json::json;

@@ -101,6 +101,7 @@ guides! {
     templates: "templates.md",
     testing: "testing.md",
     topics: "topics.md",
+    upgrades: "upgrades.md",
     webhooks: "webhooks.md",
     whatsapp: "whatsapp.md",
     workflow_authoring: "workflow-authoring.md",
