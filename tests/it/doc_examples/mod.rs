@@ -68,7 +68,8 @@ fn email() {
 
 macro_rules! guides {
     ($($test:ident: $page:literal,)*) => {
-        const GUIDES: &[&str] = &["email.md", $($page),*];
+        // A group heading in the summary has an empty link.
+        const GUIDES: &[&str] = &["", "email.md", $($page),*];
         $(
             #[test]
             fn $test() {
