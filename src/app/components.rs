@@ -6,13 +6,12 @@ use belfry_api::request::budget::BodyBudget;
 use belfry_api::request::rate_limit::CurrentRateLimit;
 use belfry_api::{ApiLimits, Deps, Drain};
 use belfry_core::crypto::vault::Vault;
-use belfry_core::format_switch::FormatSwitch;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Rng;
 use belfry_core::ports::journal::SinkEventKind;
-use belfry_core::ports::markers::Marker;
 use belfry_core::ports::provider::Receipt;
+use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemClock, SystemRng, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
@@ -20,9 +19,8 @@ use belfry_engine::{Engine, EngineRoles};
 use belfry_inbox::Inboxes;
 use belfry_service::accept::canonical::Secret;
 use belfry_service::accept::{Intake, IntakeDeps, PolicySource};
-use belfry_service::broadcasts::BroadcastService;
-use belfry_service::broadcasts::fan_out;
 use belfry_service::broadcasts::row_service::RowService;
+use belfry_service::broadcasts::{BroadcastService, fan_out};
 use belfry_service::deliveries::DeliveryService;
 use belfry_service::digests::{self, DigestService};
 use belfry_service::pauses::PauseService;
@@ -58,6 +56,7 @@ pub(super) struct AppComponents {
     pub(super) stores: Stores,
     pub(super) vault: Arc<Vault>,
     pub(super) inboxes: Arc<Inboxes>,
+    pub(super) format: Arc<FormatGate>,
     /// The cache of active pauses, shared by all modules.
     pub(super) pauses: Arc<PauseCache>,
     pub(super) policy_manager: Arc<PolicyManager>,
@@ -99,9 +98,8 @@ impl AppComponents {
             SuppressionService::new(self.stores.suppressions.clone(), self.clock.clone(), &secret);
         let pause_service = PauseService::new(self.pauses.clone(), clock.clone(), telemetry.clone(), policy.clone());
         let current_policy = self.policy_manager.effective.subscribe();
-        let intake = self.intake(config, &policy, &secret);
-        // Receipts use what this node knows of the format, without reading the store.
-        intake.people_format().has_switched().await?;
+        let intake = self.intake(&policy, &secret);
+
         let preferences = PreferenceService::new(intake.clone()).with_workflows(self.workflow_definitions.clone());
         let workflows = self.workflow_service(&intake, config);
         workflows.set_run_event_sinks(config.sinks_for(SinkEventKind::Run));
@@ -145,13 +143,11 @@ impl AppComponents {
         Ok((deps, workflows))
     }
 
-    fn intake(&self, config: &Config, policy: &PolicySource, secret: &[u8; 32]) -> Arc<Intake> {
-        let people_format =
-            FormatSwitch::new(Marker::People, self.stores.installation.clone(), config.store.keep_rollback);
+    fn intake(&self, policy: &PolicySource, secret: &[u8; 32]) -> Arc<Intake> {
         let intake = Intake::new(self.intake_deps(policy), secret)
             .with_stored_templates(self.stored_templates.clone())
             .with_inboxes(self.inboxes.clone())
-            .with_people_format(Arc::new(people_format));
+            .with_format(self.format.clone());
         Arc::new(intake)
     }
 

@@ -9,17 +9,17 @@ use belfry_admin::sso::{IdentityProvider, Sso};
 use belfry_admin::{Admin, AdminDeps, NodeServices, StoreInfo};
 use belfry_api::api_keys::secret::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_core::message::RenderedContent;
-use belfry_core::observe::TelemetrySink as _;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::counters::Tally;
 use belfry_core::observe::flows::FlowStatuses;
 use belfry_core::observe::outcome_counter::OutcomeTally;
+use belfry_core::observe::{TelemetryEvent, TelemetrySink as _};
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
+use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_core::system::SystemRng;
 use belfry_domain::Delivery;
 use belfry_engine::{MessageRenderError, MessageRenderer};
-use belfry_service::accept::Intake;
 use belfry_telemetry::Recorder;
 use belfry_templates::TemplateCatalog;
 use tokio::sync::watch;
@@ -115,7 +115,7 @@ impl AppComponents {
     }
 
     /// Builds the dashboard backend and starts its workers.
-    pub(super) async fn start_admin(&self, config: &Config, intake: &Intake) -> Arc<Admin> {
+    pub(super) async fn start_admin(&self, config: &Config) -> Arc<Admin> {
         let (location, is_shared) = match config.store.kind {
             _ if self.stores.is_in_memory() => ("Memory".into(), false),
             StoreKind::Sqlite => (format!("SQLite at {}", config.store.sqlite.path.display()), false),
@@ -146,8 +146,11 @@ impl AppComponents {
         });
         let catalog = self.template_catalog.borrow().clone();
         admin.announce_configuration(super::fingerprint(config, &catalog, &self.workflow_definitions.folder())).await;
-        self.inboxes.attach_rollout_monitor(Arc::<Admin>::downgrade(&admin));
-        intake.attach_rollout_monitor(Arc::<Admin>::downgrade(&admin));
+        self.format.rollout().attach(Arc::<Admin>::downgrade(&admin));
+        if !self.format.all_nodes_support(StoreFormat::CURRENT) {
+            let feature = "everything that version 0.2 lacks";
+            self.recorder.record(&TelemetryEvent::FormatBlocked { feature, blocker: FormatBlocker::OlderNode });
+        }
         self.supervisor.spawn("heartbeat", admin.clone(), Admin::run_heartbeats);
         self.supervisor.spawn("counters", admin.clone(), Admin::run_outcome_writer);
         admin

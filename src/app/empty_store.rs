@@ -1,6 +1,8 @@
 //! Keeps a node from starting on an empty store beside a history database that is in use, and warns of one
 //! beside a SQLite file. Gives a new store the current format.
 
+use std::sync::Arc;
+
 use belfry_admin::heartbeat::running_nodes;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::history_status::EMPTY_STORE_MESSAGE;
@@ -8,8 +10,8 @@ use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock as _;
-use belfry_core::ports::markers::Marker;
 use belfry_core::ports::raw::{Collection, ScanCursor};
+use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_core::system::SystemClock;
 
 use super::Stores;
@@ -67,14 +69,19 @@ impl Stores {
     }
 
     /// A new installation has no version to roll back to. Must run before this node stores its templates.
-    pub(super) async fn init_format(&self, config: &Config, vault: &Vault) -> Result<(), StoreError> {
+    pub(super) async fn init_format(&self, config: &Config, vault: &Vault) -> Result<Arc<FormatGate>, StoreError> {
         if !config.store.keep_rollback
             && self.is_empty().await?
             && running_nodes(vault, SystemClock.now()).await?.is_empty()
         {
-            self.installation.set_marker(Marker::People, Some("1".into())).await?;
+            StoreFormat::CURRENT.write(&*self.installation).await?;
         }
-        Ok(())
+        let format = FormatGate::new(self.installation.clone(), config.store.keep_rollback);
+        // Receipts use what this node knows of the format, without reading the store. A full Redis must not stop the start.
+        match format.allows(StoreFormat::CURRENT).await {
+            Ok(_) | Err(StoreError::Unavailable(_)) => Ok(format),
+            Err(error) => Err(error),
+        }
     }
 
     /// Whether no node has completed a start. Each stores its templates before it first uses the history database.

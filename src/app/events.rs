@@ -14,6 +14,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::{Connector, ReceivedMessage, TransportError};
 use belfry_core::slack::connections::Connections;
+use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemClock, SystemRng};
 use belfry_sandbox::Sandbox;
 use belfry_service::accept::{Intake, IntakeDeps};
@@ -22,6 +23,7 @@ use belfry_service::dead_letters::worker::RedriveWorker;
 use belfry_service::events::EventService;
 use belfry_service::events::consumer::Consumer;
 use belfry_service::events::publisher::Publisher;
+pub use belfry_service::events::{EventOutcome, RoutedEvent, route_event};
 use belfry_telemetry::Recorder;
 use belfry_templates::expression;
 use belfry_templates::stored::StoredTemplates;
@@ -35,8 +37,6 @@ use super::render::Templates;
 use super::workflow_folder::load_workflows;
 use super::{StoreOptions, Stores, label_names, load_templates};
 use crate::config::{Config, ConfigProblem, SinkConfig};
-
-pub use belfry_service::events::{EventOutcome, RoutedEvent, route_event};
 
 /// A sink is deregistered after it has been absent from every node's configuration for this long.
 const SINK_TTL: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -216,7 +216,7 @@ pub async fn dry_run(
     let (workflows, topics) = (stores.records.clone(), stores.topics.clone());
     let (caps, holds) = (stores.caps.clone(), stores.holds.clone());
     let telemetry = Arc::new(Recorder::new(label_names(config), clock.clone()));
-    let inboxes = stores.inboxes(config, vault.clone(), telemetry.clone());
+    let inboxes = stores.inboxes(FormatGate::current(), vault.clone(), telemetry.clone());
     let Stores { deliveries, recipients, suppressions, preferences, digests, installation, outbox, pauses, .. } =
         stores;
     let providers = ProviderFactory::new(config, outbox, inboxes, vault.clone(), clock.clone(), mpsc::channel(1).0);

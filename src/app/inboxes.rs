@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetrySink;
+use belfry_core::store_format::FormatGate;
 use belfry_core::system::SystemClock;
 use belfry_inbox::{InboxDeps, Inboxes};
 use belfry_service::accept::Intake;
@@ -11,22 +12,20 @@ use belfry_service::inbox::InboxService;
 
 use super::components::AppComponents;
 use super::{Role, Stores};
-use crate::config::Config;
 
 impl Stores {
     pub(super) fn inboxes(
         &self,
-        config: &Config,
+        format: Arc<FormatGate>,
         vault: Arc<Vault>,
         telemetry: Arc<dyn TelemetrySink>,
     ) -> Arc<Inboxes> {
         Inboxes::new(InboxDeps {
             records: self.records.clone(),
-            installation: self.installation.clone(),
+            format,
             vault,
             clock: Arc::new(SystemClock),
             telemetry,
-            keep_rollback: config.store.keep_rollback,
         })
     }
 }

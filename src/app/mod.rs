@@ -49,6 +49,7 @@ use belfry_core::system::{SystemClock, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::Engine;
+pub use belfry_providers::web_push::vapid;
 use belfry_sandbox::Sandbox;
 use belfry_service::deliveries::engagement_queue::EngagementQueue;
 use belfry_telemetry::{LabelNames, Recorder};
@@ -56,21 +57,19 @@ use belfry_templates::TemplateCatalog;
 use belfry_templates::stored::StoredTemplates;
 use belfry_workflows::WorkflowService;
 use belfry_workflows::definitions::{Definitions, WorkflowFolder};
-use tokio::sync::{mpsc, oneshot, watch};
-
-use crate::config::{Config, ConfigErrors, ConfigWarning, StoreKind};
 use components::AppComponents;
 use file_limit::SocketBudget;
 use fingerprint::fingerprint;
 use frontend::{Frontend, StartupMonitor};
 use policy::PolicyManager;
 use providers::ProviderFactory;
-use templates::{load_templates, template_warnings};
-use workflow_folder::{load_workflows, workflow_warnings};
-
-pub use belfry_providers::web_push::vapid;
 pub use roles::{AllRolesRequiredError, Role, Roles};
 pub use stores::{StoreNotInitializedError, StoreOptions, StoreUnreachableError, Stores};
+use templates::{load_templates, template_warnings};
+use tokio::sync::{mpsc, oneshot, watch};
+use workflow_folder::{load_workflows, workflow_warnings};
+
+use crate::config::{Config, ConfigErrors, ConfigWarning, StoreKind};
 
 /// Extra time after the grace period to record the outcomes of aborted calls.
 const SETTLE_GRACE: Duration = Duration::from_secs(3);
@@ -170,10 +169,10 @@ pub async fn start_with_callback(
     stores.store_record_location(&config, startup_monitor.as_ref()).await?;
     let (stores, vault) = stores.with_encryption(&config, recorder.clone()).await?;
     let catalog = load_templates(&config)?;
-    stores.init_format(&config, &vault).await?;
+    let format = stores.init_format(&config, &vault).await?;
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
-    let inboxes = stores.inboxes(&config, vault.clone(), recorder.clone());
+    let inboxes = stores.inboxes(format.clone(), vault.clone(), recorder.clone());
     let provider_factory = ProviderFactory::new(
         &config,
         stores.outbox.clone(),
@@ -204,6 +203,7 @@ pub async fn start_with_callback(
         tasks,
         queue_signals: events::QueueSignals::new(&config),
         inboxes,
+        format,
         vault,
         clock,
         recorder,
@@ -216,7 +216,7 @@ pub async fn start_with_callback(
     // Join the cluster before anything relies on this node's clock.
     components.join_cluster().await;
     let (api_deps, workflows) = components.build_api_deps(&config, &provider_factory, &frontend.drain).await?;
-    let admin = components.start_admin(&config, &api_deps.intake).await;
+    let admin = components.start_admin(&config).await;
     // Until its first heartbeat, this node did not keep another from changing the location.
     components.stores.check_record_location(&config).await?;
     if options.after_restore {

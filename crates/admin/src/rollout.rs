@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 
@@ -90,8 +91,9 @@ impl RolloutMonitor for Admin {
         Ok(compare_nodes(&with_timeout(self.load_heartbeats()).await?, self.deps.clock.now()))
     }
 
-    fn has_older_nodes(&self) -> bool {
-        lock(&self.heartbeat_state).older_nodes.may_be_running(self.deps.clock.now())
+    fn oldest_node_format(&self) -> StoreFormat {
+        let has_older_nodes = lock(&self.heartbeat_state).older_nodes.may_be_running(self.deps.clock.now());
+        if has_older_nodes { StoreFormat::V0_2 } else { StoreFormat::CURRENT }
     }
 }
 

@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use belfry_core::generation::{Generations, is_resettable};
 use belfry_core::ports::StoreError;
 use belfry_core::store_deadline;
+use belfry_core::store_format::StoreFormat;
 use belfry_service::request::caller::Caller;
 
 use crate::key_audit::KeyAudit;
@@ -41,7 +42,7 @@ async fn reset(
         return Err(Problem::new(Code::Forbidden, detail));
     }
     // Version 0.2 would take a new generation for an environment that sends real messages.
-    api.require_people_format("/v1/test/reset").await?;
+    api.require_format(StoreFormat::V0_3, "/v1/test/reset").await?;
     store_deadline::renew();
     let action = api.call_store("reset", start_generation(&api, &auth.caller));
     audit.run(&api, &auth.key, "", action, |()| StatusCode::NO_CONTENT).await?;

@@ -18,6 +18,7 @@ use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::simulated_failures::FailureInjector;
 use belfry_core::store_deadline;
+use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_domain::{KeyKind, derive_key, plural};
 use belfry_inbox::Inboxes;
 use belfry_service::Services;
@@ -254,12 +255,10 @@ impl Api {
         permit.ok_or_else(|| Problem::new(Code::Busy, format!("Another {kind} of this tenant is in progress.")))
     }
 
-    /// Refuses a request that uses `field` while version 0.2 may still need the store.
-    pub async fn require_people_format(&self, field: &str) -> Result<(), Problem> {
-        if self.call_store("markers", self.deps.intake.people_format().try_switch()).await? {
-            return Ok(());
-        }
-        Err(needs_upgrade_problem(field))
+    /// Raises the store's format for a request that uses `field`, or refuses the request with the cause.
+    pub async fn require_format(&self, format: StoreFormat, field: &str) -> Result<(), Problem> {
+        let result = self.call_store("markers", self.deps.intake.format().raise(format)).await?;
+        result.map_err(|blocker| needs_upgrade_problem(field, blocker))
     }
 
     /// Builds the error for a timed-out store call. It is attributed to the history store if a recent call to that
@@ -272,10 +271,8 @@ impl Api {
     }
 }
 
-pub(crate) fn needs_upgrade_problem(field: &str) -> Problem {
-    let detail =
-        format!("Version 0.2 does not support `{field}`. Upgrade every node and turn off store.keep_rollback.");
-    Problem::new(Code::InvalidState, detail)
+pub(crate) fn needs_upgrade_problem(field: &str, blocker: FormatBlocker) -> Problem {
+    Problem::new(Code::InvalidState, format!("`{field}` cannot be used yet: {}.", blocker.message()))
 }
 
 fn describe_unavailability(error: &StoreError) -> &'static str {

@@ -10,6 +10,7 @@ use belfry_api::request::auth::{Authorized, CanRead};
 use belfry_api::state::SharedApi;
 use belfry_core::policy::{OUTBOX_PROVIDER, UNSERVED_PROVIDER};
 use belfry_core::ports::search::SearchQuery;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::engagement::{Engagement, is_trackable_class};
 use futures::future::try_join5;
@@ -82,9 +83,9 @@ pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
 /// Returns the stages of the funnel whose zeros mean nothing, whatever a class or category tracks.
 async fn unmeasured_stages(api: &SharedApi) -> &'static [Engagement] {
     // The other choices do not need the store, so its failure is not an error.
-    match api.call_store("read", api.deps.intake.people_format().has_switched()).await {
-        Ok(true) if (api.deps.policy)().links.is_unreachable => &[Engagement::Opened, Engagement::Clicked],
-        Ok(true) => &[],
-        Ok(false) | Err(_) => Engagement::ALL,
+    match api.call_store("read", api.deps.intake.format().is_blocked(StoreFormat::V0_3)).await {
+        Ok(false) if (api.deps.policy)().links.is_unreachable => &[Engagement::Opened, Engagement::Clicked],
+        Ok(false) => &[],
+        Ok(true) | Err(_) => Engagement::ALL,
     }
 }

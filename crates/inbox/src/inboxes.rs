@@ -1,21 +1,18 @@
 //! The operations that work on both formats.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
-use belfry_core::format_switch::FormatSwitch;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
-use belfry_core::ports::installation::InstallationStore;
-use belfry_core::ports::markers::Marker;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::RecordStore;
-use belfry_core::ports::rollout::RolloutMonitor;
 use belfry_core::records::{Records, Result};
+use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
 use belfry_domain::inbox::MessageState;
 use belfry_domain::{DeliveryId, Key, UnixMs};
 use futures::FutureExt as _;
@@ -37,17 +34,15 @@ pub trait SeenRecorder: Send + Sync + 'static {
 
 pub struct InboxDeps {
     pub records: Arc<dyn RecordStore>,
-    pub installation: Arc<dyn InstallationStore>,
+    pub format: Arc<FormatGate>,
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub telemetry: Arc<dyn TelemetrySink>,
-    /// Whether this node leaves the switch to records to others.
-    pub keep_rollback: bool,
 }
 
 /// All inboxes of an installation, as one node sees them.
 pub struct Inboxes {
-    pub(crate) format: FormatSwitch,
+    pub(crate) format: Arc<FormatGate>,
     pub(crate) documents: DocumentInboxes,
     pub(crate) records: RecordInboxes,
 }
@@ -55,11 +50,11 @@ pub struct Inboxes {
 impl Inboxes {
     #[must_use]
     pub fn new(deps: InboxDeps) -> Arc<Self> {
-        let InboxDeps { records: store, installation, vault, clock, telemetry, keep_rollback } = deps;
+        let InboxDeps { records: store, format, vault, clock, telemetry } = deps;
         let documents = DocumentInboxes { vault: vault.clone(), clock: clock.clone() };
         let records = Records { store, vault, clock, telemetry, urgent_work: Notify::new(), bulk_work: Notify::new() };
         Arc::new(Self {
-            format: FormatSwitch::new(Marker::InboxRecords, installation, keep_rollback),
+            format,
             records: RecordInboxes {
                 records,
                 documents: documents.clone(),
@@ -70,27 +65,27 @@ impl Inboxes {
         })
     }
 
-    /// Must be called before the first use on a shared store. Only the first call has an effect.
-    pub fn attach_rollout_monitor(&self, monitor: Weak<dyn RolloutMonitor>) {
-        self.format.attach_rollout_monitor(monitor);
-    }
-
     /// Makes withdrawals outlast messages with this retention, which may be in a document that is converted later.
     pub fn keep_withdrawals_for(&self, retention: Duration) {
         self.records.retention_secs.fetch_max(retention.as_secs(), Ordering::Relaxed);
     }
 
-    /// Returns the operations that documents lack, or `None` while inboxes must stay documents.
-    pub async fn as_records(&self) -> Result<Option<&RecordInboxes>> {
-        Ok(self.format.try_switch().await?.then_some(&self.records))
+    /// Returns the operations that documents lack, or why inboxes must stay documents.
+    pub async fn as_records(&self) -> Result<std::result::Result<&RecordInboxes, FormatBlocker>> {
+        Ok(self.format.raise(StoreFormat::V0_3).await?.map(|()| &self.records))
+    }
+
+    /// Raises the store's format if possible, and returns whether inboxes are records.
+    async fn try_use_records(&self) -> Result<bool> {
+        Ok(self.as_records().await?.is_ok())
     }
 
     /// Runs an operation on the current format. If another node switches while it runs on a document, that document
     /// may already be converted, so the operation is repeated on records.
     async fn run<T>(&self, on_document: BoxFuture<'_, Result<T>>, on_records: BoxFuture<'_, Result<T>>) -> Result<T> {
-        if !self.format.has_switched().await? {
+        if !self.format.allows(StoreFormat::V0_3).await? {
             let result = on_document.await?;
-            if !self.format.has_switched().await? {
+            if !self.format.allows(StoreFormat::V0_3).await? {
                 return Ok(result);
             }
         }
@@ -112,7 +107,7 @@ impl Inboxes {
         capacity: u32,
         may_commit: &(dyn Fn() -> bool + Sync),
     ) -> Result<AddResult> {
-        if self.format.try_switch().await? {
+        if self.try_use_records().await? {
             return self.records.add(recipient, new, capacity, may_commit).await;
         }
         let on_document =
@@ -125,7 +120,7 @@ impl Inboxes {
     }
 
     pub async fn page(&self, recipient: &RecipientRef, query: &PageQuery) -> Result<Page> {
-        self.format.try_switch().await?;
+        self.try_use_records().await?;
         self.read_page(recipient, query).await
     }
 
@@ -143,7 +138,7 @@ impl Inboxes {
 
     /// Returns what has changed after `since`, or only the current position if that is `None`.
     pub async fn changes(&self, recipient: &RecipientRef, since: Option<StreamPosition>) -> Result<Changes> {
-        self.format.try_switch().await?;
+        self.try_use_records().await?;
         let on_document = self.documents.changes(recipient.inbox_key(), since.map(|position| position.version));
         self.run(on_document.boxed(), self.records.changes(recipient, since, &[]).boxed()).await
     }
@@ -171,7 +166,7 @@ impl Inboxes {
         state: MessageState,
         seen: &dyn SeenRecorder,
     ) -> Result<u32> {
-        self.format.try_switch().await?;
+        self.try_use_records().await?;
         if state != MessageState::Unread {
             let deliveries = self.find(recipient, ids).await?.iter().map(|message| message.delivery).collect();
             seen.record_seen(deliveries).await?;
@@ -182,7 +177,7 @@ impl Inboxes {
 
     /// Deletes one message, without recording it as seen.
     pub async fn erase(&self, recipient: &RecipientRef, message: &Message) -> Result<()> {
-        self.format.try_switch().await?;
+        self.try_use_records().await?;
         let ids = [message.id];
         let on_document = self.then_wake(recipient, self.documents.remove(recipient.inbox_key(), message.id));
         self.run(on_document.boxed(), self.records.remove(recipient, &ids, Removal::Deleted).boxed()).await.map(drop)
@@ -213,7 +208,7 @@ impl Inboxes {
     pub async fn clear(&self, recipient: &RecipientRef) -> Result<()> {
         // Only records leave tombstones. Erasing someone who has no inbox must not end rollback, though.
         if self.records.has_document(recipient.inbox_key()).await? {
-            self.format.try_switch().await?;
+            self.try_use_records().await?;
         }
         self.run(
             self.then_wake(recipient, self.documents.clear(recipient.inbox_key())).boxed(),

@@ -9,6 +9,7 @@ use std::time::Duration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::announcements::{Announcement, Announcer};
 use belfry_core::ports::documents::DocumentPart;
+use belfry_core::store_format::StoreFormat;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::Key;
 use tokio::sync::Notify;
@@ -142,8 +143,8 @@ impl Inboxes {
         loop {
             let inboxes: Vec<Key> = watchers.lock().by_inbox.keys().copied().collect();
             let can_wait = if inboxes.is_empty() {
-                self.format.is_known()
-            } else if self.format.has_switched().await == Ok(true) {
+                self.format.is_known_to_allow(StoreFormat::V0_3)
+            } else if self.format.allows(StoreFormat::V0_3).await == Ok(true) {
                 self.poll_records(inboxes).await
             } else {
                 document_stamps = self.poll_documents(inboxes, &document_stamps).await;

@@ -20,7 +20,7 @@ struct ThrottleState {
     misconfigurations: LogThrottle<(String, ReasonCode)>,
     capped_retry_delays: LogThrottle<String>,
     reached_limits: LogThrottle<&'static str>,
-    skipped_tracking: LogThrottle<&'static str>,
+    skipped_writes: LogThrottle<&'static str>,
     ignored_bounces: LogThrottle<(String, BounceIgnoredReason)>,
     /// Whether a store failure has been logged and its recovery has not.
     outage_logged: bool,
@@ -52,8 +52,8 @@ impl ErrorLogThrottle {
                 state.capped_retry_delays.should_log(provider.clone(), self.clock.monotonic())
             }
             TelemetryEvent::LimitReached { effect } => state.reached_limits.should_log(*effect, self.clock.monotonic()),
-            TelemetryEvent::TrackingSkipped { cause } => {
-                state.skipped_tracking.should_log(*cause, self.clock.monotonic())
+            TelemetryEvent::TrackingSkipped { cause } | TelemetryEvent::FormatBlocked { feature: cause, .. } => {
+                state.skipped_writes.should_log(*cause, self.clock.monotonic())
             }
             _ => true,
         }
@@ -64,8 +64,9 @@ impl ErrorLogThrottle {
 pub(super) mod tests {
     use std::time::Duration;
 
-    use super::*;
     use belfry_core::ports::clock::MonotonicTime;
+
+    use super::*;
 
     /// A clock that only moves when it is set.
     #[derive(Default)]

@@ -22,12 +22,12 @@ use belfry_domain::outcome::{OutcomeKind, ReasonCode};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::warm_up::WarmUpDay;
 use belfry_domain::{BroadcastId, DeliveryId, NotificationId, Pace, Reason, UnixMs};
+use steps::{DeliveryLogFields, log_step};
 use tracing::{debug, error, info, warn};
 
 use crate::families::NEAR_WINDOW_END_FRACTION;
 use crate::metrics::window_fraction;
 use crate::schedules;
-use steps::{DeliveryLogFields, log_step};
 
 mod steps;
 
@@ -66,6 +66,9 @@ pub(super) fn log_event(event: &TelemetryEvent) {
         }
         TelemetryEvent::TrackingSkipped { cause } => {
             warn!(target: ENGINE_TARGET, fact = "tracking_skipped", cause, "engagement is not being recorded")
+        }
+        TelemetryEvent::FormatBlocked { feature, blocker } => {
+            warn!(target: ENGINE_TARGET, fact = "store_format_blocked", feature, cause = blocker.message(), "a feature waits for a newer store format")
         }
         TelemetryEvent::LimitReached { effect } => {
             warn!(target: ENGINE_TARGET, fact = "limit_reached", effect, "an internal limit was reached")

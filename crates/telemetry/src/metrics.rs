@@ -149,6 +149,7 @@ impl Metrics {
             TelemetryEvent::LimitReached { effect: _ }
             | TelemetryEvent::ConnectionRevoked { .. }
             | TelemetryEvent::TrackingSkipped { .. }
+            | TelemetryEvent::FormatBlocked { .. }
             | TelemetryEvent::AwaitingUpgrade { .. } => {}
             TelemetryEvent::SandboxJobFailed { job, reason, .. } => {
                 families.sandbox_failures.get_or_create(&[("kind", (*job).into()), ("reason", (*reason).into())]).inc();

@@ -1,7 +1,6 @@
 //! Checks the store's health, or reports why the store could not be opened.
 
-use belfry_core::ports::markers::Marker;
-use belfry_service::deliveries::engagement::OLD_FORMAT_MESSAGE;
+use belfry_core::store_format::{FormatBlocker, StoreFormat};
 
 use super::host::check_creatable;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, history, memory};
@@ -63,15 +62,25 @@ pub(super) async fn check_store(
         // Either a single node runs all roles, or the store was just reported as unavailable.
         Ok(None) | Err(_) => {}
     }
-    checks.extend(check_format(&stores).await);
+    checks.extend(check_format(config, &stores).await);
     checks.extend(memory::check_memory(config, &stores).await);
     checks.extend(history::check_moved_records(config, &stores).await);
     stores.close().await;
 }
 
-async fn check_format(stores: &Stores) -> Option<CheckResult> {
-    let is_old = !stores.installation.get_markers().await.ok()?.contains_key(&Marker::People);
-    is_old.then(|| CheckResult::new("engagement", CheckVerdict::Note, OLD_FORMAT_MESSAGE))
+async fn check_format(config: &Config, stores: &Stores) -> Option<CheckResult> {
+    let format = StoreFormat::from_markers(&stores.installation.get_markers().await.ok()?);
+    let next_step = match config.store.keep_rollback {
+        true => FormatBlocker::KeepRollback.message(),
+        false => "their first use or `belfry store upgrade` raises it, once every node is upgraded",
+    };
+    let message = format!(
+        "the store has format {}, so it can be rolled back. Opens, clicks, consent records, categories, workspaces, names, \
+         destinations, Slack, WhatsApp and the newer inbox and workflow features wait for format {}: {next_step}",
+        format.name(),
+        StoreFormat::CURRENT.name()
+    );
+    (format < StoreFormat::CURRENT).then(|| CheckResult::new("engagement", CheckVerdict::Note, message))
 }
 
 fn redis_limitation_note(limitation: String) -> CheckResult {

@@ -119,3 +119,21 @@ fn while_rollback_is_kept_new_settings_are_refused_and_a_link_still_undoes_one_c
         assert_eq!(app.wait_until_terminal(&id)["state"], state);
     }
 }
+
+#[test]
+fn an_upgraded_store_records_the_first_consent() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = format!("store.sqlite.path = '{}'\n", dir.path().join("belfry.db").display());
+    let start = |store: &str| {
+        LiveServer::start_with_store(Builder::new_multi_thread().enable_all().build().unwrap(), store, "")
+    };
+    start(&format!("{store}store.keep_rollback = true\n")).stop();
+    let app = start(&store);
+    app.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
+    let link = app.post("/v1/preferences/ann/link", "link", &json!({}));
+    let token = link["url"].as_str().unwrap().rsplit('/').next().unwrap();
+    for (page, form) in [("", "action=unsubscribe_all"), ("/preferences", "shown=marketing/email&on=marketing/email")] {
+        assert_eq!(app.post_callback(&format!("/u/{token}{page}"), ("accept", "text/html"), form.into()), 200);
+    }
+    assert_eq!(app.get("/v1/preferences/ann")["consents"][0]["category"], "marketing");
+}

@@ -47,20 +47,21 @@ fn a_providers_events_are_recorded_once_from_the_start_except_for_security_mail(
 }
 
 #[test]
-fn an_upgraded_store_ignores_a_providers_events_until_a_category_ends_rollback() {
+fn an_upgraded_store_counts_a_providers_events_unless_rollback_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     let store = format!("store.sqlite.path = '{}'\n", dir.path().join("belfry.db").display());
     let start =
         |store: &str| ReceiptFixture::with_store(new_runtime(), Some(store), SIGNED_RECEIPTS_CONFIG, SIGNING_KEY);
-    start(&format!("{store}store.keep_rollback = true\n")).server.stop();
-    let fixture = start(&store);
+    let fixture = start(&format!("{store}store.keep_rollback = true\n"));
     let (id, email) = fixture.submit_until_accepted(&email_request("receipt", "ann@example.com"));
     fixture.post_ok(&ReceiptRequest::event(&email, "opened"));
     assert!(delivery(&fixture.server, &id)["opened_at"].is_null());
     let unmeasured = Session::sign_in(&fixture.server).get("choices")["unmeasured"].take();
     assert_eq!(unmeasured, json!(["opened", "clicked", "unsubscribed"]));
 
-    fixture.server.put("/v1/categories/news", &json!({"class": "marketing"}));
+    fixture.server.stop();
+    let fixture = start(&store);
+    assert_ne!(Session::sign_in(&fixture.server).get("choices")["unmeasured"], unmeasured);
     fixture.post_ok(&ReceiptRequest::event(&email, "opened"));
     assert!(delivery(&fixture.server, &id)["opened_at"].is_string());
 }

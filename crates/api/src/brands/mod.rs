@@ -10,6 +10,7 @@ use belfry_core::brand;
 use belfry_core::brand::store::{MAX_BRANDS, PutBrandResult};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::slack::connections::ConnectionRef;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_service::brands::NewBrand;
 use belfry_service::request::fields::{FieldProblem, Problems};
@@ -92,7 +93,7 @@ async fn put(
     }
     let requested = change.apply_to(None);
     if requested.workspace || !requested.defaults.is_empty() {
-        api.require_people_format("workspace").await?;
+        api.require_format(StoreFormat::V0_3, "workspace").await?;
     }
     let store_brand = async {
         let (result, brand) =

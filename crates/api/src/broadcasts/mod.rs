@@ -3,11 +3,13 @@
 mod audience;
 pub mod view;
 
+pub use audience::{__path_upload, UPLOAD_PARAMETERS, upload};
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use belfry_core::ports::broadcasts::MAX_BROADCASTS;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::BroadcastError;
 use belfry_service::accept::canonical::to_canonical_json;
@@ -16,6 +18,7 @@ use belfry_service::accept::references::References;
 use belfry_service::broadcasts::request::NewBroadcast;
 use belfry_service::broadcasts::{BroadcastCommand, CreateBroadcastOutcome};
 use belfry_service::request::object::request;
+use view::{BroadcastList, BroadcastView, PreviewView};
 
 use crate::notifications::stored_content::StoredContent;
 use crate::notifications::{Id, mark_replayed};
@@ -26,9 +29,6 @@ use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-use view::{BroadcastList, BroadcastView, PreviewView};
-
-pub use audience::{__path_upload, UPLOAD_PARAMETERS, upload};
 
 /// Maximum size of a create request. It is small because the content is combined with many rows in memory at once.
 pub const MAX_CREATE_BYTES: usize = 128 * 1024;
@@ -70,7 +70,7 @@ pub async fn create(
     let outcome = match parsed {
         Ok((new_broadcast, content)) => {
             if let Some(channel) = find_newer_channel(node.source()) {
-                api.require_people_format(channel).await?;
+                api.require_format(StoreFormat::V0_3, channel).await?;
             }
             api.call_store("create_broadcast", api.deps.broadcasts.create(new_broadcast, &content)).await?
         }

@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use belfry_core::brand::parse_id;
 use belfry_core::category::{Category, MAX_CATEGORIES, MAX_NAMES, PutCategoryResult};
+use belfry_core::store_format::StoreFormat;
 use belfry_service::categories::NewCategory;
 use belfry_service::preferences::request::Switches;
 use belfry_service::request::fields::FieldProblem;
@@ -108,7 +109,7 @@ async fn put(
     let catalog = api.call_store("category", api.deps.intake.catalog(&owner)).await?;
     let category =
         api.parse_fields(request, |new: NewCategory, problems| new.validate(&name, &catalog, problems)).await?;
-    api.require_people_format("category").await?;
+    api.require_format(StoreFormat::V0_3, "category").await?;
     let store = async {
         match api.call_store("category", api.deps.intake.categories().put(&owner, &category)).await? {
             PutCategoryResult::Created => Ok(StatusCode::CREATED),

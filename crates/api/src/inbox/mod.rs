@@ -57,11 +57,9 @@ pub(super) fn routes() -> Routes {
 
 /// Returns the operations that version 0.2 lacks, or why they are not available yet.
 async fn record_inboxes(api: &Api) -> Result<&RecordInboxes, Problem> {
-    let detail = "Inboxes are still in the format of version 0.2, which does not support this request. Upgrade every \
-        node and turn off store.keep_rollback.";
-    api.call_store("inbox", api.deps.inboxes.as_records())
-        .await?
-        .ok_or_else(|| Problem::new(Code::InvalidState, detail))
+    api.call_store("inbox", api.deps.inboxes.as_records()).await?.map_err(|blocker| {
+        Problem::new(Code::InvalidState, format!("This request cannot be served yet: {}.", blocker.message()))
+    })
 }
 
 /// Serves the notification bell widget's script, which any page may load.

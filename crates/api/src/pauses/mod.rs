@@ -6,6 +6,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use belfry_core::ports::api_keys::ApiKey;
 use belfry_core::ports::pauses::{PauseId, PauseRecord};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::pause::{Pause, PauseTarget};
 use belfry_service::pauses::{NewPause, PauseWithCount, limit_reached_message};
 use belfry_service::request::fields::FieldProblem;
@@ -162,7 +163,7 @@ pub async fn put(
     if let PauseTarget::Channel(channel) = new_pause.pause.target
         && channel.spec().needs_new_format
     {
-        api.require_people_format(channel.name()).await?;
+        api.require_format(StoreFormat::V0_3, channel.name()).await?;
     }
     let saved = api.call_store("pause", api.deps.pauses.set_pause(new_pause, tenant)).await?;
     let saved = saved.ok_or_else(|| Problem::new(Code::TooManyPauses, limit_reached_message()))?;

@@ -7,6 +7,7 @@ use belfry_core::brand::{self, Brand, DEFAULT_BRAND};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::SET_WITH_RECIPIENT_TOKEN;
 use belfry_core::ports::suppressions::SuppressionEntry;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::preferences::{Preferences, Settings};
 use belfry_domain::suppression::SuppressionKind;
 use belfry_service::brands::UNKNOWN_BRAND;
@@ -120,7 +121,7 @@ impl PreferenceAccess {
         })
         .map_err(Problem::invalid)?;
         if let Some(field) = change.new_field() {
-            api.require_people_format(field).await?;
+            api.require_format(StoreFormat::V0_3, field).await?;
         }
         let workspace = self.scope.workspace.as_deref();
         let apply = |settings: &mut Settings| match mode {
@@ -153,7 +154,7 @@ impl PreferenceAccess {
                 "A token with a brand cannot lift an unsubscribe from all workspaces.",
             ));
         }
-        api.require_people_format("resubscribe").await?;
+        api.require_format(StoreFormat::V0_3, "resubscribe").await?;
         let outcome =
             api.call_store("preferences", service.resubscribe(&snapshot, kind, channel, self.actor())).await?;
         require_stored(outcome).map(drop)

@@ -4,6 +4,7 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::callback::{Callback, CallbackEvent, KeywordReply, UnverifiedCallbackError};
 use belfry_core::ports::mail_receipts::{MailReceipt, MailReceiptError, ReceiptEvent, ReceiptOutcome, ReceiptPayload};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_service::receipts::opt_outs::{OptOutService, SmsKeyword};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -184,9 +185,9 @@ async fn handle_email_callback(
 /// request is interrupted.
 async fn handle_reply(api: &Api, reply: &KeywordReply, keyword: SmsKeyword) -> Result<(), Problem> {
     let KeywordReply { phone_number, senders, .. } = reply;
-    // Until the format can switch, no tenant has sent on such a channel.
+    // Until the format can be raised, no tenant has sent on such a channel.
     let is_newer = senders.iter().any(|sender| ChannelKind::of_sender(sender).spec().needs_new_format);
-    if is_newer && !api.call_store("markers", api.deps.intake.people_format().try_switch()).await? {
+    if is_newer && api.call_store("markers", api.deps.intake.format().raise(StoreFormat::V0_3)).await?.is_err() {
         return Ok(());
     }
     let service = OptOutService::new(&api.deps.intake, api.deps.api_keys.clone());

@@ -7,6 +7,7 @@ use axum::http::request::Parts;
 use belfry_core::destination::{Destination, is_url};
 use belfry_core::message::Address;
 use belfry_core::slack::ADDRESS_PREFIX;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_service::destinations::PutDestinationResult;
 use belfry_service::destinations::request::{NewDestination, SlackTarget, slack_target};
@@ -133,7 +134,7 @@ async fn put(
     if !can_access(&auth, &destination) {
         return Err(forbidden());
     }
-    api.require_people_format("destinations").await?;
+    api.require_format(StoreFormat::V0_3, "destinations").await?;
     let write = intake.put_destination(&auth.owner, &recipient, &id, &destination, |stored| can_access(&auth, stored));
     let status = match api.call_store("destination", write).await? {
         PutDestinationResult::Created => StatusCode::CREATED,

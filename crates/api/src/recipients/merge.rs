@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::store_format::StoreFormat;
 use belfry_service::recipients::patch::ProfilePatch;
 use belfry_service::recipients::profiles::PlannedMerge;
 use belfry_service::recipients::request::{InlineRecipient, inline_recipient, read_patch};
@@ -40,7 +41,7 @@ async fn merge(api: &Api, owner: &Owner, people: Vec<(String, InlineRecipient)>)
     let merges =
         api.call_store("recipient", intake.plan_merges(owner, people, None)).await?.map_err(Problem::invalid)?;
     if let Some(field) = new_field {
-        api.require_people_format(field).await?;
+        api.require_format(StoreFormat::V0_3, field).await?;
     }
     let writes = merges.iter().map(|merge| merge.write.clone()).collect();
     api.call_store("put_profile", intake.write_profiles(owner, writes)).await?;

@@ -15,6 +15,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{Device, DeviceRef, MAX_DEVICES, Recipient};
+use belfry_core::store_format::StoreFormat;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_domain::ChannelKind;
 use belfry_domain::device::{DeviceStatus, TokenRejection};
@@ -237,7 +238,7 @@ pub async fn put(
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let fields = read_patch(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     if let Some(field) = fields.identity_field() {
-        api.require_people_format(field).await?;
+        api.require_format(StoreFormat::V0_3, field).await?;
     }
     let owner = auth.caller.owner();
     let saved = api.call_store("put_profile", api.deps.intake.replace_profile(&owner, &id, &fields)).await?;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::brand::DEFAULT_BRAND;
+use belfry_core::store_format::StoreFormat;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_service::brands::UNKNOWN_BRAND;
 use belfry_service::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenGrant, TokenScope};
@@ -114,7 +115,7 @@ pub(crate) async fn issue_token(api: &Api, recipient: &str, grant: &TokenGrant) 
         if let Some(detail) = error {
             return Err(Problem::invalid(vec![FieldProblem::new("/brand", detail)]));
         }
-        api.require_people_format("brand").await?;
+        api.require_format(StoreFormat::V0_3, "brand").await?;
     }
     Ok(api.services.recipient_tokens.issue(recipient, grant))
 }

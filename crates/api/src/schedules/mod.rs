@@ -7,6 +7,7 @@ use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, Schedule};
+use belfry_core::store_format::StoreFormat;
 use belfry_core::text::schedule_name::{INVALID_NAME_MESSAGE, is_valid_name};
 use belfry_service::accept::channels::find_newer_channel;
 use belfry_service::accept::references::References;
@@ -14,6 +15,7 @@ use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::schedules::request::NewSchedule;
 use belfry_service::schedules::{PutScheduleResult, ScheduleSpec, limit_reached_message};
+pub use view::{SchedulePage, ScheduleView};
 
 use crate::notifications::stored_content::StoredContent;
 use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
@@ -24,8 +26,6 @@ use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-
-pub use view::{SchedulePage, ScheduleView};
 
 /// Query parameters for creating or updating a schedule.
 pub const PUT_PARAMS: &[&str] = &["dry_run"];
@@ -56,7 +56,7 @@ async fn parse_definition(api: &Api, caller: &Caller, name: &str, request: Reque
     let stored = StoredContent::load(api, caller, References::find(node.source().member("notification"))).await?;
     let spec = api.deps.schedules.parse(stored.context(caller), name, &node).await.map_err(Problem::invalid)?;
     if let Some(channel) = find_newer_channel(node.source()) {
-        api.require_people_format(channel).await?;
+        api.require_format(StoreFormat::V0_3, channel).await?;
     }
     let problems = api.call_store("workflows", api.deps.schedules.check_trigger(caller, name, &spec)).await?;
     if problems.is_empty() { Ok(spec) } else { Err(Problem::invalid(problems)) }

@@ -10,6 +10,7 @@ use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_core::slack::{Channel, SlackError};
+use belfry_core::store_format::StoreFormat;
 use belfry_service::request::instant::rfc3339;
 
 use self::view::{SlackAuthorization, SlackChannel, SlackChannelPage, SlackConnection};
@@ -84,7 +85,7 @@ async fn authorize(
     return_url: Option<String>,
 ) -> Result<Json<SlackAuthorization>, Problem> {
     let (url, expires_at) = call(api, api.services.slack.authorize(id, return_url)).await??;
-    api.require_people_format("slack").await?;
+    api.require_format(StoreFormat::V0_3, "slack").await?;
     Ok(Json(SlackAuthorization { url, expires_at: rfc3339(expires_at) }))
 }
 

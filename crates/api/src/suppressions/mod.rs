@@ -7,6 +7,7 @@ use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{MAX_SUPPRESSIONS_PER_PAGE, SuppressionEntry, SuppressionId, is_cursor};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::suppression::Resubscription;
 use belfry_service::brands::UNKNOWN_BRAND;
@@ -150,10 +151,10 @@ pub async fn put(
             let detail = brand.map_or(UNKNOWN_BRAND, |_| "is not a brand with `workspace: true`");
             return Err(Problem::invalid(vec![FieldProblem::new("/brand", detail)]));
         }
-        api.require_people_format("brand").await?;
+        api.require_format(StoreFormat::V0_3, "brand").await?;
     }
     if let Some(channel) = ChannelKind::find_newer([suppression.target.channel]) {
-        api.require_people_format(channel).await?;
+        api.require_format(StoreFormat::V0_3, channel).await?;
     }
     let maybe_saved = api.call_store("suppress", api.deps.suppressions.put(&owner, &auth.key.id, suppression)).await?;
     let saved = maybe_saved.ok_or_else(|| Problem::new(Code::TooManySuppressions, limit_reached_message()))?;

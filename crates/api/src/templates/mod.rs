@@ -8,6 +8,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::store_format::StoreFormat;
 use belfry_templates::stored::{Change, Draft, ListCursor, TemplateRecord, WriteError, publish_warnings};
 
 use self::request::{
@@ -191,7 +192,7 @@ pub async fn publish(
         return Ok(Json(PublishedTemplate { name, version, previous, warnings }));
     }
     if let Some(feature) = candidate.version.newer_feature() {
-        api.require_people_format(feature).await?;
+        api.require_format(StoreFormat::V0_3, feature).await?;
     }
     let change = Change { author: audit.author(&auth.key), expected: expected.as_condition() };
     let publish = async {

@@ -7,6 +7,7 @@ use belfry_core::brand::{self, Brand, DEFAULT_BRAND};
 use belfry_core::message::locale::{INVALID_TAG_MESSAGE, is_language_tag};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::timeline::EntryPoint;
 use belfry_service::accept::plan::{Arrival, derive_notification_id};
@@ -265,8 +266,8 @@ async fn accept_test_notification(
     let arrival = Arrival { key, via: EntryPoint::Http, traceparent: None };
     let id = derive_notification_id(caller, &arrival.key, None);
     let node = parse_json(body.as_bytes())?;
-    let has_switched = api.call_store("accept", intake.people_format().has_switched()).await?;
-    let people = people.or_else(|| has_switched.then(|| People::for_preview(None, Vec::new())));
+    let stores_people = api.call_store("accept", intake.format().allows(StoreFormat::V0_3)).await?;
+    let people = people.or_else(|| stores_people.then(|| People::for_preview(None, Vec::new())));
     let mut candidate =
         intake.prepare_with_people(id, &people.clone().unwrap_or_default(), context, &arrival, &node).await;
     // Storing people ends rollback to version 0.2, so until then only a template that needs the samples gets them.

@@ -8,6 +8,7 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::topics::TopicPage;
+use belfry_core::store_format::StoreFormat;
 use belfry_service::brands::UNKNOWN_BRAND;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::topic_details::TopicDetails;
@@ -150,7 +151,7 @@ async fn put_topic(
         return Err(Problem::invalid(vec![FieldProblem::new("/brand", UNKNOWN_BRAND)]));
     }
     if !details.is_empty() {
-        api.require_people_format(if details.brand.is_some() { "brand" } else { "title" }).await?;
+        api.require_format(StoreFormat::V0_3, if details.brand.is_some() { "brand" } else { "title" }).await?;
     }
     api.call_store("topic_details", api.deps.intake.topic_details().put(&owner, &topic, &details)).await?;
     let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::TEST_SUFFIX;
 use belfry_workflows::waits::{EventOutcome, EventRequest, NewWorkflowEvent};
 use serde::Serialize;
@@ -70,7 +71,7 @@ async fn send(
         return Err(Problem::new(Code::Forbidden, "Your role can send events only to your own test runs."));
     }
     api.check_recipient_region(&auth.caller, &event.recipient)?;
-    api.require_people_format("event").await?;
+    api.require_format(StoreFormat::V0_3, "event").await?;
     match api.call_store("workflow_event", api.deps.workflows.send_event(&auth.caller, &key, &event)).await? {
         EventOutcome::Stored { trigger_count, is_duplicate } => {
             let mut response =

@@ -7,6 +7,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::store_deadline;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::workflow::Workflow;
 use belfry_service::request::fields::{FieldProblem, Problems};
@@ -101,7 +102,7 @@ pub(super) async fn publish_workflow(
     let live = live_workflow(api, &owner, &workflow.name).await?;
     authorize_fetches(&auth.key, audit, &workflow, live.as_deref())?;
     if let Some(field) = workflow.definition.newer_field() {
-        api.require_people_format(field).await?;
+        api.require_format(StoreFormat::V0_3, field).await?;
     }
     let summary = format!("version={}", workflow.version);
     let store = async {

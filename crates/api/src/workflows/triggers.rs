@@ -168,7 +168,7 @@ pub(super) fn outcome_to_response(outcome: TriggerOutcome) -> Result<Response, P
                 pointers.into_iter().map(|pointer| FieldProblem::new(pointer, "differs from the first request"));
             Err(Problem::new(Code::KeyReused, detail).with_errors(errors.collect()))
         }
-        TriggerOutcome::NeedsUpgrade(field) => Err(needs_upgrade_problem(field)),
+        TriggerOutcome::NeedsUpgrade(field, blocker) => Err(needs_upgrade_problem(field, blocker)),
         TriggerOutcome::UnknownWorkflow => Err(unknown_workflow()),
         TriggerOutcome::Refused(problems) if problems.iter().any(|problem| problem.timed_out) => {
             Err(Problem::new(Code::Busy, "Rendering a step's template timed out. Try again."))

@@ -88,7 +88,6 @@ async fn a_reset_or_a_later_erasure_deletes_the_settings_of_ids_without_a_profil
     let index_size = async || app.intake.deps().vault.documents.list_document_keys(list, None, 9).await.unwrap().len();
     // As version 0.2 stores them: without an index entry.
     set_comment_frequency(&*app.store, RecipientRef { owner: owner(), recipient: "early".into() }, "daily").await;
-    assert!(app.intake.people_format().try_switch().await.unwrap());
     opt_out("ann").await;
     opt_out("erased").await;
     erase("erased").await;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
+use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
 use serde_json::{Value, json};
 
 use crate::json_variants::stored_inputs;
@@ -14,8 +15,8 @@ pub struct OngoingRollout;
 
 #[async_trait]
 impl RolloutMonitor for OngoingRollout {
-    fn has_older_nodes(&self) -> bool {
-        true
+    fn oldest_node_format(&self) -> StoreFormat {
+        StoreFormat::V0_2
     }
 
     async fn rollout_status(&self) -> Result<RolloutStatus, StoreError> {
@@ -28,11 +29,26 @@ async fn messages_keep_the_first_rendering_rules_until_the_older_nodes_are_gone(
     let app = TestApp::new().await;
     let request = json!({"class": "receipt", "to": {"email": "zoe@example.com"}, "template": "welcome", "data": {"sender": "Acme", "name": "Zoe"}});
     let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
-    app.intake.attach_rollout_monitor(Arc::downgrade(&monitor));
+    app.intake.format().rollout().attach(Arc::downgrade(&monitor));
     assert_eq!(
         stored_inputs(&app, &app.send("during", &request).await).await["source"]["template"]["rules"],
         Value::Null
     );
     drop(monitor);
     assert_eq!(stored_inputs(&app, &app.send("after", &request).await).await["source"]["template"]["rules"], "v2");
+}
+
+#[tokio::test]
+async fn only_a_write_raises_the_format_and_not_beside_an_older_node() {
+    let app = TestApp::new().await;
+    let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
+    let beside_older_node = FormatGate::new(app.store.clone(), false);
+    beside_older_node.rollout().attach(Arc::downgrade(&monitor));
+    assert_eq!(beside_older_node.raise(StoreFormat::V0_3).await, Ok(Err(FormatBlocker::OlderNode)));
+
+    let alone = FormatGate::new(app.store.clone(), false);
+    assert_eq!(alone.is_blocked(StoreFormat::V0_3).await, Ok(false));
+    assert_eq!(alone.allows(StoreFormat::V0_3).await, Ok(false));
+    assert_eq!(alone.raise(StoreFormat::V0_3).await, Ok(Ok(())));
+    assert_eq!(beside_older_node.allows(StoreFormat::V0_3).await, Ok(true));
 }

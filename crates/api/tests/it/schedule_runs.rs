@@ -294,7 +294,7 @@ async fn a_slot_that_is_refused_during_a_rollout_is_tried_again() {
     let permissions = [KeyPermission::Send, KeyPermission::Read, KeyPermission::Templates];
     app.api_key = app.create_api_key("acme", "live", "main", &permissions).await;
     let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
-    app.intake.attach_rollout_monitor(Arc::downgrade(&monitor));
+    app.intake.format().rollout().attach(Arc::downgrade(&monitor));
     let put_brand = async || app.request(Method::PUT, "/v1/brands/acme").json(&json!({"name": "Acme"})).send().await;
     put_brand().await;
     let mut body = every_minute_schedule();

@@ -21,6 +21,7 @@ use belfry_core::ports::deliveries::{ClaimRequest, DeliveryStore, SettleRequest,
 use belfry_core::ports::documents::DocumentStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::simulated_failures::FailureInjector;
+use belfry_core::store_format::FormatGate;
 use belfry_core::system::SystemRng;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::timeline::ClaimRef;
@@ -40,6 +41,7 @@ use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::stored::StoredTemplates;
 use belfry_test_support::clock::ShiftedClock;
+pub use belfry_test_support::policy::DAY;
 use belfry_test_support::policy::policy;
 use belfry_workflows::definitions::{Definitions, WorkflowFolder};
 use belfry_workflows::{WorkflowDeps, WorkflowService};
@@ -49,8 +51,6 @@ use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
 use crate::test_dashboard::admin_node;
-
-pub use belfry_test_support::policy::DAY;
 
 /// Timeout for anything that should happen immediately.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -193,11 +193,10 @@ fn inboxes(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
     let IntakeDeps { vault, clock, telemetry, .. } = deps.clone();
     Inboxes::new(InboxDeps {
         records: store.clone(),
-        installation: store.clone(),
+        format: FormatGate::new(store.clone(), false),
         vault,
         clock,
         telemetry,
-        keep_rollback: false,
     })
 }
 

@@ -30,20 +30,20 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::warm_up::WarmUpDay;
 use belfry_domain::{BroadcastId, ChannelKind, DeliveryId, NotificationId, Pace, ReasonCode, UnixMs};
 
-use crate::observe::flows::{FlowEvent, FlowSide};
-use crate::observe::outcome_counter::OutcomeCounter;
-use crate::observe::store_health::StoreHealthEvent;
-use crate::ports::StoreError;
-use crate::ports::deliveries::QueueDepths;
-use crate::ports::provider::UpstreamService;
-use crate::worker::WorkerRegistry;
-
 pub use self::events::*;
 pub use self::history::HistoryEvent;
 pub use self::maintenance::MaintenanceEvent;
 pub use self::smtp_in::SmtpEvent;
 pub use self::tracer::{AcceptTrace, MonitoringEvent, Tracer};
 pub use self::workflows::WorkflowEvent;
+use crate::observe::flows::{FlowEvent, FlowSide};
+use crate::observe::outcome_counter::OutcomeCounter;
+use crate::observe::store_health::StoreHealthEvent;
+use crate::ports::StoreError;
+use crate::ports::deliveries::QueueDepths;
+use crate::ports::provider::UpstreamService;
+use crate::store_format::FormatBlocker;
+use crate::worker::WorkerRegistry;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TelemetryEvent {
@@ -107,6 +107,11 @@ pub enum TelemetryEvent {
     /// An email was not tracked, or an engagement was not recorded. `cause` also says what to do.
     TrackingSkipped {
         cause: &'static str,
+    },
+    /// Something was not stored, because the store's format cannot be raised.
+    FormatBlocked {
+        feature: &'static str,
+        blocker: FormatBlocker,
     },
     /// A delivery was deferred because it needs a record that a newer version wrote.
     AwaitingUpgrade {

@@ -9,6 +9,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::records::{Due, RecordWrite, StoredRecord, TakeDueRequest, Transaction, WorkQueue};
 use belfry_core::records::{Result, Tracked};
+use belfry_core::store_format::StoreFormat;
 use belfry_core::stored::MAX_NEWER_RETRY_DELAY;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::Key;
@@ -52,7 +53,7 @@ impl Inboxes {
 
     /// Processes one batch of due records, and returns whether there were any. One failure does not stop the others.
     pub async fn process_due(&self, seen: &dyn SeenRecorder) -> Result<bool> {
-        if !self.format.has_switched().await? {
+        if !self.format.allows(StoreFormat::V0_3).await? {
             return Ok(false);
         }
         let inboxes = &self.records;

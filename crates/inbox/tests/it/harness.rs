@@ -18,6 +18,7 @@ use belfry_core::ports::records::{
     CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, TakeDueRequest, Transaction,
 };
 use belfry_core::records::Result;
+use belfry_core::store_format::FormatGate;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::{DeliveryId, Key, KeyKind, NotificationId, UnixMs, derive_key};
 use belfry_inbox::{
@@ -90,11 +91,10 @@ impl Harness {
     pub fn node_with(self: &Arc<Self>, keys: &str, keep_rollback: bool) -> Arc<Inboxes> {
         Inboxes::new(InboxDeps {
             records: self.clone(),
-            installation: self.store.clone(),
+            format: FormatGate::new(self.store.clone(), keep_rollback),
             vault: Vault::new(self.clone(), self.clock.clone(), keys, &[7; 32]),
             clock: self.clock.clone(),
             telemetry: Arc::new(NoopTelemetry),
-            keep_rollback,
         })
     }
 

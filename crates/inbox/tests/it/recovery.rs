@@ -26,7 +26,7 @@ async fn conversion_keeps_messages_cursors_and_event_ids() {
     let new = harness.node();
     new.export(&ann(), None).await.unwrap();
     new.clear(&person("bob")).await.unwrap();
-    assert!(old.as_records().await.unwrap().is_none(), "neither call ends rollback");
+    assert!(old.as_records().await.unwrap().is_err(), "neither call ends rollback");
     assert_eq!(new.page(&ann(), &second).await.unwrap().messages, page.messages);
     let converted = new.changes(&ann(), Some(first.version.into())).await.unwrap();
     assert_eq!(

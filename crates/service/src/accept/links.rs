@@ -105,13 +105,17 @@ impl LinkSealer {
         Tracking { track, base: policy.links.base_url.clone(), key: self.current_key(policy).id().to_string() }
     }
 
+    pub(super) fn report_skipped_tracking(&self, cause: &'static str) {
+        self.telemetry.record(&TelemetryEvent::TrackingSkipped { cause });
+    }
+
     /// Adds the tracked links and the pixel. Returns `false`, and changes nothing, if the frozen key is not configured.
     #[must_use]
     pub fn track(&self, email: &mut EmailMessage, tracking: &Tracking, delivery: DeliveryId) -> bool {
         let policy = (self.policy)();
         let Some(key) = self.keys(&policy).find(|key| tracking.key.parse() == Ok(key.id())) else {
             let cause = "an email was accepted with a key that this node's links.keys_file lacks; add it and reload";
-            self.telemetry.record(&TelemetryEvent::TrackingSkipped { cause });
+            self.report_skipped_tracking(cause);
             return false;
         };
         add_tracking(email, &tracking.track, |target| TrackedLink { delivery, target }.url(&tracking.base, key));

@@ -43,7 +43,6 @@ use std::sync::{Arc, OnceLock, Weak};
 use belfry_core::brand::store::BrandStore;
 use belfry_core::category::CategoryStore;
 use belfry_core::crypto::vault::Vault;
-use belfry_core::format_switch::FormatSwitch;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::policy::Policy;
 use belfry_core::policy::defaults::DefaultsSource;
@@ -52,17 +51,13 @@ use belfry_core::ports::claim_at_accept::LocalWorker;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
-use belfry_core::ports::markers::Marker;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::suppressions::SuppressionStore;
+use belfry_core::store_format::FormatGate;
 use belfry_core::wake_queue::WakeQueue;
 use belfry_inbox::Inboxes;
 use belfry_templates::stored::StoredTemplates;
-
-use crate::deliveries::engagement_queue::EngagementQueue;
-use crate::webhook_endpoints::cache::ReadCache;
-use crate::workflows::Workflows;
 pub use candidate::Candidate;
 use canonical::Secret;
 use content_check::ContentCheck;
@@ -70,6 +65,10 @@ use links::LinkSealer;
 pub use prepare::StepIntent;
 use recent_renders::RecentRenders;
 use urgent_traffic::UrgentTraffic;
+
+use crate::deliveries::engagement_queue::EngagementQueue;
+use crate::webhook_endpoints::cache::ReadCache;
+use crate::workflows::Workflows;
 
 /// Returns the current policy, which a reload replaces as a whole.
 pub type PolicySource = Arc<dyn Fn() -> Arc<Policy> + Send + Sync>;
@@ -97,7 +96,7 @@ pub struct Intake {
     link_sealer: Arc<LinkSealer>,
     engagement_queue: Arc<EngagementQueue>,
     defaults: DefaultsSource,
-    people_format: Arc<FormatSwitch>,
+    format: Arc<FormatGate>,
     stored_templates: Option<Arc<StoredTemplates>>,
     inboxes: Option<Arc<Inboxes>>,
     /// Weak, because the workflow service holds this intake.
@@ -105,7 +104,7 @@ pub struct Intake {
     wake_queue: Arc<WakeQueue>,
     /// Weak, because the worker's dependencies hold this intake.
     worker: OnceLock<Weak<dyn LocalWorker>>,
-    pub(crate) rollout: rollout::RolloutHandle,
+
     urgent_traffic: UrgentTraffic,
     pub(crate) endpoint_cache: ReadCache<Arc<belfry_domain::endpoint::Endpoint>>,
     recent_renders: Arc<RecentRenders>,
@@ -124,13 +123,13 @@ impl Intake {
             link_sealer,
             engagement_queue,
             defaults: DefaultsSource { brands, categories },
-            people_format: Arc::new(FormatSwitch::switched(Marker::People)),
+            format: FormatGate::current(),
             stored_templates: None,
             inboxes: None,
             workflows: Arc::default(),
             wake_queue: Arc::default(),
             worker: OnceLock::new(),
-            rollout: rollout::RolloutHandle::default(),
+
             urgent_traffic: UrgentTraffic::default(),
             endpoint_cache: ReadCache::new(),
             recent_renders: Arc::default(),
@@ -143,14 +142,14 @@ impl Intake {
     }
 
     #[must_use]
-    pub fn with_people_format(self, people_format: Arc<FormatSwitch>) -> Self {
-        Self { people_format, ..self }
+    pub fn with_format(self, format: Arc<FormatGate>) -> Self {
+        Self { format, ..self }
     }
 
     /// Returns the switch that must be on before names, categories or workspaces are stored.
     #[must_use]
-    pub const fn people_format(&self) -> &Arc<FormatSwitch> {
-        &self.people_format
+    pub const fn format(&self) -> &Arc<FormatGate> {
+        &self.format
     }
 
     #[must_use]

@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::NewNotification;
-use belfry_domain::ChannelKind;
 use belfry_domain::notification::{Fingerprint, WorkflowOrigin};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::workflow::Waiter;
-use belfry_domain::{Notification, NotificationId, State, UnixMs};
+use belfry_domain::{ChannelKind, Notification, NotificationId, State, UnixMs};
 use belfry_templates::cells::Cells;
 use belfry_templates::people::{People, sample_recipient};
 
@@ -210,7 +209,7 @@ impl Intake {
     ) -> ValidationContext<'a> {
         ValidationContext {
             id: None,
-            format: &self.people_format,
+            format: &self.format,
             now,
             policy,
             content_check: &*self.deps.content_check,

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use belfry_core::brand::Brand;
 use belfry_core::category::CategoryStore;
-use belfry_core::format_switch::FormatSwitch;
 use belfry_core::message::{Address, RenderedContent};
 use belfry_core::policy::{Policy, Route};
+use belfry_core::store_format::FormatGate;
 use belfry_domain::device::SkippedDevice;
 use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::Collapse;
@@ -22,6 +22,7 @@ use belfry_templates::push::PushFormat;
 use serde_json::value::RawValue;
 
 use super::address_slot::slot_pointer;
+pub use super::address_slot::{AddressSlot, device_scope};
 use super::content_check::ContentCheck;
 use super::inline::{self, ParsedContent};
 use super::links::{LinkContext, LinkSealer};
@@ -33,8 +34,6 @@ use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::{Node, RawJson};
 use crate::request::object::RequestObject as _;
 use crate::request::recipient::ParsedRecipient;
-
-pub use super::address_slot::{AddressSlot, device_scope};
 
 /// Maximum number of deliveries per notification.
 pub const MAX_DELIVERIES: usize = 50;
@@ -50,7 +49,7 @@ pub const MAX_NAME_CHARS: usize = 255;
 pub struct ValidationContext<'a> {
     /// `None` for a login code, and for a request that is only checked. Neither is tracked.
     pub id: Option<NotificationId>,
-    pub format: &'a FormatSwitch,
+    pub format: &'a FormatGate,
     pub now: UnixMs,
     pub policy: &'a Policy,
     pub content_check: &'a dyn ContentCheck,

@@ -1,5 +1,6 @@
 //! Decides whether a new notification's email is tracked. If tracking cannot work, the email is sent without it.
 
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::engagement::{Tracked, is_trackable_class};
 use belfry_domain::workflow::SendStep;
@@ -30,8 +31,11 @@ pub(super) async fn decide(submission: &Submission<'_>, context: &ValidationCont
     let track =
         track.or_else(|| Some(links.pages.get(&class.name)?.track.clone())).filter(|track| !track.is_empty())?;
     // Version 0.2 would send a copy without tracking, and answer the links with 404.
-    let is_supported = Box::pin(context.format.try_switch()).await.ok()?;
-    is_supported.then(|| Box::new(context.link_sealer.freeze_tracking(context.policy, track)))
+    if let Err(blocker) = Box::pin(context.format.raise(StoreFormat::V0_3)).await.ok()? {
+        context.link_sealer.report_skipped_tracking(blocker.message());
+        return None;
+    }
+    Some(Box::new(context.link_sealer.freeze_tracking(context.policy, track)))
 }
 
 impl Catalog {

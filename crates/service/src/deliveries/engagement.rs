@@ -3,15 +3,12 @@
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::mail_receipts::ReceiptOutcome;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::engagement::{Engagement, is_trackable_class};
 use belfry_domain::report::{DeliveryReport, ReportStatus};
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, Reason, ReasonCode, State};
 
 use super::{DeliveryService, TransitionOutcome};
-
-pub const OLD_FORMAT_MESSAGE: &str = "providers' opens and clicks are ignored, and unsubscribes are honoured but not \
-    counted, while the store can be rolled back to version 0.2. To end that, upgrade every node, turn off \
-    store.keep_rollback and create any category: `belfry categories set news --class marketing`";
 
 impl DeliveryService {
     /// Records the first engagement of its kind. A repeat, or one for a deleted or erased record, writes nothing.
@@ -27,9 +24,9 @@ impl DeliveryService {
         if !is_trackable_class(&delivery.class) {
             return Ok(ReceiptOutcome::Ignored);
         }
-        // Version 0.2 would drop the engagement at its next write. What a recipient does must not end rollback to it.
-        if !self.format.has_switched().await? {
-            self.telemetry.record(&TelemetryEvent::TrackingSkipped { cause: OLD_FORMAT_MESSAGE });
+        // Version 0.2 would drop the engagement at its next write.
+        if let Err(blocker) = self.format.raise(StoreFormat::V0_3).await? {
+            self.telemetry.record(&TelemetryEvent::TrackingSkipped { cause: blocker.message() });
             return Ok(ReceiptOutcome::Ignored);
         }
         if let Some(accepted) = implied_acceptance(&delivery, engagement) {

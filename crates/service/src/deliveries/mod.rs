@@ -13,11 +13,11 @@ mod waiters;
 use std::sync::{Arc, OnceLock, Weak};
 
 use belfry_core::crypto::vault::Vault;
-use belfry_core::format_switch::FormatSwitch;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
+use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_core::wake_queue::WakeQueue;
 use belfry_domain::delivery::StateName;
 use belfry_domain::endpoint::Endpoint;
@@ -77,7 +77,7 @@ pub struct DeliveryService {
     telemetry: Arc<dyn TelemetrySink>,
     policy: PolicySource,
     secret: Secret,
-    format: Arc<FormatSwitch>,
+    format: Arc<FormatGate>,
     workflows: Arc<OnceLock<Weak<dyn Workflows>>>,
     wake_queue: Arc<WakeQueue>,
 }
@@ -94,7 +94,7 @@ impl DeliveryService {
             telemetry: intake.deps.telemetry.clone(),
             policy: intake.deps.policy.clone(),
             secret: intake.secret().clone(),
-            format: intake.people_format().clone(),
+            format: intake.format().clone(),
             workflows: intake.workflows.clone(),
             wake_queue: intake.wake_queue().clone(),
         }
@@ -193,7 +193,7 @@ impl DeliveryService {
                 .map_or(DuplicateProtection::None, |provider| provider.adapter.duplicate_protection()),
         };
         let mut transition = step(delivery, &class, event, step_context)?;
-        if !transition.reached.is_empty() && self.format.is_known() {
+        if !transition.reached.is_empty() && self.format.is_known_to_allow(StoreFormat::V0_3) {
             transition.next.engagement_nonce = u32::try_from(step_context.jitter >> 32).ok();
         }
         Ok(transition)

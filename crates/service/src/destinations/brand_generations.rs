@@ -8,6 +8,7 @@ use belfry_core::destination::{Destination, DestinationMap};
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::records::Result;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
@@ -58,7 +59,8 @@ impl BrandGenerations {
 impl Intake {
     /// Call this before deleting a brand.
     pub async fn disable_brand_destinations(&self, owner: &Owner, brand: &str) -> Result<()> {
-        if !self.people_format().has_switched().await? || matches!(self.brands().read(owner, brand).await, Ok(None)) {
+        if !self.format().allows(StoreFormat::V0_3).await? || matches!(self.brands().read(owner, brand).await, Ok(None))
+        {
             return Ok(());
         }
         let renew = |stored: &mut Option<Generation>| *stored = Some(Generation(self.deps.rng.next_u64()));

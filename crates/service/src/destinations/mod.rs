@@ -8,6 +8,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
 use belfry_core::ports::recipients::{Profile, ProfileSwap};
 use belfry_core::records::Result;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::endpoint::ENDPOINT_PREFIX;
 
 use self::brand_generations::BrandGenerations;
@@ -47,7 +48,7 @@ impl Intake {
         Ok(self.deps.vault.get(owner.destinations_key(recipient)).await?.unwrap_or_default())
     }
 
-    /// Creates or replaces a destination. The [people format](Self::people_format) must be on.
+    /// Creates or replaces a destination. The store must have [`StoreFormat::V0_3`].
     pub async fn put_destination(
         &self,
         owner: &Owner,
@@ -118,7 +119,7 @@ impl Intake {
 
     /// Deletes all of a recipient's destinations, even if their key is lost. Call it before deleting the profile.
     pub async fn clear_destinations(&self, owner: &Owner, recipient: &str) -> Result<()> {
-        if self.people_format().has_switched().await? {
+        if self.format().allows(StoreFormat::V0_3).await? {
             self.deps.vault.remove(document_key(owner, recipient)).await?;
         }
         Ok(())

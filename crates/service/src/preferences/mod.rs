@@ -10,9 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::links::{LinkPayload, LinkedAddress};
+use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::{Preferences, Settings};
@@ -89,6 +91,13 @@ impl PreferenceService {
     #[must_use]
     pub fn with_workflows(self, workflows: Arc<dyn WorkflowChannels>) -> Self {
         Self { workflows: Some(workflows), ..self }
+    }
+
+    /// Raises the store's format for `feature`, or logs why it cannot be stored.
+    async fn try_raise_format(&self, feature: &'static str) -> Result<bool> {
+        let Err(blocker) = self.intake.format().raise(StoreFormat::V0_3).await? else { return Ok(true) };
+        self.intake.deps.telemetry.record(&TelemetryEvent::FormatBlocked { feature, blocker });
+        Ok(false)
     }
 
     async fn load(&self, scope: &PreferenceScope) -> PreferenceLookup {

@@ -293,7 +293,7 @@ impl PreferenceService {
         let mut changes = self.choices(&snapshot).await?.changes(submitted);
         changes.frequencies.retain(|name, choice| check_frequency(&snapshot.catalog, name, *choice).is_ok());
         let is_newer = |(_, group): &(String, ChannelGroup)| ChannelKind::find_newer(group.channels()).is_some();
-        if changes.switches.keys().any(is_newer) && !self.intake.people_format().try_switch().await? {
+        if changes.switches.keys().any(is_newer) && !self.try_raise_format("WhatsApp preferences").await? {
             changes.switches.retain(|switch, _| !is_newer(switch));
         }
         if changes == SubmittedChoices::default() {
@@ -340,7 +340,7 @@ impl PreferenceService {
 
     async fn save_timing(&self, scope: &PreferenceScope, changes: &SubmittedChoices) -> Result<()> {
         let is_changed = !changes.frequencies.is_empty() || changes.quiet_hours.is_some();
-        if is_changed && scope.recipient.is_some() && self.intake.people_format().try_switch().await? {
+        if is_changed && scope.recipient.is_some() && self.try_raise_format("frequencies and quiet hours").await? {
             let apply = |settings: &mut Settings| {
                 settings.frequency.extend(changes.frequencies.clone());
                 if let Some(hours) = &changes.quiet_hours {

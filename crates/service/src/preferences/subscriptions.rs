@@ -8,6 +8,7 @@ use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::precedence::{Level, MessageKind, Precedence};
 use belfry_domain::preferences::{ConsentRecord, Preferences};
@@ -113,7 +114,7 @@ impl PreferenceService {
             let is_within_scope = entry.brand.is_some() || scope.workspace.is_none();
             if entry.category.as_deref() == Some(kind.category) && is_within_scope && !covers_others {
                 store.remove_suppression(&scope.owner, entry.id(&scope.owner)).await?;
-            } else if self.intake.people_format().has_switched().await? {
+            } else if self.intake.format().allows(StoreFormat::V0_3).await? {
                 update_entry(&**store, &scope.owner, entry, add_exception).await?;
             } else {
                 self.split_by_class(snapshot, &entry, kind.class).await?;
@@ -145,7 +146,6 @@ impl PreferenceService {
         self.intake.deps.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
     }
 
-    /// Records nothing in a store that version 0.2 may read: a recipient's click must not end rollback.
     async fn record_consent(
         &self,
         scope: &PreferenceScope,
@@ -154,7 +154,7 @@ impl PreferenceService {
         brand: Option<&str>,
         category: &str,
     ) -> Result<()> {
-        if self.intake.people_format().has_switched().await? {
+        if self.try_raise_format("consent records").await? {
             let consent = ConsentRecord {
                 at: self.intake.deps.clock.now(),
                 by: actor.to_owned(),

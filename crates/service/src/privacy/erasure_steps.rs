@@ -10,6 +10,7 @@ use belfry_core::ports::recipients::{MAX_DEAD_TOKEN_PAGE_SIZE, MAX_RECIPIENT_PAG
 use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, Schedule, WriteScheduleResult};
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::store_deadline;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::notification::NotificationRecord;
 use serde_json::Value;
@@ -61,7 +62,7 @@ impl ErasureStep<'_> {
         if let (Some(runs), Some(recipient_id)) = (&self.privacy.runs, &self.subject.recipient)
             && stored_recipient.is_some()
             && self.erased_at.is_none()
-            && self.privacy.intake.people_format().has_switched().await?
+            && self.privacy.intake.format().allows(StoreFormat::V0_3).await?
         {
             store_deadline::renew();
             if !runs.erase_runs(&self.owner, recipient_id, &*self.privacy.retention).await? {

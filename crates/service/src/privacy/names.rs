@@ -9,6 +9,7 @@ use belfry_core::ports::documents::DocumentPart;
 use belfry_core::ports::outbox::SeqRange;
 use belfry_core::ports::recipients::Recipient;
 use belfry_core::store_deadline;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, UnixMs};
 use belfry_inbox::WithdrawalScope;
 use serde::{Deserialize, Serialize};
@@ -49,7 +50,7 @@ impl ErasureStep<'_> {
     /// Must run after the person's triggers are erased, and before their profile is.
     pub async fn erase_name(&mut self, id: &str, stored: Option<&Recipient>) -> Result<()> {
         let intake = &self.privacy.intake;
-        if !intake.people_format().has_switched().await? {
+        if !intake.format().allows(StoreFormat::V0_3).await? {
             return Ok(());
         }
         let vault = &intake.deps.vault;
@@ -71,7 +72,7 @@ impl ErasureStep<'_> {
             self.erased_at.is_some() && self.privacy.runs.as_ref().is_some_and(|runs| runs.has_separate_store());
         // The key goes first, so that a waiting message arrives without the name instead of being withdrawn.
         if let Some(inboxes) = intake.inboxes().filter(|_| !is_withdrawn)
-            && let Some(records) = inboxes.as_records().await?
+            && let Ok(records) = inboxes.as_records().await?
         {
             records.withdraw(&self.owner, key, WithdrawalScope::EarlierRequests).await?;
         }

@@ -5,6 +5,7 @@ use belfry_core::crypto::vault::Document;
 use belfry_core::generation::is_resettable;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +35,7 @@ impl Intake {
     /// Call this before storing a preference or a mute. It stores nothing while version 0.2, whose erasure would leave
     /// the entry, may run.
     pub async fn index_for_reset(&self, owner: &Owner, recipient: &str) -> Result<()> {
-        if is_resettable(&owner.environment) && self.people_format().has_switched().await? {
+        if is_resettable(&owner.environment) && self.format().allows(StoreFormat::V0_3).await? {
             let store_id = |stored: &mut Option<_>| *stored = Some(IndexedRecipient { id: recipient.to_owned() });
             self.deps.vault.replace(document_key(owner, recipient), store_id).await?;
         }

@@ -11,6 +11,7 @@ use belfry_core::ports::mail_receipts::{
     MailReceipt, MailStatus, ReceiptEvent, ReceiptOutcome, RecipientStatus, SingleUseSignature,
 };
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::engagement::Engagement;
 use belfry_domain::report::{DeliveryReport, ReportStatus};
 use belfry_domain::step::StepError;
@@ -181,7 +182,7 @@ impl ReceiptService {
         let has_failed_before = delivery.reports().any(DeliveryReport::is_failure);
         if reason.code.is_account_or_sender_error()
             && (is_same_id || has_failed_before)
-            && !self.rollout.has_older_nodes()
+            && self.format.all_nodes_support(StoreFormat::V0_3)
         {
             ReportStatus::Undelivered
         } else {

@@ -17,12 +17,12 @@ use belfry_core::ports::callback::{Callback, CallbackEvent, CallbackReport, Unve
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, SmsSummary};
 use belfry_core::ports::suppressions::{PutSuppressionResult, SuppressionEntry, SuppressionStore};
+use belfry_core::store_format::FormatGate;
 use belfry_domain::step::StepError;
 use belfry_domain::timeline::{EntryPoint, ReceiptKind};
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, Priority, ReasonCode};
 
 use crate::accept::canonical::Secret;
-use crate::accept::rollout::RolloutHandle;
 use crate::accept::{Intake, PolicySource};
 use crate::deliveries::{DeliveryService, TransitionOutcome};
 
@@ -38,7 +38,7 @@ pub struct ReceiptService {
     telemetry: Arc<dyn TelemetrySink>,
     policy: PolicySource,
     secret: Secret,
-    rollout: RolloutHandle,
+    format: Arc<FormatGate>,
 }
 
 impl ReceiptService {
@@ -55,7 +55,7 @@ impl ReceiptService {
             telemetry: intake.deps.telemetry.clone(),
             policy: intake.deps.policy.clone(),
             secret: intake.secret().clone(),
-            rollout: intake.rollout.clone(),
+            format: intake.format().clone(),
         }
     }
 

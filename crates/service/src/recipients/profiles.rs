@@ -9,6 +9,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::recipients::{MAX_ATTRIBUTES, Profile, ProfileSwap, Recipient};
 use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, contention_error};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
@@ -57,7 +58,7 @@ impl Intake {
             is_new,
         };
         let mut profile = self.merge(owner, &write, Profile::default())?;
-        let keeps_times = self.people_format().has_switched().await?;
+        let keeps_times = self.format().allows(StoreFormat::V0_3).await?;
         profile.written_at = keeps_times.then(|| (ALL_FIELDS.to_owned(), write.at)).into_iter().collect();
         self.deps.recipients.put_profile(owner, id, &profile).await?;
         Ok(Upserted { value: Recipient { profile, ..stored }, is_new })
@@ -101,7 +102,7 @@ impl Intake {
 
     /// Applies planned merges, each atomically. They are durable on return.
     pub async fn write_profiles(&self, owner: &Owner, mut writes: Vec<ProfileWrite>) -> Result<()> {
-        let keeps_times = self.people_format().has_switched().await?;
+        let keeps_times = self.format().allows(StoreFormat::V0_3).await?;
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let ids: Vec<String> = writes.iter().map(|write| write.id.clone()).collect();
             let mut attempted = Vec::new();

@@ -14,6 +14,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::schedules::{
     Schedule, SchedulePage, SchedulePause, ScheduleRecord, ScheduleStore, WriteScheduleResult,
 };
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_domain::schedule::{MissedSlotPolicy, Recurrence};
 
@@ -123,8 +124,10 @@ impl ScheduleService {
         let Some(trigger) = ScheduledTrigger::from_stored(&spec.notification_json) else { return Ok(Vec::new()) };
         let (_, DerivedOutcome::Refused(mut problems)) = trigger.submit(&self.intake, caller, name, None, None).await?
         else {
-            if trigger.needs_people_format() && !self.intake.people_format().try_switch().await? {
-                let detail = "has ids or inline people that version 0.2 would skip; upgrade every node and turn off store.keep_rollback";
+            if trigger.needs_new_format()
+                && let Err(blocker) = self.intake.format().raise(StoreFormat::V0_3).await?
+            {
+                let detail = format!("has ids or inline people that version 0.2 would skip: {}", blocker.message());
                 return Ok(vec![FieldProblem::new(trigger.definition_pointer(""), detail)]);
             }
             return Ok(Vec::new());

@@ -121,7 +121,7 @@ impl ScheduledTrigger {
     }
 
     /// Whether it has an inline person or an id that version 0.2, which may run the schedule, cannot read.
-    pub(super) fn needs_people_format(&self) -> bool {
+    pub(super) fn needs_new_format(&self) -> bool {
         let Ok(body) = parse(self.request.as_bytes()) else { return false };
         let is_new_id = |id: &str| is_valid_id(id) && id.contains(['|', '+', '=', '/']);
         let audience = items_of(body.member("to"), "recipients").chain(items_of(body.member("to"), "topics"));

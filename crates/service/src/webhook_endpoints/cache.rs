@@ -9,6 +9,7 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::endpoint::{Endpoint, EndpointHealth};
 
@@ -109,7 +110,7 @@ impl Intake {
         }
         let stored = self.deps.vault.get_all::<Endpoint>(missing_keys.clone()).await?;
         // Version 0.2 acknowledges its writes without waiting.
-        let may_cache = !self.rollout.has_older_nodes();
+        let may_cache = self.format().all_nodes_support(StoreFormat::V0_3);
         for (key, endpoint) in missing_keys.into_iter().zip(stored) {
             let Some(endpoint) = endpoint.map(Arc::new) else { continue };
             if may_cache {

@@ -8,6 +8,7 @@ use belfry_core::brand::Brand;
 use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::records::{Change, Index, Result, Tracked};
+use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::workflow::{TriggerId, Workflow, check_trigger};
 use belfry_domain::{Key, UnixMs};
@@ -59,7 +60,7 @@ pub enum TriggerOutcome {
     },
     UnknownWorkflow,
     /// The trigger or its workflow uses this field, and version 0.2 may still need the store.
-    NeedsUpgrade(&'static str),
+    NeedsUpgrade(&'static str, FormatBlocker),
     /// If a problem `is_retryable`, the request is not invalid and may be retried.
     Refused(Vec<FieldProblem>),
 }
@@ -208,9 +209,9 @@ impl WorkflowService {
             return Ok(Err(TriggerOutcome::Refused(problems)));
         }
         if let Some(field) = newer_field(&workflow, &request, &content)
-            && !self.deps.intake.people_format().try_switch().await?
+            && let Err(blocker) = self.deps.intake.format().raise(StoreFormat::V0_3).await?
         {
-            return Ok(Err(TriggerOutcome::NeedsUpgrade(field)));
+            return Ok(Err(TriggerOutcome::NeedsUpgrade(field, blocker)));
         }
         if let Program::Workflow { .. } = content.program {
             self.copy_version(&caller.owner(), &workflow).await?;

@@ -61,8 +61,8 @@ impl WorkflowService {
             Some(TriggerOutcome::UnknownWorkflow) => {
                 Ok(DerivedOutcome::Refused(vec![FieldProblem::new("/workflow", "is not a defined workflow")]))
             }
-            Some(TriggerOutcome::NeedsUpgrade(field)) => {
-                Err(StoreError::Unavailable(format!("a trigger uses `{field}`, which version 0.2 does not support")))
+            Some(TriggerOutcome::NeedsUpgrade(field, blocker)) => {
+                Err(StoreError::Unavailable(format!("a trigger uses `{field}`, but {}", blocker.message())))
             }
             Some(TriggerOutcome::Refused(problems)) => Ok(DerivedOutcome::Refused(problems)),
             None => Err(StoreError::Unavailable("a trigger with this id expired during the request".into())),

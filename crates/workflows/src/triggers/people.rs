@@ -5,6 +5,7 @@ use belfry_core::crypto::actors::FrozenActor;
 use belfry_core::person::Person;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Result, Tracked};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::Workflow;
 use belfry_service::accept::templates::LoadedTemplates;
@@ -76,11 +77,11 @@ impl WorkflowService {
                 let is_needed = actor.has_identity() || used.iter().any(|used| used.nameless_actors);
                 content.frozen_actor = is_needed.then(|| actor.into());
                 // A schedule goes on after its actor is erased.
-                if write.id == ERASED_ACTOR && intake.people_format().has_switched().await? {
+                if write.id == ERASED_ACTOR && intake.format().allows(StoreFormat::V0_3).await? {
                     content.frozen_actor = Some(FrozenActor::default());
                 }
             }
-            let needs_write = is_change || renews_times && intake.people_format().has_switched().await?;
+            let needs_write = is_change || renews_times && intake.format().allows(StoreFormat::V0_3).await?;
             if needs_write && policy.regions.intent_home(&owner.tenant, Some(&write.id)).is_none() {
                 request.audience.profiles.push(write);
             }

@@ -9,6 +9,7 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::RecordStore as _;
 use belfry_core::ports::topics::TopicStore as _;
 use belfry_core::ports::workflows::RunEraser as _;
+use belfry_core::store_format::FormatGate;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{DeliveryId, KeyKind, derive_key};
@@ -178,11 +179,10 @@ fn attach_inboxes(harness: &mut Harness) -> Arc<Inboxes> {
     let store = &harness.store;
     let inboxes = Inboxes::new(InboxDeps {
         records: store.clone(),
-        installation: store.clone(),
+        format: FormatGate::new(store.clone(), false),
         vault: deps.vault.clone(),
         clock: deps.clock.clone(),
         telemetry: deps.telemetry.clone(),
-        keep_rollback: false,
     });
     harness.service = WorkflowService::new(WorkflowDeps {
         intake: Arc::new(Intake::new(deps.clone(), &[7; 32]).with_inboxes(inboxes.clone())),

@@ -1,0 +1,153 @@
+//! Decides whether data that an earlier release would ignore or damage may be written yet. Raising a store's format is
+//! permanent, and ends rollback to the releases that lack it.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use crate::ports::installation::InstallationStore;
+use crate::ports::markers::{Marker, Markers};
+use crate::ports::rollout::RolloutHandle;
+use crate::records::Result;
+
+/// What a store may hold, named after the first release that reads all of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StoreFormat {
+    V0_2,
+    /// Adds inbox records, names, categories, workspaces, destinations, consent records and engagement.
+    V0_3,
+}
+
+impl StoreFormat {
+    pub const CURRENT: Self = Self::V0_3;
+
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::V0_2 => "0.2",
+            Self::V0_3 => "0.3",
+        }
+    }
+
+    /// Version 0.3.0 sets these markers separately, and each ends rollback.
+    #[must_use]
+    pub fn from_markers(markers: &Markers) -> Self {
+        let is_set = |marker| markers.contains_key(marker);
+        if Self::V0_3.markers().iter().any(is_set) || is_set(&Marker::RecordsInHistory) {
+            Self::V0_3
+        } else {
+            Self::V0_2
+        }
+    }
+
+    const fn markers(self) -> &'static [Marker] {
+        match self {
+            Self::V0_2 => &[],
+            Self::V0_3 => &[Marker::People, Marker::InboxRecords],
+        }
+    }
+
+    /// Gives the store this format without any check. After an interruption, [`FormatGate::allows`] completes it.
+    pub async fn write(self, installation: &dyn InstallationStore) -> Result<()> {
+        for marker in self.markers() {
+            installation.set_marker(*marker, Some("1".into())).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Why the format cannot be raised.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FormatBlocker {
+    KeepRollback,
+    OlderNode,
+}
+
+impl FormatBlocker {
+    /// Returns the cause and what to do about it.
+    #[must_use]
+    pub const fn message(self) -> &'static str {
+        match self {
+            Self::KeepRollback => "store.keep_rollback keeps the store in an older format; turn it off and restart",
+            Self::OlderNode => {
+                "a node of an older release has run in the last 5 minutes and needs the older format; upgrade every node"
+            }
+        }
+    }
+}
+
+/// The format of a store, as one node sees it.
+pub struct FormatGate {
+    /// `None` for a store that no earlier release can have used.
+    installation: Option<Arc<dyn InstallationStore>>,
+    keep_rollback: bool,
+    rollout: RolloutHandle,
+    /// The newest [`StoreFormat`] that the store is known to have.
+    known: AtomicU8,
+}
+
+impl FormatGate {
+    /// With `keep_rollback`, this node never raises the format, but follows when another does.
+    #[must_use]
+    pub fn new(installation: Arc<dyn InstallationStore>, keep_rollback: bool) -> Arc<Self> {
+        let known = AtomicU8::new(StoreFormat::V0_2 as u8);
+        Arc::new(Self { installation: Some(installation), keep_rollback, rollout: RolloutHandle::default(), known })
+    }
+
+    /// Creates the gate of a temporary store, which has the current format from the start.
+    #[must_use]
+    pub fn current() -> Arc<Self> {
+        let known = AtomicU8::new(StoreFormat::CURRENT as u8);
+        Arc::new(Self { installation: None, keep_rollback: false, rollout: RolloutHandle::default(), known })
+    }
+
+    #[must_use]
+    pub const fn rollout(&self) -> &RolloutHandle {
+        &self.rollout
+    }
+
+    /// Like [`Self::allows`], without reading the store.
+    pub fn is_known_to_allow(&self, format: StoreFormat) -> bool {
+        self.known.load(Ordering::SeqCst) >= format as u8
+    }
+
+    /// Whether the store already has this format. Housekeeping and optional writes ask this, so they never end rollback.
+    pub async fn allows(&self, format: StoreFormat) -> Result<bool> {
+        if let Some(installation) = self.installation.as_deref().filter(|_| !self.is_known_to_allow(format)) {
+            let markers = installation.get_markers().await?;
+            let stored = StoreFormat::from_markers(&markers);
+            // A node of version 0.3.0 looks for each kind of data only under that kind's own marker.
+            if !stored.markers().iter().all(|marker| markers.contains_key(marker)) {
+                stored.write(installation).await?;
+            }
+            self.known.fetch_max(stored as u8, Ordering::SeqCst);
+        }
+        Ok(self.is_known_to_allow(format))
+    }
+
+    /// Raises the format for a write that needs it, unless an earlier release may still need the store.
+    pub async fn raise(&self, format: StoreFormat) -> Result<std::result::Result<(), FormatBlocker>> {
+        let Some(installation) = self.installation.as_deref() else { return Ok(Ok(())) };
+        if self.allows(format).await? {
+            return Ok(Ok(()));
+        }
+        if self.keep_rollback {
+            return Ok(Err(FormatBlocker::KeepRollback));
+        }
+        if !self.rollout.confirm_support(format).await? {
+            return Ok(Err(FormatBlocker::OlderNode));
+        }
+        format.write(installation).await?;
+        self.known.fetch_max(format as u8, Ordering::SeqCst);
+        Ok(Ok(()))
+    }
+
+    /// Whether a write that needs this format would be refused, as far as this node knows. Raises nothing.
+    pub async fn is_blocked(&self, format: StoreFormat) -> Result<bool> {
+        Ok(!self.allows(format).await? && (self.keep_rollback || !self.all_nodes_support(format)))
+    }
+
+    /// Whether every running node knows this format. That is enough for behaviour that leaves rollback possible.
+    pub fn all_nodes_support(&self, format: StoreFormat) -> bool {
+        self.rollout.oldest_node_format() >= format
+    }
+}
