@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-use crate::{Admin, Result, document_key, with_timeout};
+use crate::{Admin, Result, STORE_TIMEOUT, document_key};
 
 /// The stages of the delivery path that a drill can test. Duplicated here because server code must not depend on the
 /// drill module.
@@ -156,7 +157,12 @@ impl Admin {
                 .map(|current| current.clone_from(&renewed_run))
                 .is_some()
         };
-        let Ok(is_still_owner) = with_timeout(self.deps.vault.update(document_key("drill", "").into(), update)).await
+        let Ok(is_still_owner) = with_store_timeout(
+            &*self.deps.clock,
+            STORE_TIMEOUT,
+            self.deps.vault.update(document_key("drill", "").into(), update),
+        )
+        .await
         else {
             return run.is_running(now.plus(RENEW_INTERVAL * 2));
         };

@@ -8,13 +8,14 @@ use belfry_core::observe::counters::{Counters, OMITTED_ANNOTATIONS, Tally, Tally
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::logs::{LogKind, LogLine};
 use crate::rollout::{ConfigFingerprint, NodeConfiguration, OlderNodes, SILENT_AFTER};
-use crate::{Admin, Result, document_key, lock, with_timeout};
+use crate::{Admin, Result, STORE_TIMEOUT, document_key, lock};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 /// A node with no heartbeat for this long is no longer shown.
@@ -125,7 +126,13 @@ impl Admin {
         for heartbeat_number in 1_u64.. {
             let heartbeat = self.build_heartbeat(started_at);
             // Errors are ignored: the engine reports an unavailable store, and the next heartbeat retries.
-            with_timeout(self.publish_heartbeat(heartbeat, &mut last_reload_nonce)).await.ok();
+            with_store_timeout(
+                &*self.deps.clock,
+                STORE_TIMEOUT,
+                self.publish_heartbeat(heartbeat, &mut last_reload_nonce),
+            )
+            .await
+            .ok();
             if heartbeat_number.is_multiple_of(20) {
                 self.sweep_logs().await.and(self.load_heartbeats().await).ok();
             }
@@ -228,8 +235,8 @@ impl Admin {
             *configuration = Some(NodeConfiguration { sections, loaded_at: self.deps.clock.now() });
             heartbeat.get_or_insert_with(|| self.empty_heartbeat()).configuration.clone_from(configuration);
         }
-        with_timeout(self.store_heartbeat()).await.ok();
-        with_timeout(self.load_heartbeats()).await.ok();
+        with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.store_heartbeat()).await.ok();
+        with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.load_heartbeats()).await.ok();
     }
 
     fn empty_heartbeat(&self) -> Heartbeat {
@@ -279,7 +286,13 @@ impl Admin {
     /// Removes this node's heartbeat; call after the last heartbeat. If the removal fails, the node is shown as silent.
     pub async fn deregister(&self) {
         if self.deps.store.is_shared {
-            with_timeout(self.deps.vault.remove(heartbeat_key(&self.deps.node))).await.ok();
+            with_store_timeout(
+                &*self.deps.clock,
+                STORE_TIMEOUT,
+                self.deps.vault.remove(heartbeat_key(&self.deps.node)),
+            )
+            .await
+            .ok();
         }
     }
 

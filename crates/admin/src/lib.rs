@@ -22,6 +22,7 @@ pub mod sso;
 pub mod users;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::Vault;
@@ -136,9 +137,4 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Runs a store call with a timeout, so that a hanging store counts as unavailable.
-async fn with_timeout<T>(call: impl Future<Output = Result<T>>) -> Result<T> {
-    tokio::time::timeout(std::time::Duration::from_millis(1_500), call)
-        .await
-        .unwrap_or_else(|_| Err(StoreError::Unavailable("timed out".into())))
-}
+const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);

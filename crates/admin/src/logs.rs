@@ -7,11 +7,12 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Document;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::clients::ClientAddress;
-use crate::{Admin, Result, document_key, lock, with_timeout};
+use crate::{Admin, Result, STORE_TIMEOUT, document_key, lock};
 
 /// Maximum number of denials that one node logs per actor in each [`DENIAL_WINDOW`]. This stops a client that is denied
 /// in a loop from filling the store.
@@ -168,7 +169,7 @@ impl Admin {
                 status: Some(403),
                 ..self.new_log_line(actor, action, &format!("Denied{limit_note}: {reason}{origin}"))
             };
-            with_timeout(self.write_log(LogKind::Audit, &line)).await.ok();
+            with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.write_log(LogKind::Audit, &line)).await.ok();
         }
     }
 

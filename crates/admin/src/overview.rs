@@ -7,12 +7,13 @@ use belfry_core::observe::counters::Counters;
 use belfry_core::policy::overrides::ProviderOverrides;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::{LaneDepth, QueueDepths};
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::UnixMs;
 use serde::Serialize;
 
 use crate::heartbeat::Heartbeat;
 use crate::rollout::compare_nodes;
-use crate::{Admin, Result, lock, with_timeout};
+use crate::{Admin, Result, STORE_TIMEOUT, lock};
 
 #[derive(Clone, Default, Serialize)]
 pub struct Overview {
@@ -63,7 +64,7 @@ impl Admin {
     pub async fn overview(&self) -> Overview {
         let mut cached_overview = self.overview.lock().await;
         if self.deps.clock.monotonic() >= cached_overview.cached_until {
-            match with_timeout(self.read_overview()).await {
+            match with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.read_overview()).await {
                 Ok(fresh_overview) => *cached_overview = fresh_overview,
                 Err(error) => cached_overview.store_error = Some(error.to_string()),
             }

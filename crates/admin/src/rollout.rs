@@ -6,11 +6,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
 use belfry_core::store_format::StoreFormat;
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::UnixMs;
 use serde::{Deserialize, Serialize};
 
 use crate::heartbeat::Heartbeat;
-use crate::{Admin, Result, lock, with_timeout};
+use crate::{Admin, Result, STORE_TIMEOUT, lock};
 
 /// A node with no heartbeat for this long is not compared.
 pub(crate) const SILENT_AFTER: Duration = Duration::from_secs(15);
@@ -88,7 +89,10 @@ impl RolloutMonitor for Admin {
         if !self.deps.store.is_shared {
             return Ok(RolloutStatus::default());
         }
-        Ok(compare_nodes(&with_timeout(self.load_heartbeats()).await?, self.deps.clock.now()))
+        Ok(compare_nodes(
+            &with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.load_heartbeats()).await?,
+            self.deps.clock.now(),
+        ))
     }
 
     fn oldest_node_format(&self) -> StoreFormat {

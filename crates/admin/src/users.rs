@@ -11,12 +11,13 @@ use belfry_core::crypto::vault::Document;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::{UnixMs, hex, sha256};
 use serde::{Deserialize, Serialize};
 
 use crate::login::{HashQueue, PasswordProof};
 use crate::sso::Identity;
-use crate::{Admin, Result, document_key, lock, with_timeout};
+use crate::{Admin, Result, STORE_TIMEOUT, document_key, lock};
 
 pub const SESSION_TTL: Duration = Duration::from_secs(12 * 3_600);
 const MAX_USERS: usize = 200;
@@ -210,7 +211,11 @@ impl Users {
 
 impl Admin {
     async fn read_users(&self) -> Result<Arc<Users>> {
-        let users = Arc::new(with_timeout(self.deps.vault.get(document_key("users", ""))).await?.unwrap_or_default());
+        let users = Arc::new(
+            with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.deps.vault.get(document_key("users", "")))
+                .await?
+                .unwrap_or_default(),
+        );
         *lock(&self.user_cache) =
             UserCache { users: Arc::clone(&users), expires_at: self.deps.clock.monotonic() + USER_CACHE_TTL };
         Ok(users)

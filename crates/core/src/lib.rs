@@ -1,7 +1,6 @@
 //! Interfaces and types that all server crates share. Depends only on the domain crate.
 
 pub mod brand;
-pub mod broker_timeout;
 pub mod category;
 pub mod credential_cache;
 pub mod crypto;
@@ -27,6 +26,7 @@ pub mod store_rules;
 pub mod stored;
 pub mod system;
 pub mod text;
+pub mod timeout;
 pub mod tls;
 pub mod wake_queue;
 pub mod worker;

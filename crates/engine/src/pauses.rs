@@ -8,7 +8,7 @@ use std::time::Duration;
 use belfry_core::observe::{PauseEvent, TelemetryEvent};
 use belfry_core::pause_cache::PauseSnapshot;
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
-use belfry_core::ports::StoreError;
+use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::pause::{self, Pause};
@@ -74,11 +74,7 @@ async fn refresh(engine: &SharedState) -> bool {
         }
         Ok(())
     };
-    let result = tokio::select! {
-        biased;
-        result = reload => result,
-        () = clock.sleep_until(clock.monotonic() + REFRESH_TIMEOUT) => Err(StoreError::Unavailable("the request timed out".into())),
-    };
+    let result = with_store_timeout(clock.as_ref(), REFRESH_TIMEOUT, reload).await;
     let succeeded = result.is_ok();
     if let Err(error) = result {
         engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "pauses", error });
@@ -154,13 +150,13 @@ impl Attempt<'_> {
 #[cfg(test)]
 mod tests {
 
+    use belfry_core::policy::Route;
     use belfry_domain::admission::AdmissionRules;
     use belfry_domain::class::RetryPolicy;
     use belfry_domain::pause::PauseTarget;
     use belfry_domain::{Class, Priority, SendOrder};
 
     use super::*;
-    use belfry_core::policy::Route;
 
     const NOW: UnixMs = UnixMs(1_000_000);
 

@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::broker_timeout::with_timeout;
 use belfry_core::generation::environment_name;
 use belfry_core::observe::{MaintenanceEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PurgeCounts, PurgeRequest};
 use belfry_core::ports::events::{Connector, EventSink, OutboundEvent, STRUCTURED_CONTENT_TYPE, TransportError};
 use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore};
+use belfry_core::timeout::with_broker_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::notification::NotificationRecord;
 use belfry_service::accept::PolicySource;
@@ -141,7 +141,7 @@ impl Archiver {
             *connection = Some(sink);
             Ok(())
         };
-        with_timeout(&*self.clock, publish).await
+        with_broker_timeout(&*self.clock, publish).await
     }
 
     fn to_event(&self, record: &NotificationRecord) -> OutboundEvent {

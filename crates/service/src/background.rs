@@ -5,7 +5,6 @@ use std::panic::AssertUnwindSafe;
 use std::time::Duration;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
-use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::events::TransportError;
 use futures::FutureExt;
@@ -16,22 +15,6 @@ pub const TENANT_ROUND_BUDGET: Duration = Duration::from_millis(500);
 
 pub async fn sleep(clock: &dyn Clock, duration: Duration) {
     clock.sleep_until(clock.monotonic() + duration).await;
-}
-
-/// Abandons a store call after `timeout`.
-///
-/// # Errors
-/// The call's error, or [`StoreError::Unavailable`] after the timeout.
-pub async fn with_store_timeout<T>(
-    clock: &dyn Clock,
-    timeout: Duration,
-    call: impl Future<Output = Result<T, StoreError>> + Send,
-) -> Result<T, StoreError> {
-    tokio::select! {
-        biased;
-        result = call => result,
-        () = clock.sleep_until(clock.monotonic() + timeout) => Err(StoreError::Unavailable("timed out".into())),
-    }
 }
 
 /// Turns a panic in a broker's client library into an error, so that it ends the connection but not the loop.

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use belfry_brokers::{SourceConnector, TransportKind};
-use belfry_core::broker_timeout::with_timeout;
 use belfry_core::ports::events::{Connector as _, TransportError};
 use belfry_core::system::SystemClock;
+use belfry_core::timeout::with_broker_timeout;
 
 use super::CheckResult;
 use crate::config::Config;
@@ -25,7 +25,7 @@ pub(super) async fn check_sqs_sources(config: &Config, checks: &mut Vec<CheckRes
         };
         let read_stats = async { connector.connect().await?.stats().await };
         let queue = &source.from;
-        let result = match with_timeout(&SystemClock, read_stats).await {
+        let result = match with_broker_timeout(&SystemClock, read_stats).await {
             Ok(stats) => {
                 let lag = stats.lag.map(|lag| format!("; lag {lag}")).unwrap_or_default();
                 Ok(format!("SQS queue {queue} is reachable and accepts the credentials{lag}"))

@@ -18,13 +18,13 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::{DeliveryStore, QueueDepths};
 use belfry_core::text::duration::ConfigDuration;
+use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, KeyKind, Lane, Priority, UnixMs, derive_key};
 use futures::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
 
 use self::ledger::{AlertLedger, AlertNotice, Observation};
-
 pub use self::send::{AlertChannel, AlertDestination};
 
 /// A store that does not respond within this time counts as unavailable.
@@ -141,15 +141,16 @@ impl Alerts {
                 context.idle(plan_updates.changed()).await.ok();
                 continue;
             }
-            let (notices, outage) = match self.with_timeout(self.run_check(&plan, &state)).await {
-                Ok((rank, notices)) => {
-                    (state.rank, state.store_unavailable_since) = (rank, None);
-                    self.lock_unsaved_results().clear();
-                    state.store_available_since.get_or_insert(self.clock.monotonic());
-                    (notices, None)
-                }
-                Err(error) => (Vec::new(), self.handle_store_failure(&plan, &mut state, &error)),
-            };
+            let (notices, outage) =
+                match with_store_timeout(&*self.clock, STORE_TIMEOUT, self.run_check(&plan, &state)).await {
+                    Ok((rank, notices)) => {
+                        (state.rank, state.store_unavailable_since) = (rank, None);
+                        self.lock_unsaved_results().clear();
+                        state.store_available_since.get_or_insert(self.clock.monotonic());
+                        (notices, None)
+                    }
+                    Err(error) => (Vec::new(), self.handle_store_failure(&plan, &mut state, &error)),
+                };
             let now = self.clock.now();
             state.outage_ledger.observe(
                 Observation { now, incidents: outage.as_slice(), observed_for: self.clock.monotonic() - started_at },
@@ -270,15 +271,5 @@ impl Alerts {
         };
         // If this fails, the other nodes drop this one once it has been silent long enough.
         tokio::time::timeout(Duration::from_secs(2), store.vault.update(ledger_key().into(), update)).await.ok();
-    }
-
-    async fn with_timeout<T>(&self, call: impl Future<Output = Result<T, StoreError>>) -> Result<T, StoreError> {
-        tokio::select! {
-            biased;
-            result = call => result,
-            () = self.clock.sleep_until(self.clock.monotonic() + STORE_TIMEOUT) => {
-                Err(StoreError::Unavailable("timed out".into()))
-            }
-        }
     }
 }

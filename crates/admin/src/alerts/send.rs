@@ -8,6 +8,7 @@ use belfry_core::message::{ALERT_ID_PREFIX, Address, EmailMessage, Mailbox, Outg
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::{CallContext, LeaseGate, Provider};
 use belfry_core::text::duration::ConfigDuration;
+use belfry_core::timeout::with_timeout;
 use belfry_domain::{ChannelKind, DeliveryId, Key, KeyKind, NotificationId, Outcome, UnixMs, derive_key};
 use serde_json::json;
 
@@ -45,13 +46,12 @@ impl AlertPlan {
     pub(super) async fn send(&self, notice: &AlertNotice, clock: &dyn Clock) -> Result<(), String> {
         let target = self.targets.get(&notice.target).ok_or("the alert target is no longer configured")?;
         let (outgoing, call_context) = (self.build_message(notice, target), CallContext::new(Arc::new(AlwaysLeased)));
-        tokio::select! {
-            biased;
-            outcome = target.provider.send(&outgoing, &call_context) => match outcome {
-                Outcome::Accepted { .. } => Ok(()),
-                other => Err(format!("{}: {}", other.kind().name(), other.reason().code.name())),
-            },
-            () = clock.sleep_until(clock.monotonic() + SEND_TIMEOUT) => Err("timed out".into()),
+        match with_timeout(clock, SEND_TIMEOUT, target.provider.send(&outgoing, &call_context))
+            .await
+            .ok_or("timed out")?
+        {
+            Outcome::Accepted { .. } => Ok(()),
+            other => Err(format!("{}: {}", other.kind().name(), other.reason().code.name())),
         }
     }
 

@@ -9,12 +9,13 @@ use belfry_core::observe::funnels::Funnels;
 use belfry_core::observe::outcomes::Outcomes;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::{Key, UnixMs};
 use futures::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::{Result, with_timeout};
+use crate::{Result, STORE_TIMEOUT};
 
 /// A bucket remembers this many of the processes that wrote to it last.
 const MAX_WRITERS: usize = 256;
@@ -104,7 +105,7 @@ impl<C: Counts> Increment<C> {
             if let Some((id, counts)) = &self.unconfirmed {
                 let empty = || Bucket { counts: C::default(), flushes: Vec::new(), expires_at: self.expires_at };
                 let add = |bucket: &mut Option<Bucket<C>>| bucket.get_or_insert_with(empty).add_once(*id, counts);
-                with_timeout(vault.update(key.into(), add)).await?;
+                with_store_timeout(&*vault.clock, STORE_TIMEOUT, vault.update(key.into(), add)).await?;
             }
             self.unconfirmed = self.unsent.take().map(|counts| (flush, counts));
             if self.unconfirmed.is_none() {

@@ -10,13 +10,14 @@ use belfry_core::observe::outcome_counter::{MAX_UNATTRIBUTED, MinuteCounts, Outc
 use belfry_core::observe::outcomes::Outcomes;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::search::SearchQuery;
+use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use belfry_domain::funnel::Stages;
 
 use super::buckets::{FlushId, Increments};
 use super::{DAYS, HOURS, MINUTES};
-use crate::{Admin, Result, with_timeout};
+use crate::{Admin, Result, STORE_TIMEOUT};
 
 const FLUSH_INTERVAL: Duration = Duration::from_secs(3);
 /// How long counts wait at most when many buckets have changed.
@@ -117,7 +118,7 @@ impl Admin {
         let deadline = clock.monotonic() + LOOKUP_BUDGET;
         for _ in 0..writer.lookups.len() {
             // The lookup stays in the queue meanwhile, because shutdown cancels this task.
-            match with_timeout(self.attribute(&writer.lookups[0])).await {
+            match with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.attribute(&writer.lookups[0])).await {
                 Ok(tally) => {
                     writer.lookups.pop_front();
                     writer.add_tally(tally, clock.now());

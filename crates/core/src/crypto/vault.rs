@@ -79,7 +79,7 @@ pub struct Vault {
     pub documents: Arc<dyn DocumentStore>,
     /// Signs the tracking marks that outgoing emails carry.
     pub mark_key: MarkKey,
-    clock: Arc<dyn Clock>,
+    pub clock: Arc<dyn Clock>,
     /// The first key encrypts; all keys are tried for decryption.
     keys: Vec<SealingKey>,
     /// One lock per document that this node is updating. Without it, many concurrent updates would keep invalidating

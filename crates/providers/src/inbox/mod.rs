@@ -17,6 +17,7 @@ use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_core::records::contention_error;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_core::text::origin::{INVALID_ORIGINS_MESSAGE, is_origin_or_wildcard};
+use belfry_core::timeout::with_timeout;
 use belfry_domain::delivery::StopRequest;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::outcome::DuplicateProtection;
@@ -126,11 +127,10 @@ impl Provider for InboxProvider {
             new_message.sources.keys.extend(&actors.keys);
         }
         let may_commit = || call.commit().is_ok();
-        let result = tokio::select! {
-            biased;
-            result = self.inboxes.add(&recipient, &new_message, self.max_messages, &may_commit) => result,
-            () = self.clock.sleep_until(self.clock.monotonic() + TIMEOUT) => Err(StoreError::Unavailable(TIMED_OUT.into())),
-        };
+        let add = self.inboxes.add(&recipient, &new_message, self.max_messages, &may_commit);
+        let result = with_timeout(&*self.clock, TIMEOUT, add)
+            .await
+            .unwrap_or_else(|| Err(StoreError::Unavailable(TIMED_OUT.into())));
         let not_accepted = |code| Outcome::NotAccepted { retry_after: None, reason: Reason::new(code) };
         match result.map_err(|error| call.store_error.get_or_init(|| error)) {
             Ok(AddResult::Added) => Outcome::Accepted {

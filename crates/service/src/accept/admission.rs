@@ -6,6 +6,7 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::consent::{self, Consent, ConsentQuery};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::timeout::with_timeout;
 use belfry_domain::admission::{AdmissionContext, AdmissionRules, AdmissionVerdict};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{StepTelemetry, step};
@@ -73,14 +74,11 @@ impl Intake {
 
     /// Looks up consent with a short timeout, so that a hanging shard does not block accepts bound for other shards.
     async fn lookup_consent_with_timeout(&self, queries: Vec<ConsentQuery>) -> Vec<Result<Consent, StoreError>> {
-        let (deps, query_count) = (&self.deps, queries.len());
-        tokio::select! {
-            biased;
-            results = consent::load_consent((&*deps.suppressions, &*deps.preferences), Some(&self.defaults), queries) => results,
-            () = deps.clock.sleep_until(deps.clock.monotonic() + CONSENT_LOOKUP_TIMEOUT) => {
-                vec![Err(StoreError::Unavailable("timed out".into())); query_count]
-            }
-        }
+        let query_count = queries.len();
+        let lookup =
+            consent::load_consent((&*self.deps.suppressions, &*self.deps.preferences), Some(&self.defaults), queries);
+        let results = with_timeout(&*self.deps.clock, CONSENT_LOOKUP_TIMEOUT, lookup).await;
+        results.unwrap_or_else(|| vec![Err(StoreError::Unavailable("timed out".into())); query_count])
     }
 }
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::WriteResult;
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::Delivery;
 
 use super::DeliveryService;
-use crate::background::with_store_timeout;
 
 /// How long a write waits for the store that has the runs. A click must be recorded even if that is down.
 const WAKE_TIMEOUT: Duration = Duration::from_millis(500);

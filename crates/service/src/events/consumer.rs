@@ -6,7 +6,6 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::broker_timeout::with_timeout;
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::policy::event_routes::SourceRules;
@@ -14,6 +13,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::events::{Connector, EventSource, ReceivedMessage, TransportError};
+use belfry_core::timeout::with_broker_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::plural;
 use futures::FutureExt;
@@ -75,7 +75,7 @@ impl Consumer {
         if let Some(unavailable_part) = self.deliveries.probe().await?.pop() {
             return Err(TransportError(format!("part of the store is unavailable: {unavailable_part}")));
         }
-        let mut source = with_timeout(&*self.clock, connector.connect()).await?;
+        let mut source = with_broker_timeout(&*self.clock, connector.connect()).await?;
         let mut pause_checked_at = self.clock.monotonic();
         while !context.is_stopping() {
             self.process_batch(reader_number, &mut *source).await?;
@@ -103,7 +103,7 @@ impl Consumer {
     /// # Errors
     /// [`TransportError`]: drop `source`; the broker will redeliver its events.
     pub async fn process_batch(&self, reader_number: u16, source: &mut dyn EventSource) -> Result<(), TransportError> {
-        let events = with_timeout(&*self.clock, source.receive()).await;
+        let events = with_broker_timeout(&*self.clock, source.receive()).await;
         self.emit(FlowEvent::Lost(source.take_trimmed_count()));
         let events = events?;
         if events.is_empty() {
@@ -112,7 +112,7 @@ impl Consumer {
         let extend_deadline_loop = async {
             loop {
                 sleep(&*self.clock, EXTEND_INTERVAL).await;
-                if let Err(error) = with_timeout(&*self.clock, source.extend_ack_deadline()).await {
+                if let Err(error) = with_broker_timeout(&*self.clock, source.extend_ack_deadline()).await {
                     break error;
                 }
             }
@@ -130,7 +130,7 @@ impl Consumer {
             }
         }
         counts_by_outcome.into_iter().for_each(|(outcome, count)| self.emit(FlowEvent::Events { outcome, count }));
-        with_timeout(&*self.clock, source.acknowledge()).await
+        with_broker_timeout(&*self.clock, source.acknowledge()).await
     }
 
     async fn accept_with_retries(
@@ -217,7 +217,7 @@ impl Consumer {
                 self.emit(FlowEvent::Lost(connection.insert(source).take_trimmed_count()));
                 Ok(stats)
             };
-            let result = catch_panic(&*self.telemetry, with_timeout(&*self.clock, read_stats)).await;
+            let result = catch_panic(&*self.telemetry, with_broker_timeout(&*self.clock, read_stats)).await;
             self.emit(FlowEvent::Connection {
                 connection_number: 0,
                 error: result.as_ref().err().map(ToString::to_string),

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::broker_timeout::with_timeout;
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
@@ -13,6 +12,7 @@ use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::events::{BrokerStats, Connector, EventSink, OutboundEvent, TransportError};
 use belfry_core::ports::journal::{JOURNAL_LEASE, JournalBatch, JournalEntry, JournalStore, SinkEventKind};
 use belfry_core::slack::connections::Connections;
+use belfry_core::timeout::with_broker_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::delivery::StateName;
@@ -112,7 +112,7 @@ impl Publisher {
             *connection = Some(sink);
             Ok::<_, TransportError>(())
         };
-        let publish_result = with_timeout(&*self.clock, publish).await;
+        let publish_result = with_broker_timeout(&*self.clock, publish).await;
         self.emit(FlowEvent::Events { outcome: "published", count: confirmed_indices.len() });
         removable.extend(confirmed_indices.into_iter().map(|index| pending[index]));
         self.remove_stored_events(&removable).await?;

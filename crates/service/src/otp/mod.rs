@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
+use belfry_core::timeout::with_timeout;
 use belfry_domain::delivery::StopRequest;
 use belfry_domain::login_code::{
     CodeCheckResponse, CodeRequestError, CodeRules, CodeVerdict, LoginCode, LoginCodeState, LoginCodeStatus,
@@ -16,6 +17,7 @@ use belfry_domain::login_code::{
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Key, NotificationId, UnixMs};
 
 use self::request::CodeRequest;
+pub use self::request::{CodeAddresses, CodeHolder, CodeScope, NewCode, scope_part};
 use crate::accept::brands::find_brand_id;
 use crate::accept::canonical::fingerprint;
 use crate::accept::plan::{Arrival, PlanContext, derive_notification_id, plan};
@@ -28,8 +30,6 @@ use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 use crate::request::json::{self, Node};
-
-pub use self::request::{CodeAddresses, CodeHolder, CodeScope, NewCode, scope_part};
 
 const CODE_CLASS: &str = "code";
 /// Maximum time a code check spends cancelling notifications whose code is no longer valid.
@@ -218,11 +218,8 @@ impl OtpService {
             self.intake.deps.telemetry.record(&TelemetryEvent::CodeChecked { reason: check_result.verdict });
             // Cancelling obsolete codes is best effort: a login must not wait long for it or fail because of it. At
             // worst, a code that is no longer valid is sent.
-            tokio::select! {
-                biased;
-                _ = self.cancel_obsolete_codes(caller, obsolete_ids, check_result.verdict) => {}
-                () = self.intake.deps.clock.sleep_until(self.intake.deps.clock.monotonic() + CANCEL_TIMEOUT) => {}
-            }
+            let cancel = self.cancel_obsolete_codes(caller, obsolete_ids, check_result.verdict);
+            with_timeout(&*self.intake.deps.clock, CANCEL_TIMEOUT, cancel).await;
         }
         Ok(response)
     }

@@ -2,7 +2,6 @@
 //! slot's notification has a deterministic id, so a second node's request is a duplicate. A slot is sent first and the
 //! schedule advanced afterwards; after a crash in between, the next node finds the slot already sent.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +13,7 @@ use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::schedules::{
     MAX_DUE_SCHEDULES, Schedule, ScheduleRecord, ScheduleRun, ScheduleRunOutcome, ScheduleStore, WriteScheduleResult,
 };
+use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use belfry_domain::schedule::{DueRuns, MissedSlotPolicy};
@@ -24,7 +24,7 @@ use crate::accept::Intake;
 use crate::accept::references::References;
 use crate::accept::response::AcceptOutcome;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
-use crate::background::{TENANT_ROUND_BUDGET, with_store_timeout};
+use crate::background::TENANT_ROUND_BUDGET;
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
@@ -56,7 +56,7 @@ pub async fn run(deps: SchedulerDeps, context: WorkerContext) {
     let mut was_unavailable = false;
     loop {
         let started_at = deps.clock.monotonic();
-        let result = with_timeout(&deps, run_due_schedules(&deps)).await;
+        let result = with_store_timeout(&*deps.clock, STORE_TIMEOUT, run_due_schedules(&deps)).await;
         if let Err(error) = &result {
             deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "schedules", error: error.clone() });
         } else if was_unavailable {
@@ -71,13 +71,6 @@ pub async fn run(deps: SchedulerDeps, context: WorkerContext) {
         };
         context.sleep_until(started_at + delay).await;
     }
-}
-
-async fn with_timeout<T>(
-    deps: &SchedulerDeps,
-    call: impl Future<Output = Result<T, StoreError>> + Send,
-) -> Result<T, StoreError> {
-    with_store_timeout(&*deps.clock, STORE_TIMEOUT, call).await
 }
 
 /// Claims and runs the schedules that are due, and returns when to poll again. [`run`] calls this in a loop.

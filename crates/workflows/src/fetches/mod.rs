@@ -9,10 +9,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use belfry_core::ports::records::CommitResult;
 use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
+use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::workflow::{FetchCall, FetchError, FetchFailure, FetchStep, RunStatus};
-use belfry_service::background::with_store_timeout;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};

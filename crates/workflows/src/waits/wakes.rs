@@ -8,10 +8,10 @@ use std::time::Duration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::records::{CommitResult, Due};
 use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
+use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::workflow::RunId;
-use belfry_service::background::with_store_timeout;
 
 use crate::runs::record::{Run, run_queue};
 use crate::{WORK_LEASE, WorkflowService};

@@ -8,10 +8,10 @@ use std::time::Duration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DeliveryStore;
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::Lane;
 
 use super::STORE_TIMEOUT;
-use crate::background::with_store_timeout;
 
 /// Maximum number of due deliveries in a lane, from all broadcasts and other sources, before rows must wait.
 pub const MAX_LANE_BACKLOG: u64 = 20_000;

@@ -15,21 +15,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backpressure::Backpressure;
 use belfry_core::observe::{BroadcastEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{BroadcastStore, MAX_ACTIVE_PAGE_SIZE};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::holds::HoldStore;
+use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
 use belfry_domain::{BroadcastId, UnixMs};
+use run::{FanOut, FanOutStep};
 
 use super::row_service::RowService;
 use crate::accept::PolicySource;
-use crate::background::with_store_timeout;
-use backpressure::Backpressure;
-use run::{FanOut, FanOutStep};
 
 /// How often active broadcasts are polled and this node's ownership is renewed.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -141,12 +141,15 @@ impl FanOutLoop<'_> {
         &mut self,
         previous_fan_outs: &mut BTreeMap<BroadcastId, FanOut>,
     ) -> Result<(), StoreError> {
-        let restored_at = self.with_timeout(self.deps.holds.active_hold()).await?;
+        let restored_at = with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.deps.holds.active_hold()).await?;
         let mut cursor = None;
         loop {
-            let page = self
-                .with_timeout(self.deps.broadcasts.list_active_broadcasts(cursor.as_deref(), MAX_ACTIVE_PAGE_SIZE))
-                .await?;
+            let page = with_store_timeout(
+                &*self.deps.clock,
+                STORE_TIMEOUT,
+                self.deps.broadcasts.list_active_broadcasts(cursor.as_deref(), MAX_ACTIVE_PAGE_SIZE),
+            )
+            .await?;
             for broadcast in page.broadcasts {
                 let fan_out = previous_fan_outs.remove(&broadcast.id);
                 self.maintain_broadcast(broadcast, fan_out, restored_at).await?;
@@ -200,23 +203,14 @@ impl FanOutLoop<'_> {
 
     /// Writes the broadcast. Returns `false` if another writer changed it first.
     async fn write_broadcast(&self, broadcast: &Broadcast) -> Result<bool, StoreError> {
-        let was_written = self.with_timeout(self.deps.broadcasts.write_broadcast(broadcast)).await?;
+        let was_written =
+            with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, self.deps.broadcasts.write_broadcast(broadcast))
+                .await?;
         if was_written && broadcast.state != BroadcastState::Running {
             emit_broadcast_event(self.deps, broadcast);
         }
         Ok(was_written)
     }
-
-    async fn with_timeout<T>(&self, call: impl Future<Output = Result<T, StoreError>> + Send) -> Result<T, StoreError> {
-        with_timeout(self.deps, call).await
-    }
-}
-
-async fn with_timeout<T>(
-    deps: &FanOutDeps,
-    call: impl Future<Output = Result<T, StoreError>> + Send,
-) -> Result<T, StoreError> {
-    with_store_timeout(&*deps.clock, STORE_TIMEOUT, call).await
 }
 
 fn emit_broadcast_event(deps: &FanOutDeps, broadcast: &Broadcast) {

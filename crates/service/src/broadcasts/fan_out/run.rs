@@ -7,12 +7,13 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, broadcast_owner};
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::timeout::with_store_timeout;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, FanOutProgress, RowCursor, RowRateLimiter};
 use belfry_domain::{BroadcastId, Lane};
 use futures::future::try_join_all;
 
 use super::backpressure::Backpressure;
-use super::{FanOutDeps, OWNERSHIP_TIMEOUT, emit_broadcast_event, with_timeout};
+use super::{FanOutDeps, OWNERSHIP_TIMEOUT, STORE_TIMEOUT, emit_broadcast_event};
 use crate::broadcasts::row::{AudienceRow, BroadcastContent, decode_chunk};
 use crate::broadcasts::row_service::PreparedRow;
 
@@ -143,9 +144,12 @@ impl FanOut {
         };
         let start_index = usize::try_from(self.broadcast.cursor.row).unwrap_or(usize::MAX).min(chunk.rows.len());
         let rows = &chunk.rows[start_index..(start_index + max_rows).min(chunk.rows.len())];
-        let stored = with_timeout(deps, deps.rows.load_recipients(&self.broadcast, rows)).await?;
-        let brands = with_timeout(deps, deps.rows.load_brands(&self.broadcast, content)).await?;
-        let templates = with_timeout(deps, deps.rows.load_templates(&self.broadcast, content)).await?;
+        let stored =
+            with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.load_recipients(&self.broadcast, rows)).await?;
+        let brands =
+            with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.load_brands(&self.broadcast, content)).await?;
+        let templates =
+            with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.load_templates(&self.broadcast, content)).await?;
         let mut prepared_rows = deps
             .rows
             .prepare(&self.broadcast, (content, &stored, &brands, &templates), rows, Some(now + PREPARE_TIME_BUDGET))
@@ -168,7 +172,8 @@ impl FanOut {
         if self.load_broadcast(deps).await?.is_none_or(|stored| stored.rev != self.broadcast.rev) {
             return Ok(FanOutStep::Finished);
         }
-        let accepted_rows = with_timeout(deps, deps.rows.accept(&self.broadcast, prepared_rows)).await?;
+        let accepted_rows =
+            with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.accept(&self.broadcast, prepared_rows)).await?;
         let processed_count = accepted_rows.counts.processed;
         self.timing_out_since = None;
         if let Some(rate_limiter) = &mut self.rate_limiter {
@@ -193,20 +198,25 @@ impl FanOut {
             && self.broadcast.state == BroadcastState::Running
             && self.load_broadcast(deps).await?.is_some_and(|stored| stored.cancels_in_flight_rows())
         {
-            try_join_all(
-                accepted_rows.created.iter().map(|(id, _)| with_timeout(deps, deps.rows.cancel(&self.broadcast, *id))),
-            )
+            try_join_all(accepted_rows.created.iter().map(|(id, _)| {
+                with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.cancel(&self.broadcast, *id))
+            }))
             .await?;
         }
         Ok(outcome)
     }
 
     async fn load_broadcast(&self, deps: &FanOutDeps) -> Result<Option<Broadcast>, StoreError> {
-        with_timeout(deps, deps.broadcasts.get_broadcast(&broadcast_owner(&self.broadcast), self.broadcast.id)).await
+        with_store_timeout(
+            &*deps.clock,
+            STORE_TIMEOUT,
+            deps.broadcasts.get_broadcast(&broadcast_owner(&self.broadcast), self.broadcast.id),
+        )
+        .await
     }
 
     async fn write_broadcast(&mut self, deps: &FanOutDeps, broadcast: Broadcast) -> Result<FanOutStep, StoreError> {
-        if !with_timeout(deps, deps.broadcasts.write_broadcast(&broadcast)).await? {
+        if !with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.broadcasts.write_broadcast(&broadcast)).await? {
             // The broadcast was paused or taken over; the next poll reads its current state.
             return Ok(FanOutStep::Finished);
         }
@@ -249,8 +259,9 @@ impl FanOut {
 
     async fn load_content(&mut self, deps: &FanOutDeps) -> Result<(), StoreError> {
         if self.content.is_none() {
-            let stored_json = with_timeout(
-                deps,
+            let stored_json = with_store_timeout(
+                &*deps.clock,
+                STORE_TIMEOUT,
                 deps.broadcasts.get_broadcast_content(&broadcast_owner(&self.broadcast), self.broadcast.id),
             )
             .await?;
@@ -269,8 +280,9 @@ impl FanOut {
             chunk_index: self.broadcast.cursor.chunk,
         };
         if self.chunk.as_ref().is_none_or(|chunk| chunk.id != chunk_id) {
-            let rows =
-                with_timeout(deps, deps.broadcasts.get_rows(chunk_id)).await?.and_then(|rows| decode_chunk(&rows).ok());
+            let rows = with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.broadcasts.get_rows(chunk_id))
+                .await?
+                .and_then(|rows| decode_chunk(&rows).ok());
             self.chunk = rows.map(|rows| LoadedChunk { id: chunk_id, rows });
         }
         Ok(self.chunk.as_ref().is_some_and(|chunk| chunk.rows.len() > self.broadcast.cursor.row as usize))
