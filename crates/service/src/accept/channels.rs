@@ -7,7 +7,7 @@ use belfry_domain::{ChannelKind, Class};
 use belfry_templates::inputs::Destinations;
 
 use super::request::NewNotification;
-use crate::request::fields::{FieldProblem, Problems};
+use crate::request::fields::{FieldProblem, ProblemKind, Problems};
 use crate::request::json::RawJson;
 use crate::request::rules::{Reader, Rule};
 use crate::request::{closed_sets, rules};
@@ -15,13 +15,10 @@ use crate::request::{closed_sets, rules};
 /// The value in `channels` that selects every device, whatever its kind.
 pub const ALL_PUSH_CHANNELS: &str = "push";
 
-/// The prefix of every error message about a missing address.
-const NO_ADDRESS: &str = "has no address";
-
 /// Whether the problem is that the recipient has no address on a channel.
 #[must_use]
 pub fn is_missing_address(problem: &FieldProblem) -> bool {
-    problem.detail.starts_with(NO_ADDRESS)
+    problem.kind == Some(ProblemKind::MissingAddress)
 }
 
 #[derive(Debug, Default)]
@@ -78,8 +75,8 @@ fn channels_with_address(
         let unnamed = ChannelKind::matching(|channel| channel.has_destinations() && to.has_address(channel)).next();
         let hint =
             unnamed.map(|channel| format!("; name the channel {channel} to use its address")).unwrap_or_default();
-        let detail = format!("{NO_ADDRESS} for any channel of its class ({}){hint}", names.join(", "));
-        problems.add_transient(FieldProblem::new("/to", detail));
+        let detail = format!("has no address for any channel of its class ({}){hint}", names.join(", "));
+        problems.add_transient(FieldProblem::new("/to", detail).with_kind(ProblemKind::MissingAddress));
     }
     addressable_channels
 }
@@ -119,10 +116,11 @@ fn report_missing_address(pointer: String, channels: &[ChannelKind], to: &Destin
             } else {
                 "usable address for it"
             };
-            let detail = format!("{NO_ADDRESS} in /to, and the stored recipient has no {missing}");
-            problems.add_transient(FieldProblem::new(pointer, detail));
+            let detail = format!("has no address in /to, and the stored recipient has no {missing}");
+            problems.add_transient(FieldProblem::new(pointer, detail).with_kind(ProblemKind::MissingAddress));
         }
-        None => problems.add(pointer, format!("{NO_ADDRESS} in /to")),
+        None => problems
+            .add_permanent(FieldProblem::new(pointer, "has no address in /to").with_kind(ProblemKind::MissingAddress)),
     }
 }
 

@@ -17,6 +17,9 @@ pub struct FieldProblem {
     pub pointer: String,
     /// What is wrong and what is expected; never the value itself.
     pub detail: String,
+    /// Set if other code acts on what is wrong.
+    #[serde(skip)]
+    pub kind: Option<ProblemKind>,
     /// Whether validation timed out; the field itself is not invalid.
     #[serde(skip)]
     pub timed_out: bool,
@@ -32,6 +35,13 @@ pub struct FieldProblem {
     /// Where the problem is, if the field holds a file.
     #[serde(skip)]
     pub position: Option<Box<FilePosition>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProblemKind {
+    /// The recipient has no address on a channel.
+    MissingAddress,
+    UnknownField,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,12 +75,18 @@ impl FieldProblem {
         Self {
             pointer: pointer.into(),
             detail: detail.into(),
+            kind: None,
             timed_out: false,
             unreadable: None,
             render_error: None,
             home_region: None,
             position: None,
         }
+    }
+
+    #[must_use]
+    pub fn with_kind(self, kind: ProblemKind) -> Self {
+        Self { kind: Some(kind), ..self }
     }
 
     /// Whether validation did not finish, so that the same request may be accepted later.
@@ -91,9 +107,6 @@ pub struct Problems {
 
 /// Maximum number of problems reported in one response.
 pub const MAX_REPORTED_PROBLEMS: usize = 100;
-
-/// How the detail of an unknown field starts.
-pub(super) const UNKNOWN_FIELD: &str = "unknown field";
 
 impl Problems {
     /// Runs `validate`, and returns its value if it reported nothing.
@@ -140,8 +153,12 @@ impl Problems {
     }
 
     pub fn add(&mut self, pointer: impl Into<String>, detail: impl Into<String>) {
+        self.add_permanent(FieldProblem::new(pointer, detail));
+    }
+
+    pub fn add_permanent(&mut self, problem: FieldProblem) {
         if self.permanent.len() < MAX_REPORTED_PROBLEMS {
-            self.permanent.push(FieldProblem::new(pointer, detail));
+            self.permanent.push(problem);
         }
     }
 
@@ -162,9 +179,9 @@ impl Problems {
         let mut problems: Vec<_> = self.permanent.into_iter().chain(self.transient).collect();
         problems.sort_by(|left, right| left.pointer.cmp(&right.pointer));
         problems.truncate(MAX_REPORTED_PROBLEMS);
-        for problem in problems.iter_mut().filter(|problem| problem.detail.starts_with(UNKNOWN_FIELD)) {
+        for problem in problems.iter_mut().filter(|problem| problem.kind == Some(ProblemKind::UnknownField)) {
             if let Some((_, location)) = MISPLACED_MEMBERS.iter().find(|(pointer, _)| *pointer == problem.pointer) {
-                problem.detail = format!("{UNKNOWN_FIELD}; it belongs at {location}");
+                problem.detail = format!("unknown field; it belongs at {location}");
             }
         }
         problems

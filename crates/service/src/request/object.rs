@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use utoipa::openapi::Object;
 
-use super::fields::{FieldProblem, Problems, UNKNOWN_FIELD};
+use super::fields::{FieldProblem, ProblemKind, Problems};
 use super::json::{Node, Value, child_pointer};
 use super::rules::{Reader, Rule};
 use super::schema::Components;
@@ -58,8 +58,9 @@ pub fn check_fields(node: &Node<'_>, known_names: &[&str], problems: &mut Proble
     require_object(node, problems)?;
     for (name, _) in members_with_nulls(node) {
         if !known_names.contains(&name.as_ref()) {
+            let detail = format!("unknown field; expected one of {}", known_names.join(", "));
             problems
-                .add(child_pointer("", name), format!("{UNKNOWN_FIELD}; expected one of {}", known_names.join(", ")));
+                .add_permanent(FieldProblem::new(child_pointer("", name), detail).with_kind(ProblemKind::UnknownField));
         }
     }
     Some(())
