@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
@@ -20,7 +21,6 @@ use belfry_core::system::SystemClock;
 use belfry_history::{
     ArchiveView, ChangeLog, CombinedStore, CombinedStoreDeps, Mover, Pairing, RecordHasher, RecordHashes,
 };
-use belfry_service::accept::canonical::Secret;
 use belfry_service::request::address::recipient_hash;
 use belfry_store_postgres::{PostgresHistory, PostgresRecords};
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use belfry_brokers::SinkConnector;
 use belfry_brokers::files::{FileSink, RotationPolicy};
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::events::{Connector, EventSink};
 use belfry_core::ports::workflows::RunEraser;
 use belfry_core::system::SystemClock;
@@ -11,7 +12,7 @@ use belfry_maintenance::archive::{ArchiveFormat, Archiver};
 use belfry_maintenance::reconcile::logs::ProviderLogs;
 use belfry_maintenance::reconcile::runs::Reconciler;
 use belfry_maintenance::reconcile::store::ReconcileStore;
-use belfry_service::accept::{Intake, PolicySource};
+use belfry_service::accept::Intake;
 use belfry_service::privacy::PrivacyService;
 
 use super::components::AppComponents;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::{Address, RenderedContent, hash_with_settings};
 use belfry_core::ports::StoreError;
@@ -17,7 +18,6 @@ use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
 use belfry_sandbox::{Purpose, Requester};
 use belfry_service::accept::Intake;
 use belfry_service::accept::address_slot::AddressSlot;
-use belfry_service::accept::canonical::Secret;
 use belfry_service::accept::content_check::{ContentCheck, InspectMessage, person_pointer};
 use belfry_service::accept::links::LinkSealer;
 use belfry_service::accept::recent_renders::{HashedMessage, RecentRenders};

@@ -1,30 +1,10 @@
-//! Inboxes as releases before 0.3 store them: one document per recipient and one per message content.
+//! The key of a recipient's inbox, and the expiry of its document in store format 0.2.
 
 use belfry_domain::inbox::Inbox;
-use belfry_domain::{Key, NotificationId, UnixMs};
-use serde::{Deserialize, Serialize};
+use belfry_domain::{Key, UnixMs};
 
 use crate::crypto::vault::Document;
 use crate::ports::preferences::RecipientRef;
-
-/// The content of an inbox message, stored under the key of its send.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct InboxMessageContent {
-    pub notification: NotificationId,
-    pub class: String,
-    /// JSON text.
-    pub payload: String,
-    #[serde(rename = "at")]
-    pub created_at: UnixMs,
-    #[serde(rename = "until")]
-    pub expires_at: UnixMs,
-}
-
-impl Document for InboxMessageContent {
-    fn retain_until(&self) -> Option<UnixMs> {
-        Some(self.expires_at)
-    }
-}
 
 impl Document for Inbox {
     fn retain_until(&self) -> Option<UnixMs> {

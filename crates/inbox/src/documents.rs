@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use belfry_core::crypto::vault::Vault;
-use belfry_core::inbox::InboxMessageContent;
+use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::records::Result;
-use belfry_domain::Key;
 use belfry_domain::inbox::{Inbox, InboxEntry, MessageState};
+use belfry_domain::{Key, NotificationId, UnixMs};
 use futures::future::try_join_all;
+use serde::{Deserialize, Serialize};
 
 use crate::{AddResult, Changes, Event, Group, Message, Page, PageQuery};
 
@@ -147,5 +147,24 @@ impl DocumentInboxes {
 
     fn unread(&self, document: &Inbox) -> u32 {
         document.unread_count(self.clock.now()) as u32
+    }
+}
+
+/// The content of an inbox message, stored under the key of its send.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct InboxMessageContent {
+    pub notification: NotificationId,
+    pub class: String,
+    /// JSON text.
+    pub payload: String,
+    #[serde(rename = "at")]
+    pub created_at: UnixMs,
+    #[serde(rename = "until")]
+    pub expires_at: UnixMs,
+}
+
+impl Document for InboxMessageContent {
+    fn retain_until(&self) -> Option<UnixMs> {
+        Some(self.expires_at)
     }
 }

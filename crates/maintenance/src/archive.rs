@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use belfry_core::generation::environment_name;
 use belfry_core::observe::{MaintenanceEvent, TelemetryEvent, TelemetrySink};
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, PurgeCounts, PurgeRequest};
 use belfry_core::ports::events::{Connector, EventSink, OutboundEvent, STRUCTURED_CONTENT_TYPE, TransportError};
@@ -13,7 +14,6 @@ use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore}
 use belfry_core::timeout::with_broker_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::notification::NotificationRecord;
-use belfry_service::accept::PolicySource;
 use belfry_service::background::catch_panic;
 use belfry_service::request::instant::rfc3339;
 

@@ -25,7 +25,7 @@ pub mod schedules;
 mod services;
 pub mod slack;
 pub mod suppressions;
-mod telemetry;
+
 pub mod topic_details;
 pub mod webhook_endpoints;
 pub mod workflows;

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::ensure;
 use async_trait::async_trait;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::attachments::AttachmentId;
 use belfry_core::ports::StoreError;
@@ -11,7 +12,6 @@ use belfry_core::ports::copy::{Export, Import, Item, Section};
 use belfry_core::ports::markers::Marker;
 use belfry_domain::NotificationId;
 use belfry_history::RecordHasher;
-use belfry_service::accept::canonical::Secret;
 use belfry_store_postgres::PostgresRecords;
 use belfry_store_redis::copy::RedisCopy;
 use belfry_workflows::runs::trigger_counter_shares;

@@ -1,7 +1,7 @@
 //! Fuzzes imported tables, as broadcast audiences.
 
+use belfry_core::crypto::secret::Secret;
 use belfry_domain::BroadcastId;
-use belfry_service::accept::canonical::Secret;
 use belfry_service::broadcasts::file::{AudienceReader, RowIdDeriver, RowResult};
 use belfry_service::request::fields::Problems;
 use belfry_service::request::json;

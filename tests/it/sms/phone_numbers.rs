@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::installation::InstallationStore as _;
 use belfry_core::ports::suppressions::{SuppressionEntry, SuppressionStore as _};
 use belfry_core::system::SystemClock;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
-use belfry_service::accept::canonical::Secret;
 use belfry_service::request::address;
 use belfry_store_sqlite::SqliteStore;
 use serde_json::json;

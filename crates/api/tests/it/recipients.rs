@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{DeadToken, DeviceRef, MAX_DEVICES, RecipientStore};
 use belfry_domain::device::TokenRejection;
 use belfry_domain::{ChannelKind, DeliveryId, NotificationId, UnixMs};
-use belfry_service::accept::canonical::Secret;
 use belfry_service::request::address::{self, MASKED_MESSAGE};
 use reqwest::Method;
 use serde_json::{Value, json};

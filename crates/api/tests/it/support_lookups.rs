@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, PurgeRequest};
 use belfry_core::ports::recipients::{DeadToken, RecipientStore as _};
 use belfry_domain::device::TokenRejection;
 use belfry_domain::{ChannelKind, DeliveryEvent, DeliveryId, NotificationId};
-use belfry_service::accept::canonical::Secret;
 use belfry_service::request::address;
 use reqwest::Method;
 use serde_json::{Value, json};

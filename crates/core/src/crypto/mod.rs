@@ -4,6 +4,7 @@ pub mod actors;
 pub mod identities;
 pub mod links;
 pub mod mail_mark;
+pub mod secret;
 pub mod snapshots;
 pub mod tracked_links;
 pub mod vault;

@@ -28,7 +28,7 @@ use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::warm_up::WarmUpDay;
-use belfry_domain::{BroadcastId, ChannelKind, DeliveryId, NotificationId, Pace, ReasonCode, UnixMs};
+use belfry_domain::{BroadcastId, ChannelKind, Delivery, DeliveryId, NotificationId, Pace, ReasonCode, UnixMs};
 
 pub use self::events::*;
 pub use self::history::HistoryEvent;
@@ -331,4 +331,19 @@ pub struct NoopTelemetry;
 
 impl TelemetrySink for NoopTelemetry {
     fn record(&self, _event: &TelemetryEvent) {}
+}
+
+impl TelemetryEvent {
+    /// Returns the event for one transition of a delivery.
+    #[must_use]
+    pub fn transition(delivery: &Delivery, telemetry: StepTelemetry) -> Self {
+        Self::Transitioned {
+            notification: delivery.notification,
+            delivery: delivery.id,
+            class: delivery.class.clone(),
+            channel: delivery.channel,
+            provider: delivery.lane.provider.clone(),
+            telemetry,
+        }
+    }
 }

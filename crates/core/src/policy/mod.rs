@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::caps::Cap;
+pub use belfry_domain::lane::{OUTBOX_PROVIDER, UNSERVED_PROVIDER};
 use belfry_domain::login_code::CodeRules;
 use belfry_domain::{ChannelKind, Class, PacePlan};
 use http::Uri;
@@ -27,8 +28,6 @@ use crate::generation::environment_name;
 use crate::message::push_token::subscription_endpoint;
 use crate::ports::deliveries::Owner;
 use crate::ports::provider::Provider;
-
-pub use belfry_domain::lane::{OUTBOX_PROVIDER, UNSERVED_PROVIDER};
 
 #[derive(Clone)]
 pub struct ConfiguredProvider {
@@ -243,6 +242,9 @@ pub fn wildcard_match(pattern: &str, address: &str) -> bool {
         Some(last_part) => last_part.is_empty() || address.ends_with(last_part),
     }
 }
+
+/// Returns the current policy, which a reload replaces as a whole.
+pub type PolicySource = Arc<dyn Fn() -> Arc<Policy> + Send + Sync>;
 
 #[cfg(test)]
 mod tests {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_core::crypto::vault::{Document, Vault};
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::clock::Clock;
@@ -14,7 +15,6 @@ use belfry_core::ports::search::SearchQuery;
 use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{Key, UnixMs};
-use belfry_service::accept::PolicySource;
 
 use super::ReconcileReport;
 use super::compare::{IntentPage, IntentPageRequest, IntentSource, ReconcileScope};

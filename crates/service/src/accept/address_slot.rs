@@ -1,12 +1,12 @@
 //! An address slot is the destination of one delivery: a channel, an address and a name within the notification.
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::message::Address;
 use belfry_core::policy::DeviceScope;
 use belfry_domain::ChannelKind;
 use belfry_domain::destination::SLOT_SEPARATOR;
 use belfry_templates::inputs::{DEVICE_SLOT_PREFIX, Device};
 
-use super::canonical::Secret;
 use crate::request::address;
 
 /// One destination address of a notification.

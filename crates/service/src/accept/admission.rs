@@ -15,7 +15,6 @@ use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, StepContext};
 
 use super::Intake;
 use crate::request::phone;
-use crate::telemetry::step_telemetry;
 
 /// Timeout for the consent lookup during an accept.
 const CONSENT_LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
@@ -62,7 +61,7 @@ impl Intake {
                 &consent,
             ) {
                 events_by_item[item_index]
-                    .extend(events.into_iter().map(|event| step_telemetry(&suppressed_delivery, event)));
+                    .extend(events.into_iter().map(|event| TelemetryEvent::transition(&suppressed_delivery, event)));
                 new_notification.deliveries[delivery_index] = suppressed_delivery;
             }
         }

@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_domain::hex;
 use belfry_domain::notification::Fingerprint;
-use ring::hmac;
 
 use crate::request::json::{JsonKind, Node, RawJson, child_pointer};
 
@@ -18,35 +18,6 @@ const MAX_PARTS: usize = 64;
 const MAX_SPLIT_NAME_BYTES: usize = 64;
 /// Initial capacity for the members of an object.
 const USUAL_MEMBERS: usize = 16;
-
-/// The installation's secret, prepared as an HMAC key.
-#[derive(Clone)]
-pub struct Secret(hmac::Key);
-
-impl std::fmt::Debug for Secret {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.write_str("Secret(…)")
-    }
-}
-
-impl Secret {
-    #[must_use]
-    pub fn new(secret: &[u8; 32]) -> Self {
-        Self(hmac::Key::new(hmac::HMAC_SHA256, secret))
-    }
-
-    /// HMAC-SHA256 over length-prefixed parts, so that parts cannot run together.
-    #[must_use]
-    pub fn hash(&self, parts: &[&[u8]]) -> [u8; 32] {
-        let mut mac = hmac::Context::with_key(&self.0);
-        for part in parts {
-            mac.update(&(part.len() as u64).to_be_bytes());
-            mac.update(part);
-        }
-        let tag = mac.sign();
-        std::array::from_fn(|index| tag.as_ref()[index])
-    }
-}
 
 /// Serializes `node` as canonical JSON.
 #[must_use]

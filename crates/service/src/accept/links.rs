@@ -6,18 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::links::{LinkPayload, LinkedAddress, SealingKey, open_link};
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::tracked_links::TrackedLink;
 use belfry_core::message::EmailMessage;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
-use belfry_core::policy::Policy;
+use belfry_core::policy::{Policy, PolicySource};
 use belfry_domain::delivery::PRIMARY_SLOT;
 use belfry_domain::engagement::Track;
 use belfry_domain::{ChannelKind, Class, DeliveryId, NotificationId, UnixMs};
 use belfry_templates::inputs::{RecipientLinks, RenderInputs};
 use belfry_templates::tracking::{Tracking, add_tracking};
 
-use super::PolicySource;
-use super::canonical::Secret;
 use super::submission::AddressSlot;
 use crate::request::address;
 use crate::request::caller::Caller;

@@ -42,9 +42,10 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use belfry_core::brand::store::BrandStore;
 use belfry_core::category::CategoryStore;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetrySink;
-use belfry_core::policy::Policy;
+use belfry_core::policy::PolicySource;
 use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::claim_at_accept::LocalWorker;
@@ -59,7 +60,6 @@ use belfry_core::wake_queue::WakeQueue;
 use belfry_inbox::Inboxes;
 use belfry_templates::stored::StoredTemplates;
 pub use candidate::Candidate;
-use canonical::Secret;
 use content_check::ContentCheck;
 use links::LinkSealer;
 pub use prepare::StepIntent;
@@ -69,9 +69,6 @@ use urgent_traffic::UrgentTraffic;
 use crate::deliveries::engagement_queue::EngagementQueue;
 use crate::webhook_endpoints::cache::ReadCache;
 use crate::workflows::Workflows;
-
-/// Returns the current policy, which a reload replaces as a whole.
-pub type PolicySource = Arc<dyn Fn() -> Arc<Policy> + Send + Sync>;
 
 /// The dependencies of the accept path.
 #[derive(Clone)]

@@ -1,5 +1,6 @@
 //! Planning: turns a validated request into the record that the accept path stores. Pure functions, without I/O.
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::message::hash_with_settings;
 use belfry_core::policy::Policy;
 use belfry_core::policy::routing::{RouteSubject, capable_substitute};
@@ -13,7 +14,6 @@ use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, Delivery, Lane, Notification, NotificationId, UnixMs};
 
-use super::canonical::Secret;
 use super::submission::{Submission, device_scope};
 use crate::request::address;
 use crate::request::caller::Caller;

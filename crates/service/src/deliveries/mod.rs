@@ -12,8 +12,10 @@ mod waiters;
 
 use std::sync::{Arc, OnceLock, Weak};
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
@@ -30,10 +32,8 @@ use belfry_domain::{
 };
 use belfry_templates::inputs::RenderInputs;
 
-use crate::accept::canonical::Secret;
-use crate::accept::{Intake, PolicySource};
+use crate::accept::Intake;
 use crate::request::caller::Caller;
-use crate::telemetry::step_telemetry;
 use crate::webhook_endpoints::cache::read_endpoint;
 use crate::workflows::Workflows;
 
@@ -208,7 +208,7 @@ impl DeliveryService {
         self.telemetry.count_stages(next, *reached, None);
         for event in telemetry {
             self.telemetry.tracer().inspect(|tracer| tracer.record_transition(next, event));
-            self.telemetry.record(&step_telemetry(next, event.clone()));
+            self.telemetry.record(&TelemetryEvent::transition(next, event.clone()));
         }
     }
 

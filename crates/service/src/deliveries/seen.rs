@@ -2,6 +2,7 @@
 //! payload, so no API key ever reaches a device.
 
 use belfry_core::crypto::constant_time_eq;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::ports::StoreError;
 use belfry_domain::delivery::StateName;
 use belfry_domain::step::StepError;
@@ -9,7 +10,6 @@ use belfry_domain::timeline::ReceiptKind;
 use belfry_domain::{DeliveryEvent, DeliveryId, hex};
 
 use super::{DeliveryService, TransitionOutcome};
-use crate::accept::canonical::Secret;
 
 /// Bytes of the keyed hash in a token: far too many to guess.
 const TOKEN_BYTES: usize = 16;

@@ -36,7 +36,6 @@ use crate::accept::plan::{Arrival, PlanContext, plan};
 use crate::accept::submission::Submission;
 use crate::deliveries::DeliveryService;
 use crate::events::background_caller;
-use crate::telemetry::step_telemetry;
 
 /// Number of records read concurrently.
 const MAX_CONCURRENT_READS: usize = 16;
@@ -309,10 +308,9 @@ impl DigestService {
             let write_results = self.intake.deps.deliveries.apply(writes).await?;
             for ((item, transition), write_result) in pending_items.into_iter().zip(write_results) {
                 if write_result == WriteResult::Done {
-                    transition
-                        .telemetry
-                        .into_iter()
-                        .for_each(|event| self.intake.deps.telemetry.record(&step_telemetry(&transition.next, event)));
+                    transition.telemetry.into_iter().for_each(|event| {
+                        self.intake.deps.telemetry.record(&TelemetryEvent::transition(&transition.next, event))
+                    });
                     marked_items.push(item);
                 }
             }

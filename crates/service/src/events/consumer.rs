@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::policy::PolicySource;
 use belfry_core::policy::event_routes::SourceRules;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
@@ -19,7 +20,6 @@ use belfry_domain::plural;
 use futures::FutureExt;
 
 use super::{EventOutcome, EventService};
-use crate::accept::PolicySource;
 use crate::background::{RETRY_DELAY, catch_panic, sleep};
 use crate::dead_letters::DeadLetterService;
 

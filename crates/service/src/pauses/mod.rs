@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use belfry_core::observe::{PauseEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::{PauseCache, PauseSnapshot};
-use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
+use belfry_core::policy::{OUTBOX_PROVIDER, Policy, PolicySource};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
@@ -17,7 +17,6 @@ use belfry_domain::workflow::check_workflow_name;
 use belfry_domain::{ChannelKind, Delivery, Notification, UnixMs};
 use tokio::sync::Mutex;
 
-use crate::accept::PolicySource;
 use crate::recipients::Upserted;
 use crate::request::closed_sets;
 use crate::request::fields::{FieldProblem, Problems};

@@ -9,8 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::brand::store::BrandStore;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{ProviderEvent, TelemetryEvent, TelemetrySink};
+use belfry_core::policy::PolicySource;
 use belfry_core::policy::sender_refusals::{SenderRefusal, SenderRefusals};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::callback::{Callback, CallbackEvent, CallbackReport, UnverifiedCallbackError};
@@ -22,8 +24,7 @@ use belfry_domain::step::StepError;
 use belfry_domain::timeline::{EntryPoint, ReceiptKind};
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, Priority, ReasonCode};
 
-use crate::accept::canonical::Secret;
-use crate::accept::{Intake, PolicySource};
+use crate::accept::Intake;
 use crate::deliveries::{DeliveryService, TransitionOutcome};
 
 /// Verifies and records what providers report about deliveries.

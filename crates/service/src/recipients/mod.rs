@@ -9,6 +9,7 @@ pub mod tokens;
 
 use std::sync::Arc;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
@@ -18,7 +19,6 @@ use belfry_core::ports::recipients::{
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_templates::inputs;
 
-use crate::accept::canonical::Secret;
 use crate::request::address;
 use crate::request::fields::FieldProblem;
 use crate::request::json::Node;

@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::message::{Address, Mailbox, mail};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::slack::{self, SlackAddress};
@@ -12,7 +13,6 @@ use belfry_domain::{ChannelKind, endpoint, hex};
 use icu_normalizer::ComposingNormalizerBorrowed;
 
 use super::phone;
-use crate::accept::canonical::Secret;
 
 /// Maximum length of a display name, in characters.
 const MAX_DISPLAY_NAME_CHARS: usize = 255;

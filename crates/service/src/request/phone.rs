@@ -8,11 +8,11 @@
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_domain::ChannelKind;
 use serde::Deserialize;
 
 use super::address;
-use crate::accept::canonical::Secret;
 
 const E164_DIGIT_COUNT: RangeInclusive<usize> = 7..=15;
 

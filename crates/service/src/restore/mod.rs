@@ -14,7 +14,6 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{ChannelKind, Class, Delivery, DeliveryEvent, StepContext, UnixMs, step};
 
 use crate::request::instant::rfc3339;
-use crate::telemetry::step_telemetry;
 
 /// Number of deliveries listed individually in a preview.
 pub const SAMPLE_SIZE: usize = 20;
@@ -234,7 +233,7 @@ impl RestoreHoldService {
                     WriteResult::Done => {
                         *cancelled_count += u64::from(transition.next.state.name() == StateName::Cancelled);
                         for event in transition.telemetry {
-                            self.telemetry.record(&step_telemetry(&transition.next, event));
+                            self.telemetry.record(&TelemetryEvent::transition(&transition.next, event));
                         }
                     }
                     // Retry only if the delivery is still held.

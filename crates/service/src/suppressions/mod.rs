@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use belfry_core::brand::DEFAULT_BRAND;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::message::Address;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
@@ -16,7 +17,6 @@ use belfry_domain::channel::AddressKind;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
 
-use crate::accept::canonical::Secret;
 use crate::categories::Catalog;
 use crate::recipients::Upserted;
 use crate::request::fields::{FieldProblem, Problems};

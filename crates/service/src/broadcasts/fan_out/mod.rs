@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use backpressure::Backpressure;
 use belfry_core::observe::{BroadcastEvent, TelemetryEvent, TelemetrySink};
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{BroadcastStore, MAX_ACTIVE_PAGE_SIZE};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
@@ -29,7 +30,6 @@ use belfry_domain::{BroadcastId, UnixMs};
 use run::{FanOut, FanOutStep};
 
 use super::row_service::RowService;
-use crate::accept::PolicySource;
 
 /// How often active broadcasts are polled and this node's ownership is renewed.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

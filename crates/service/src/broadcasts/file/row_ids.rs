@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_domain::channel::AddressKind;
 use belfry_domain::{BroadcastId, ChannelKind, hex};
 use belfry_tables::values::number::is_scientific;
 
 use super::warnings::Warnings;
-use crate::accept::canonical::Secret;
 
 /// The members of `to` that can identify a row, best first, each with its kind of address.
 const IDENTIFYING_FIELDS: [(&str, AddressKind); 5] = [

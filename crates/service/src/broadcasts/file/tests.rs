@@ -1,10 +1,10 @@
 //! Tests with audience files in the forms that people and export tools produce.
 
+use belfry_core::crypto::secret::Secret;
 use belfry_domain::BroadcastId;
 use belfry_templates::cells::CellValue;
 
 use super::*;
-use crate::accept::canonical::Secret;
 use crate::broadcasts::cells::interpret_cells;
 use crate::broadcasts::row::BroadcastContent;
 
