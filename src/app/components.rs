@@ -11,7 +11,6 @@ use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Rng;
-use belfry_core::ports::journal::SinkEventKind;
 use belfry_core::ports::provider::Receipt;
 use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemClock, SystemRng, SystemTasks};
@@ -103,9 +102,8 @@ impl AppComponents {
 
         let preferences = PreferenceService::new(intake.clone()).with_workflows(self.workflow_definitions.clone());
         let workflows = self.workflow_service(&intake, config);
-        workflows.set_run_event_sinks(config.sinks_for(SinkEventKind::Run));
         let deps = Deps {
-            privacy: self.privacy_service(&intake, workflows.clone()),
+            privacy: self.privacy_service(&intake, workflows.erasure.clone()),
             broadcasts: self.broadcast_service(intake.clone()),
             schedules: Arc::new(ScheduleService::new(self.stores.schedules.clone(), intake.clone(), clock, telemetry)),
             intake,

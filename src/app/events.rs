@@ -23,12 +23,11 @@ use belfry_service::dead_letters::worker::RedriveWorker;
 use belfry_service::events::EventService;
 use belfry_service::events::consumer::Consumer;
 use belfry_service::events::publisher::Publisher;
-pub use belfry_service::events::{EventOutcome, RoutedEvent, route_event};
 use belfry_telemetry::Recorder;
 use belfry_templates::expression;
 use belfry_templates::stored::StoredTemplates;
+use belfry_workflows::WorkflowService;
 use belfry_workflows::definitions::Definitions;
-use belfry_workflows::{WorkflowDeps, WorkflowService};
 use tokio::sync::{mpsc, watch};
 
 use super::components::{self, AppComponents};
@@ -37,6 +36,8 @@ use super::render::Templates;
 use super::workflow_folder::load_workflows;
 use super::{StoreOptions, Stores, label_names, load_templates};
 use crate::config::{Config, ConfigProblem, SinkConfig};
+
+pub use belfry_service::events::{EventOutcome, RoutedEvent, route_event};
 
 /// A sink is deregistered after it has been absent from every node's configuration for this long.
 const SINK_TTL: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -213,12 +214,10 @@ pub async fn dry_run(
     let stores = Stores::open(config, true, store_options).await?;
     let vault = components::open_vault(config, &stores).await?;
     let definitions = Arc::new(Definitions::new(vault.clone(), clock.clone(), load_workflows(config, false)?));
-    let (workflows, topics) = (stores.records.clone(), stores.topics.clone());
-    let (caps, holds) = (stores.caps.clone(), stores.holds.clone());
     let telemetry = Arc::new(Recorder::new(label_names(config), clock.clone()));
     let inboxes = stores.inboxes(FormatGate::current(), vault.clone(), telemetry.clone());
-    let Stores { deliveries, recipients, suppressions, preferences, digests, installation, outbox, pauses, .. } =
-        stores;
+    let Stores { deliveries, recipients, suppressions, preferences, digests, installation, outbox, .. } =
+        stores.clone();
     let providers = ProviderFactory::new(config, outbox, inboxes, vault.clone(), clock.clone(), mpsc::channel(1).0);
     let policy = Arc::new(providers.build_policy(config, config.http.listen)?);
     let catalog = watch::channel(Arc::new(load_templates(config)?)).1;
@@ -244,16 +243,8 @@ pub async fn dry_run(
         policy: Arc::new(move || policy.clone()),
     };
     let intake = Arc::new(Intake::new(intake_deps, &[0; 32]).with_stored_templates(stored_templates));
+    let pauses = Arc::new(PauseCache::new(stores.pauses.clone()));
     // The intake holds only a weak reference to the workflow service, so keep the service alive here.
-    let _workflow_service = WorkflowService::new(WorkflowDeps {
-        intake: intake.clone(),
-        definitions,
-        workflows,
-        topics,
-        caps,
-        holds,
-        pauses: Arc::new(PauseCache::new(pauses)),
-        throttle_after_urgent: Duration::ZERO,
-    });
+    let _workflow_service = WorkflowService::new(stores.workflow_deps(&intake, definitions, pauses));
     Ok(EventService::new(&intake).accept(source, rules, &[event]).await?.remove(0))
 }

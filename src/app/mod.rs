@@ -225,7 +225,7 @@ pub async fn start_with_callback(
         components.stores.installation.set_marker(Marker::Outdated, None).await?;
     }
     let engine = components.start_workers(&config, receipt_receiver, &api_deps.intake).await?;
-    components.start_workflow_worker(workflows.clone());
+    components.start_workflow_worker(workflows.worker.clone());
     let engagement_queue = api_deps.intake.engagement_queue().clone();
     frontend.start_serving(roles, api_deps, &admin);
     let AppComponents {
@@ -423,7 +423,8 @@ impl RunningApp {
         self.frontend.drain.begin();
         self.supervisor.stop();
         self.stores.leave_cluster(&self.admin.deps.node).await;
-        let fetches = async { tokio::time::timeout(self.grace_period, self.workflows.drain_fetches()).await.ok() };
+        let fetches =
+            async { tokio::time::timeout(self.grace_period, self.workflows.fetches.drain_fetches()).await.ok() };
         tokio::join!(self.engine.drain(self.grace_period, SETTLE_GRACE), fetches, async {
             // The listener tasks end on their own, and their results carry no information.
             while self.frontend.listener_tasks.join_next().await.is_some() {}

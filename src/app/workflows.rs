@@ -1,16 +1,19 @@
 //! Builds the workflow service and starts its worker.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
+use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::journal::SinkEventKind;
 use belfry_core::system::SystemClock;
 use belfry_domain::NotificationId;
 use belfry_history::CombinedStore;
-use belfry_service::accept::Intake;
+use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_workflows::definitions::{Definitions, WorkflowFolder};
-use belfry_workflows::recovery::LossDetector;
+use belfry_workflows::recovery::{LiveStore, LossDetector};
 use belfry_workflows::{WorkflowDeps, WorkflowService, worker};
 
 use super::components::{AppComponents, open_vault};
@@ -20,33 +23,61 @@ use crate::config::Config;
 
 impl AppComponents {
     pub(super) fn workflow_service(&self, intake: &Arc<Intake>, config: &Config) -> Arc<WorkflowService> {
-        let service = WorkflowService::new(WorkflowDeps {
-            intake: intake.clone(),
-            definitions: self.workflow_definitions.clone(),
-            workflows: self.stores.records.clone(),
-            topics: self.stores.topics.clone(),
-            caps: self.stores.caps.clone(),
-            holds: self.stores.holds.clone(),
-            pauses: self.pauses.clone(),
+        WorkflowService::new(WorkflowDeps {
             throttle_after_urgent: config.workflows.throttle_after_urgent.0,
-        });
-        if let Some(history) = self.stores.history.clone().filter(|_| config.history.records) {
-            let detector = LiveStoreLosses { stores: self.stores.clone(), history, node_name: self.node_name.clone() };
-            service.enable_recovery(Arc::new(detector), self.stores.retention.clone());
-        }
-        service
+            run_event_sinks: config.sinks_for(SinkEventKind::Run),
+            separate_live_store: self.separate_live_store(config),
+            ..self.stores.workflow_deps(intake, self.workflow_definitions.clone(), self.pauses.clone())
+        })
     }
 
-    pub(super) fn start_workflow_worker(&self, service: Arc<WorkflowService>) {
+    fn separate_live_store(&self, config: &Config) -> Option<LiveStore> {
+        let history = self.stores.history.clone().filter(|_| config.history.records)?;
+        let detector = LiveStoreLosses { stores: self.stores.clone(), history, node_name: self.node_name.clone() };
+        Some(LiveStore { detector: Arc::new(detector), retention: self.stores.retention.clone() })
+    }
+
+    pub(super) fn start_workflow_worker(&self, worker: Arc<worker::Worker>) {
         if self.roles.has(Role::Worker) {
-            worker::start(service, &self.supervisor);
+            worker::start(worker, &self.supervisor);
         } else {
-            worker::start_waker(service, &self.supervisor);
+            worker::start_waker(&worker, &self.supervisor);
         }
     }
 }
 
 impl Stores {
+    /// Returns the dependencies for workflows without throttling, run events or recovery.
+    pub(super) fn workflow_deps(
+        &self,
+        intake: &Arc<Intake>,
+        definitions: Arc<Definitions>,
+        pauses: Arc<PauseCache>,
+    ) -> WorkflowDeps {
+        let IntakeDeps { deliveries, recipients, content_check, vault, clock, rng, telemetry, policy, .. } =
+            intake.deps().clone();
+        WorkflowDeps {
+            intake: intake.clone(),
+            definitions,
+            workflows: self.records.clone(),
+            topics: self.topics.clone(),
+            caps: self.caps.clone(),
+            holds: self.holds.clone(),
+            pauses,
+            deliveries,
+            recipients,
+            content_check,
+            vault,
+            clock,
+            rng,
+            telemetry,
+            policy,
+            throttle_after_urgent: Duration::ZERO,
+            run_event_sinks: Vec::new(),
+            separate_live_store: None,
+        }
+    }
+
     /// Opens the stored workflows, without those of the folder.
     pub async fn stored_workflows(&self, config: &Config) -> Result<Definitions, StoreError> {
         Ok(Definitions::new(open_vault(config, self).await?, Arc::new(SystemClock), WorkflowFolder::default()))
@@ -58,8 +89,9 @@ pub(super) async fn recover_steps(
     service: &WorkflowService,
     listener: &dyn StoreHealthListener,
 ) -> Result<(), StoreError> {
+    let Some(recovery) = &service.recovery else { return Ok(()) };
     loop {
-        match service.recover_after_restore().await {
+        match recovery.recover_after_restore().await {
             Err(StoreError::Unavailable(reason)) => listener.report(StoreHealthEvent::WaitingForServers { reason }),
             result => return result,
         }

@@ -63,7 +63,7 @@ async fn start_generation(api: &Api, caller: &Caller) -> Result<(), StoreError> 
         store_deadline::renew();
         let owner = caller.owner().in_generation(generation);
         api.deps.broadcasts.abort_all(&owner).await?;
-        api.deps.workflows.delete_generation(&owner).await?;
+        api.deps.workflows.retention.delete_generation(&owner).await?;
         api.deps.privacy.delete_generation(&Caller { environment: owner.environment, ..caller.clone() }).await?;
         store_deadline::renew();
         let record_progress = |stored: &mut Option<Generations>| {

@@ -19,9 +19,11 @@ pub mod triggers;
 mod turns;
 pub mod waits;
 mod warnings;
+mod wiring;
 pub mod worker;
 
+pub use fetches::Fetches;
 pub use lists::{Cursor, MAX_PAGE_SIZE, Page};
-pub use privacy::{ExportPosition, ExportedRun, ExportedStepData, ExportedTrigger, WorkflowExport};
+pub use privacy::{ExportPosition, ExportedRun, ExportedStepData, ExportedTrigger, Exports, WorkflowExport};
 pub use service::{WORK_LEASE, WorkflowDeps, WorkflowService};
-pub use warnings::template_warnings;
+pub use warnings::{step_warnings, template_warnings};

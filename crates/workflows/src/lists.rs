@@ -6,13 +6,11 @@ use std::str::FromStr;
 use belfry_core::generation::is_resettable;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::{ListEntry, ListMembership, ListOrder, ListQuery, RecordWrite, Transaction};
-use belfry_core::records::Result;
+use belfry_core::records::{Records, Result};
 use belfry_domain::key::ParseIdError;
 use belfry_domain::workflow::{TriggerId, recipient_partition};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
-
-use crate::WorkflowService;
 
 /// Maximum number of items in a page.
 pub const MAX_PAGE_SIZE: u16 = 128;
@@ -142,53 +140,45 @@ pub(crate) fn step_counter_group(owner: &Owner, workflow: &str) -> Key {
     owner.document_key("workflow steps", &[workflow])
 }
 
-impl WorkflowService {
-    /// Returns the first page of a list that the caller empties. If more pages follow, also removes the page's entries
-    /// whose records were deleted as unreadable, because a page of those would hide the rest for good.
-    pub(crate) async fn first_page_to_erase(&self, list: List) -> Result<Page<Key>> {
-        let page = self.list_keys(list, None, MAX_PAGE_SIZE).await?;
-        if page.next_cursor.is_some() {
-            let is_in_one_partition = list.is_in_one_partition;
-            let query = ListQuery {
-                list: list.key,
-                is_in_one_partition,
-                order: ListOrder::Ascending,
-                after: None,
-                limit: MAX_PAGE_SIZE,
-            };
-            // With an empty stamp, the write conflicts if the record exists.
-            let remove_if_absent = |ListEntry { position, key }| {
-                let leave_lists = vec![ListMembership { list: list.key, position }];
-                let write = RecordWrite {
-                    key,
-                    expected_stamp: vec![],
-                    body: vec![],
-                    due: None,
-                    leave_lists,
-                    join_lists: vec![],
-                };
-                Transaction { writes: vec![write], counters: vec![] }
-            };
-            let removals = self.records.store.list_records(query).await?.into_iter().map(remove_if_absent).collect();
-            self.records.store.commit_records(removals).await?;
-        }
-        Ok(page)
-    }
-
-    /// Returns the keys of the next records in a list.
-    pub(crate) async fn list_keys(&self, list: List, after: Option<Cursor>, limit: u16) -> Result<Page<Key>> {
-        let limit = limit.clamp(1, MAX_PAGE_SIZE);
+/// Returns the first page of a list that the caller empties. If more pages follow, also removes the page's entries
+/// whose records were deleted as unreadable, because a page of those would hide the rest for good.
+pub(crate) async fn first_page_to_erase(records: &Records, list: List) -> Result<Page<Key>> {
+    let page = list_keys(records, list, None, MAX_PAGE_SIZE).await?;
+    if page.next_cursor.is_some() {
+        let is_in_one_partition = list.is_in_one_partition;
         let query = ListQuery {
             list: list.key,
-            is_in_one_partition: list.is_in_one_partition,
+            is_in_one_partition,
             order: ListOrder::Ascending,
-            after: after.map(|Cursor(position, key)| ListEntry { position, key }),
-            limit: limit + 1,
+            after: None,
+            limit: MAX_PAGE_SIZE,
         };
-        let mut entries = self.records.store.list_records(query).await?;
-        let has_more = entries.len() > usize::from(limit);
-        entries.truncate(limit.into());
-        let next_cursor = entries.last().filter(|_| has_more).map(|entry| Cursor(entry.position, entry.key));
-        Ok(Page { items: entries.into_iter().map(|entry| entry.key).collect(), next_cursor })
+        // With an empty stamp, the write conflicts if the record exists.
+        let remove_if_absent = |ListEntry { position, key }| {
+            let leave_lists = vec![ListMembership { list: list.key, position }];
+            let write =
+                RecordWrite { key, expected_stamp: vec![], body: vec![], due: None, leave_lists, join_lists: vec![] };
+            Transaction { writes: vec![write], counters: vec![] }
+        };
+        let removals = records.store.list_records(query).await?.into_iter().map(remove_if_absent).collect();
+        records.store.commit_records(removals).await?;
     }
+    Ok(page)
+}
+
+/// Returns the keys of the next records in a list.
+pub(crate) async fn list_keys(records: &Records, list: List, after: Option<Cursor>, limit: u16) -> Result<Page<Key>> {
+    let limit = limit.clamp(1, MAX_PAGE_SIZE);
+    let query = ListQuery {
+        list: list.key,
+        is_in_one_partition: list.is_in_one_partition,
+        order: ListOrder::Ascending,
+        after: after.map(|Cursor(position, key)| ListEntry { position, key }),
+        limit: limit + 1,
+    };
+    let mut entries = records.store.list_records(query).await?;
+    let has_more = entries.len() > usize::from(limit);
+    entries.truncate(limit.into());
+    let next_cursor = entries.last().filter(|_| has_more).map(|entry| Cursor(entry.position, entry.key));
+    Ok(Page { items: entries.into_iter().map(|entry| entry.key).collect(), next_cursor })
 }

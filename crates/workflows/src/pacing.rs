@@ -3,17 +3,18 @@
 //! unit of bulk work, not a step of a workflow.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
+use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::records::Result;
 use belfry_domain::Lane;
 use belfry_domain::workflow::TriggerId;
+use belfry_service::accept::Intake;
 use belfry_service::accept::urgent_traffic::UrgentTraffic;
 use belfry_service::broadcasts::fan_out::backpressure::{BacklogGoal, Backpressure};
-
-use crate::WorkflowService;
 
 /// Number of runs in a large trigger's first step. Small, because only that step reveals the trigger's lanes.
 const FIRST_STEP_RUNS: u16 = 8;
@@ -49,14 +50,21 @@ impl Throttle<'_> {
     }
 }
 
-impl WorkflowService {
-    fn bulk_throttle(&self) -> Throttle<'_> {
-        Throttle { urgent: self.deps.intake.urgent_traffic(), period: self.deps.throttle_after_urgent }
+/// Limits bulk work while this node accepts urgent messages.
+pub(crate) struct BulkThrottle {
+    pub intake: Arc<Intake>,
+    pub clock: Arc<dyn Clock>,
+    pub throttle_after_urgent: Duration,
+}
+
+impl BulkThrottle {
+    fn state(&self) -> Throttle<'_> {
+        Throttle { urgent: self.intake.urgent_traffic(), period: self.throttle_after_urgent }
     }
 
     /// Returns the maximum number of runs or batches in a step of bulk work that starts now.
     pub(crate) fn max_bulk_step_size(&self) -> u16 {
-        self.bulk_throttle().max_step_size(self.records.clock.monotonic())
+        self.state().max_step_size(self.clock.monotonic())
     }
 }
 
@@ -88,46 +96,51 @@ impl DutyCycle {
 
 /// Decides when the next step of bulk work starts, and how large it is. Each large trigger gets the same backpressure
 /// as a broadcast, based on the lanes that its runs have sent to.
-pub(crate) struct Pacer {
+pub(crate) struct Pacer<'a> {
+    throttle: &'a BulkThrottle,
+    deliveries: &'a dyn DeliveryStore,
+    telemetry: &'a dyn TelemetrySink,
     backpressure: Backpressure,
     lanes: BTreeMap<TriggerId, BTreeSet<Lane>>,
     duty_cycle: DutyCycle,
 }
 
-impl Default for Pacer {
-    fn default() -> Self {
+impl<'a> Pacer<'a> {
+    pub fn new(
+        throttle: &'a BulkThrottle,
+        deliveries: &'a dyn DeliveryStore,
+        telemetry: &'a dyn TelemetrySink,
+    ) -> Self {
         // Keep the backlog short: throttling does not affect deliveries that are already queued, so the first urgent
         // messages compete with the whole backlog.
         let backpressure = Backpressure::new(BacklogGoal::Short);
-        Self { backpressure, lanes: BTreeMap::new(), duty_cycle: DutyCycle::default() }
+        Self { throttle, deliveries, telemetry, backpressure, lanes: BTreeMap::new(), duty_cycle: DutyCycle::default() }
     }
-}
 
-impl Pacer {
     /// Waits until a step that adds no deliveries may start, and returns its maximum size.
-    pub async fn start_step(&mut self, service: &WorkflowService) -> u16 {
-        let clock = &*service.records.clock;
-        self.duty_cycle.pause(clock, service.bulk_throttle()).await;
+    pub async fn start_step(&mut self) -> u16 {
+        let clock = &*self.throttle.clock;
+        self.duty_cycle.pause(clock, self.throttle.state()).await;
         self.duty_cycle.last_step_started_at = clock.monotonic();
-        if service.bulk_throttle().is_active(clock.monotonic()) {
-            service.records.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::StepThrottled));
+        if self.throttle.state().is_active(clock.monotonic()) {
+            self.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::StepThrottled));
         }
-        service.max_bulk_step_size()
+        self.throttle.max_bulk_step_size()
     }
 
-    pub fn end_step(&mut self, service: &WorkflowService) {
-        self.duty_cycle.last_step_ended_at = service.records.clock.monotonic();
+    pub fn end_step(&mut self) {
+        self.duty_cycle.last_step_ended_at = self.throttle.clock.monotonic();
     }
 
     /// Waits until a step of the trigger's runs may start. Returns its maximum size, or `None` if its lanes stay full.
-    pub async fn start_run_step(&mut self, service: &WorkflowService, trigger: TriggerId) -> Result<Option<u16>> {
-        let Some(capacity) = self.wait_for_capacity(service, trigger).await? else { return Ok(None) };
-        Ok(Some(capacity.min(self.start_step(service).await)))
+    pub async fn start_run_step(&mut self, trigger: TriggerId) -> Result<Option<u16>> {
+        let Some(capacity) = self.wait_for_capacity(trigger).await? else { return Ok(None) };
+        Ok(Some(capacity.min(self.start_step().await)))
     }
 
     /// Ends a step of the trigger's runs, which added deliveries to these lanes.
-    pub fn end_run_step(&mut self, service: &WorkflowService, trigger: TriggerId, new_delivery_lanes: Vec<Lane>) {
-        self.end_step(service);
+    pub fn end_run_step(&mut self, trigger: TriggerId, new_delivery_lanes: Vec<Lane>) {
+        self.end_step();
         if self.lanes.len() >= MAX_PACED_TRIGGERS && !self.lanes.contains_key(&trigger) {
             self.lanes.clear();
         }
@@ -138,9 +151,10 @@ impl Pacer {
         }
     }
 
-    async fn wait_for_capacity(&mut self, service: &WorkflowService, trigger: TriggerId) -> Result<Option<u16>> {
+    async fn wait_for_capacity(&mut self, trigger: TriggerId) -> Result<Option<u16>> {
         let Some(lanes) = self.lanes.get(&trigger) else { return Ok(Some(FIRST_STEP_RUNS)) };
-        let (clock, deliveries) = (&*service.records.clock, &*service.deps.intake.deps().deliveries);
+        let clock = &*self.throttle.clock;
+        let deliveries = self.deliveries;
         let deadline = clock.monotonic() + MAX_CAPACITY_WAIT;
         while let Err(retry_at) = self.backpressure.available_capacity(clock, deliveries, lanes).await? {
             if retry_at > deadline {

@@ -16,23 +16,23 @@ use crate::definitions::Definitions;
 #[async_trait]
 impl Workflows for WorkflowService {
     async fn submit_trigger(&self, caller: &Caller, trigger: DerivedTrigger<'_>) -> Result<DerivedOutcome> {
-        self.accept_derived(caller, trigger).await
+        self.triggers.accept_derived(caller, trigger).await
     }
 
     async fn cancel_trigger(&self, id: TriggerId) -> Result<()> {
-        self.cancel_all_runs(id).await
+        self.cancellations.cancel_all_runs(id).await
     }
 
     async fn wake_runs(&self, runs: &[RunId]) -> Result<()> {
-        self.wake(runs).await
+        self.waker.wake(runs).await
     }
 
     async fn fetch_run_events(&self, sink: &str, node: &str) -> Result<RunEventBatch> {
-        self.oldest_run_events(sink, node).await
+        self.run_events.oldest_run_events(sink, node).await
     }
 
     async fn remove_run_events(&self, keys: Vec<Key>) -> Result<()> {
-        self.delete_run_events(&self.records.get_all(keys).await?).await
+        self.run_events.confirm(keys).await
     }
 }
 

@@ -1,19 +1,18 @@
-//! Export and erasure of a recipient's runs. Batches hold only run ids, so erasing the runs empties them. The data of a
-//! trigger with several recipients belongs to no single person: it is exported with each person's run, but deleted only
-//! when the trigger expires or all of them are erased.
+//! Exports a person's runs. The data of a trigger with several recipients belongs to no single person: it is exported
+//! with each person's run, but deleted only when the trigger expires or all of them are erased.
 
-use async_trait::async_trait;
+use std::sync::Arc;
+
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::retention::RetentionStore;
-use belfry_core::ports::workflows::{ActorErasurePage, RunEraser};
-use belfry_core::records::Result;
+use belfry_core::records::{Records, Result};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{StepData, TriggerId};
 
-use crate::WorkflowService;
-use crate::lists::{Cursor, List, Page};
+use crate::lists::{Cursor, List, Page, list_keys};
 use crate::runs::RunView;
+use crate::runs::record::RunRecords;
 use crate::step_data::StoredStepData;
+use crate::triggers::record::TriggerRecords;
 
 /// Items per export page. The number is small because each run comes with its trigger's data.
 const EXPORT_PAGE_SIZE: u16 = 20;
@@ -55,7 +54,14 @@ pub struct WorkflowExport {
     pub next: Option<ExportPosition>,
 }
 
-impl WorkflowService {
+/// Exports what workflows have stored about a person.
+pub struct Exports {
+    pub(crate) trigger_records: Arc<TriggerRecords>,
+    pub(crate) run_records: Arc<RunRecords>,
+    pub(crate) records: Arc<Records>,
+}
+
+impl Exports {
     /// Returns a page of a person's runs and of the triggers that name them.
     ///
     /// # Errors
@@ -76,9 +82,9 @@ impl WorkflowService {
                 None
             }
         };
-        let page = self.list_keys(List::triggers_of_person(owner, person), after, EXPORT_PAGE_SIZE).await?;
+        let page = list_keys(&self.records, List::triggers_of_person(owner, person), after, EXPORT_PAGE_SIZE).await?;
         let ids = page.items.iter().map(|key| TriggerId(*key)).collect();
-        for trigger in self.load_triggers(ids).await.into_values() {
+        for trigger in self.trigger_records.load_triggers(ids).await.into_values() {
             export.triggers.extend(trigger?.map(|trigger| ExportedTrigger {
                 id: trigger.id,
                 workflow: trigger.state.workflow.clone(),
@@ -100,7 +106,8 @@ impl WorkflowService {
         person: &str,
         after: Option<Cursor>,
     ) -> Result<WorkflowExport> {
-        let page = self.list_keys(List::step_data_of_recipient(owner, person), after, EXPORT_PAGE_SIZE).await?;
+        let page =
+            list_keys(&self.records, List::step_data_of_recipient(owner, person), after, EXPORT_PAGE_SIZE).await?;
         for record in self.records.get_all::<StoredStepData>(page.items).await? {
             export.step_data.push(ExportedStepData { trigger: record.value.trigger, data: record.value.data });
         }
@@ -117,35 +124,10 @@ impl WorkflowService {
         recipient: &str,
         after: Option<Cursor>,
     ) -> Result<Page<ExportedRun>> {
-        let page = self.list_keys(List::runs_of_recipient(owner, recipient), after, EXPORT_PAGE_SIZE).await?;
-        let runs = self.load_runs(owner, page.items).await?;
+        let page = list_keys(&self.records, List::runs_of_recipient(owner, recipient), after, EXPORT_PAGE_SIZE).await?;
+        let runs = self.run_records.load_runs(owner, page.items).await?;
         let items =
             runs.iter().map(|run| ExportedRun { run: RunView::new(run), data: run.trigger.content.data.clone() });
         Ok(Page { items: items.collect(), next_cursor: page.next_cursor })
-    }
-}
-
-#[async_trait]
-impl RunEraser for WorkflowService {
-    fn has_separate_store(&self) -> bool {
-        self.recovery.get().is_some()
-    }
-
-    async fn erase_runs(&self, owner: &Owner, recipient: &str, retention: &dyn RetentionStore) -> Result<bool> {
-        // Erase the person from triggers first, so that none of them creates a run afterwards.
-        Ok(self.erase_from_fan_outs(owner, recipient).await?
-            && self.erase_from_page_of_triggers(owner, recipient).await?
-            && self.erase_page_of_runs(owner, recipient, retention).await?
-            && self.delete_step_data(List::step_data_of_recipient(owner, recipient)).await?)
-    }
-
-    async fn erase_actor(
-        &self,
-        owner: &Owner,
-        actor: &str,
-        after: Option<&str>,
-        retention: &dyn RetentionStore,
-    ) -> Result<ActorErasurePage> {
-        self.erase_actor_from_batches(owner, actor, after, retention).await
     }
 }

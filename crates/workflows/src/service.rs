@@ -1,87 +1,91 @@
-//! The workflow service and its dependencies. Its operations are in the modules of their features.
+//! The components that make up workflows, and what they are built from.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::crypto::vault::Vault;
+use belfry_core::observe::TelemetrySink;
 use belfry_core::pause_cache::PauseCache;
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::caps::CapStore;
-use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::clock::{Clock, Rng};
+use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::holds::HoldStore;
+use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::topics::TopicStore;
-use belfry_core::records::Records;
-use belfry_domain::UnixMs;
 use belfry_service::accept::Intake;
-use tokio::sync::{Notify, Semaphore};
+use belfry_service::accept::content_check::ContentCheck;
 
 use crate::definitions::Definitions;
 use crate::fetches::Fetches;
-use crate::recovery::Recovery;
-use crate::triggers::attachments::MAX_BYTES_IN_PROGRESS;
+use crate::privacy::Exports;
+use crate::recovery::{LiveStore, Recovery};
+use crate::runs::erasure::Erasure;
+use crate::runs::events::RunEvents;
+use crate::runs::views::Runs;
+use crate::triggers::accept::Triggers;
+use crate::triggers::cancellation::Cancellations;
+use crate::triggers::expiry::TriggerRetention;
+use crate::waits::events::Waits;
+use crate::waits::wakes::RunWaker;
+use crate::worker::Worker;
 
 /// How long a worker's lease on a trigger, run or batch lasts. After that another worker repeats the work, which is
 /// safe.
 pub const WORK_LEASE: Duration = Duration::from_secs(10);
 
-/// What the service needs besides the dependencies of the accept path.
+/// What the components of a [`WorkflowService`] are built from.
 #[derive(Clone)]
 pub struct WorkflowDeps {
     pub intake: Arc<Intake>,
     pub definitions: Arc<Definitions>,
     pub workflows: Arc<dyn RecordStore>,
+    pub deliveries: Arc<dyn DeliveryStore>,
+    pub recipients: Arc<dyn RecipientStore>,
     pub topics: Arc<dyn TopicStore>,
     pub caps: Arc<dyn CapStore>,
     pub holds: Arc<dyn HoldStore>,
     pub pauses: Arc<PauseCache>,
+    pub content_check: Arc<dyn ContentCheck>,
+    pub vault: Arc<Vault>,
+    pub clock: Arc<dyn Clock>,
+    pub rng: Arc<dyn Rng>,
+    pub telemetry: Arc<dyn TelemetrySink>,
+    pub policy: PolicySource,
     /// How long after an urgent message the work of large triggers stays throttled.
     pub throttle_after_urgent: Duration,
+    /// The name and owner of each sink that receives an event when this node ends a run.
+    pub run_event_sinks: Vec<(String, Owner)>,
+    /// Set if the record store is separate from the live store.
+    pub separate_live_store: Option<LiveStore>,
 }
 
-/// Triggers, cancels and inspects workflows. A node has one, which it shares with its [worker](crate::worker) so that a
-/// trigger starts without waiting for a poll. Every operation that fails with a store error is safe to retry.
+/// A node's workflow components. They share their records with the worker, so that a trigger starts without waiting for
+/// a poll. Every operation that fails with a store error is safe to retry.
 pub struct WorkflowService {
-    pub(crate) deps: WorkflowDeps,
-    pub(crate) records: Records,
-    /// The name and owner of each sink that receives an event when a run ends.
-    pub(crate) run_event_sinks: OnceLock<Vec<(String, Owner)>>,
+    pub definitions: Arc<Definitions>,
+    pub triggers: Arc<Triggers>,
+    pub runs: Arc<Runs>,
+    pub waits: Arc<Waits>,
+    pub exports: Arc<Exports>,
+    pub cancellations: Arc<Cancellations>,
+    pub retention: Arc<TriggerRetention>,
+    pub erasure: Arc<Erasure>,
+    pub fetches: Arc<Fetches>,
     /// Set if the record store is separate from the live store.
-    pub(crate) recovery: OnceLock<Recovery>,
-    /// One permit per byte.
-    pub(crate) attachment_memory: Semaphore,
-    pub(crate) fetches: Fetches,
+    pub recovery: Option<Arc<Recovery>>,
+    pub worker: Arc<Worker>,
+    pub(crate) waker: Arc<RunWaker>,
+    pub(crate) run_events: Arc<RunEvents>,
 }
 
 impl WorkflowService {
     #[must_use]
     pub fn new(deps: WorkflowDeps) -> Arc<Self> {
-        let intake_deps = deps.intake.deps();
-        let records = Records {
-            store: deps.workflows.clone(),
-            vault: intake_deps.vault.clone(),
-            clock: intake_deps.clock.clone(),
-            telemetry: intake_deps.telemetry.clone(),
-            urgent_work: Notify::new(),
-            bulk_work: Notify::new(),
-        };
-        let service = Arc::new(Self {
-            deps,
-            records,
-            run_event_sinks: OnceLock::new(),
-            recovery: OnceLock::new(),
-            fetches: Fetches::default(),
-            attachment_memory: Semaphore::new(MAX_BYTES_IN_PROGRESS),
-        });
+        let service = Arc::new(crate::wiring::build(&deps));
         let weak_service = Arc::downgrade(&service);
-        service.deps.intake.attach_workflows(weak_service);
+        deps.intake.attach_workflows(weak_service);
         service
-    }
-
-    #[must_use]
-    pub const fn definitions(&self) -> &Arc<Definitions> {
-        &self.deps.definitions
-    }
-
-    pub(crate) fn now(&self) -> UnixMs {
-        self.records.clock.now()
     }
 }

@@ -6,13 +6,12 @@ use std::sync::Arc;
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::ListMembership;
-use belfry_core::records::{Change, Index, JsonRecord, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
+use belfry_core::records::{Change, Index, JsonRecord, MAX_WRITE_ATTEMPTS, Records, Result, Tracked, contention_error};
 use belfry_domain::workflow::{RunId, StepData, TriggerId, Workflow};
 use belfry_domain::{Key, KeyKind, derive_key};
 use serde::{Deserialize, Serialize};
 
-use crate::WorkflowService;
-use crate::lists::List;
+use crate::lists::{List, first_page_to_erase};
 use crate::runs::record::ActiveRun;
 use crate::triggers::record::Trigger;
 
@@ -38,62 +37,64 @@ pub(crate) fn actor_fetches(workflow: &Workflow) -> Vec<&String> {
     steps.map(|step| &step.name).collect()
 }
 
-impl WorkflowService {
-    /// Returns the stored record, or a new one.
-    pub(crate) async fn read_step_data(
-        &self,
-        owner: &Owner,
-        trigger: TriggerId,
-        recipient: &str,
-    ) -> Result<Tracked<StoredStepData>> {
-        let RunId(run) = RunId::new(trigger, recipient);
-        let key = derive_key(KeyKind::Document, &[b"step data", run.as_bytes()]).in_partition_of(run);
-        let recipient_list = List::step_data_of_recipient(owner, recipient).key;
-        let empty = StoredStepData { trigger, recipient_list, data: StepData::default() };
-        Ok(self.records.get(key).await?.unwrap_or_else(|| Tracked::new(key, empty)))
-    }
+/// Returns the stored record, or a new one.
+pub(crate) async fn read_step_data(
+    records: &Records,
+    owner: &Owner,
+    trigger: TriggerId,
+    recipient: &str,
+) -> Result<Tracked<StoredStepData>> {
+    let RunId(run) = RunId::new(trigger, recipient);
+    let key = derive_key(KeyKind::Document, &[b"step data", run.as_bytes()]).in_partition_of(run);
+    let recipient_list = List::step_data_of_recipient(owner, recipient).key;
+    let empty = StoredStepData { trigger, recipient_list, data: StepData::default() };
+    Ok(records.get(key).await?.unwrap_or_else(|| Tracked::new(key, empty)))
+}
 
-    /// Sets [`ActiveRun::step_data`].
-    pub(crate) async fn load_step_data(&self, run: &mut ActiveRun) -> Result<()> {
-        if run.trigger.workflow.has_step_data() {
-            let record = self.read_step_data(&run.trigger.state.owner(), run.trigger.id, run.recipient()).await?;
-            run.step_data = Some(Arc::new(record.value.data));
+/// Sets [`ActiveRun::step_data`].
+pub(crate) async fn load_step_data(records: &Records, run: &mut ActiveRun) -> Result<()> {
+    if run.trigger.workflow.has_step_data() {
+        let record = read_step_data(records, &run.trigger.state.owner(), run.trigger.id, run.recipient()).await?;
+        run.step_data = Some(Arc::new(record.value.data));
+    }
+    Ok(())
+}
+
+/// Deletes the responses about the trigger's actor that these recipients' runs have fetched.
+pub(crate) async fn erase_actor_responses(
+    records: &Records,
+    trigger: &Trigger,
+    recipients: BTreeSet<&str>,
+) -> Result<()> {
+    let steps = actor_fetches(&trigger.workflow);
+    if steps.is_empty() {
+        return Ok(());
+    }
+    for _ in 0..MAX_WRITE_ATTEMPTS {
+        let mut changes = Vec::new();
+        for recipient in &recipients {
+            let mut record = read_step_data(records, &trigger.state.owner(), trigger.id, recipient).await?;
+            if steps.iter().filter_map(|step| record.value.data.responses.remove(*step)).count() > 0 {
+                let mut change = Change::default();
+                records.put(&mut change, &mut record, None, StoredStepData::index);
+                changes.push(change);
+            }
         }
-        Ok(())
-    }
-
-    /// Deletes the responses about the trigger's actor that these recipients' runs have fetched.
-    pub(crate) async fn erase_actor_responses(&self, trigger: &Trigger, recipients: BTreeSet<&str>) -> Result<()> {
-        let steps = actor_fetches(&trigger.workflow);
-        if steps.is_empty() {
+        if records.commit_all(changes).await? {
             return Ok(());
         }
-        for _ in 0..MAX_WRITE_ATTEMPTS {
-            let mut changes = Vec::new();
-            for recipient in &recipients {
-                let mut record = self.read_step_data(&trigger.state.owner(), trigger.id, recipient).await?;
-                if steps.iter().filter_map(|step| record.value.data.responses.remove(*step)).count() > 0 {
-                    let mut change = Change::default();
-                    self.records.put(&mut change, &mut record, None, StoredStepData::index);
-                    changes.push(change);
-                }
-            }
-            if self.records.commit_all(changes).await? {
-                return Ok(());
-            }
-        }
-        Err(contention_error())
     }
+    Err(contention_error())
+}
 
-    /// Deletes a page of the list's records, and returns whether none is left.
-    pub(crate) async fn delete_step_data(&self, list: List) -> Result<bool> {
-        let page = self.first_page_to_erase(list).await?;
-        let mut changes = Vec::new();
-        for record in self.records.get_all(page.items).await? {
-            let mut change = Change::default();
-            change.delete(&record, StoredStepData::index);
-            changes.push(change);
-        }
-        Ok(self.records.commit_all(changes).await? && page.next_cursor.is_none())
+/// Deletes a page of the list's records, and returns whether none is left.
+pub(crate) async fn delete_step_data(records: &Records, list: List) -> Result<bool> {
+    let page = first_page_to_erase(records, list).await?;
+    let mut changes = Vec::new();
+    for record in records.get_all(page.items).await? {
+        let mut change = Change::default();
+        change.delete(&record, StoredStepData::index);
+        changes.push(change);
     }
+    Ok(records.commit_all(changes).await? && page.next_cursor.is_none())
 }

@@ -13,10 +13,10 @@ use futures::StreamExt as _;
 use futures::future::{BoxFuture, select_all};
 use futures::stream::FuturesUnordered;
 
+use crate::WORK_LEASE;
 use crate::runs::record::Run;
 use crate::triggers::record::TriggerState;
-use crate::worker::{LeasedWork, MAX_TRIGGERS_PER_POLL, process_urgent};
-use crate::{WORK_LEASE, WorkflowService};
+use crate::worker::{LeasedWork, MAX_TRIGGERS_PER_POLL, Worker, process_urgent};
 
 /// How long the loop waits for one tenant's jobs in the sandbox.
 const MAX_SANDBOX_WAIT: Duration = Duration::from_millis(150);
@@ -24,7 +24,7 @@ const MAX_SANDBOX_WAIT: Duration = Duration::from_millis(150);
 const MAX_BACKLOG_RECORDS: usize = 4_096;
 
 pub(crate) struct TenantTurns<'a> {
-    service: &'a WorkflowService,
+    worker: &'a Worker,
     /// At most one per tenant. Each returns its tenant.
     running: FuturesUnordered<BoxFuture<'a, String>>,
     /// For each tenant in `running`: its waiting work, with the end of that work's lease.
@@ -32,18 +32,18 @@ pub(crate) struct TenantTurns<'a> {
 }
 
 impl<'a> TenantTurns<'a> {
-    pub fn new(service: &'a WorkflowService) -> Self {
-        Self { service, running: FuturesUnordered::new(), backlogs: BTreeMap::new() }
+    pub fn new(worker: &'a Worker) -> Self {
+        Self { worker, running: FuturesUnordered::new(), backlogs: BTreeMap::new() }
     }
 
     /// Returns once each tenant's work is finished, queued, or continuing in the background.
     pub async fn run(&mut self, work_by_tenant: BTreeMap<String, LeasedWork>) {
-        let sandbox = self.service.deps.intake.sandbox();
+        let sandbox = self.worker.intake.sandbox();
         let mut awaited: BTreeMap<String, BoxFuture<'a, String>> = BTreeMap::new();
         for (tenant, work) in work_by_tenant {
             if let Some(backlog) = self.backlogs.get_mut(&tenant) {
                 if backlog.iter().map(|(work, _)| work.record_count()).sum::<usize>() < MAX_BACKLOG_RECORDS {
-                    backlog.push_back((work, self.service.records.clock.monotonic() + WORK_LEASE));
+                    backlog.push_back((work, self.worker.clock.monotonic() + WORK_LEASE));
                 }
                 continue;
             }
@@ -84,9 +84,9 @@ impl<'a> TenantTurns<'a> {
     }
 
     fn start(&mut self, tenant: String, work: LeasedWork) {
-        let service = self.service;
+        let worker = self.worker;
         self.running.push(Box::pin(async move {
-            process_urgent(service, work).await;
+            process_urgent(worker, work).await;
             tenant
         }));
     }
@@ -95,7 +95,7 @@ impl<'a> TenantTurns<'a> {
     async fn next_finished(&mut self) -> String {
         let Some(tenant) = self.running.next().await else { return std::future::pending().await };
         let mut backlog = self.backlogs.remove(&tenant).unwrap_or_default();
-        backlog.retain(|(_, lease_ends_at)| self.service.records.clock.monotonic() < *lease_ends_at);
+        backlog.retain(|(_, lease_ends_at)| self.worker.clock.monotonic() < *lease_ends_at);
         if let Some((mut work, _)) = backlog.pop_front() {
             // Merge small polls, so that their store calls are batched and the tenant can catch up.
             while work.record_count() < MAX_TRIGGERS_PER_POLL.into()
@@ -111,17 +111,17 @@ impl<'a> TenantTurns<'a> {
 }
 
 /// Splits a poll's work by tenant. A run or batch whose trigger cannot be read goes under the empty name.
-pub(crate) async fn group_by_tenant(service: &WorkflowService, work: LeasedWork) -> BTreeMap<String, LeasedWork> {
+pub(crate) async fn group_by_tenant(worker: &Worker, work: LeasedWork) -> BTreeMap<String, LeasedWork> {
     let LeasedWork { triggers, runs, batches, restored_at, .. } = work;
     let first_items = batches.iter().filter_map(|batch| batch.value.first_item()).collect();
-    let first_items = service.records.get_each::<Run>(first_items).await;
+    let first_items = worker.records.get_each::<Run>(first_items).await;
     let item_triggers: BTreeMap<Key, Key> =
         first_items.into_iter().flatten().flatten().map(|run| (run.key, run.value.trigger.0)).collect();
     let mut keys: Vec<Key> =
         runs.iter().map(|run| run.value.trigger.0).chain(item_triggers.values().copied()).collect();
     keys.sort_unstable();
     keys.dedup();
-    let states = service.records.get_each::<TriggerState>(keys).await;
+    let states = worker.records.get_each::<TriggerState>(keys).await;
     let tenants: BTreeMap<Key, String> =
         states.into_iter().flatten().flatten().map(|trigger| (trigger.key, trigger.value.tenant)).collect();
     let tenant_of = |trigger: Option<&Key>| trigger.and_then(|key| tenants.get(key)).cloned().unwrap_or_default();

@@ -8,35 +8,33 @@ use belfry_service::accept::content_check::ContentCheck;
 use belfry_service::categories::Catalog;
 use belfry_service::request::fields::FieldProblem;
 
-use crate::WorkflowService;
 use crate::definitions::category_classes;
 use crate::expected_results::ExpectedResults;
+use crate::fetches::Fetches;
 
-impl WorkflowService {
-    /// Returns a warning for each condition on untracked clicks or opens, and for each `fetch` that cannot be made.
-    /// `catalog` has the categories that the workflow will run with.
-    ///
-    /// # Errors
-    /// A store error.
-    pub async fn step_warnings(
-        &self,
-        owner: &Owner,
-        catalog: &Catalog,
-        workflow: &Workflow,
-    ) -> Result<Vec<FieldProblem>> {
-        let classes = category_classes(workflow, &catalog.categories, &catalog.policy).unwrap_or_default();
-        let workflow = workflow.clone().with_classes(&classes);
-        let mut warnings = Vec::new();
-        for step in &workflow.steps {
-            warnings.extend(workflow.steps.iter().filter_map(|source| tracking_warning(catalog, step, source)));
-            if let Some(fetch) = step.fetch()
-                && let Some(failure) = self.check_fetch(owner, &workflow, fetch).await?
-            {
-                warnings.push(warning(step, "fetch/url", format!("requests will fail: {}", fetch.describe(failure))));
-            }
+/// Returns a warning for each condition on untracked clicks or opens, and for each `fetch` that cannot be made.
+/// `catalog` has the categories that the workflow will run with.
+///
+/// # Errors
+/// A store error.
+pub async fn step_warnings(
+    fetches: &Fetches,
+    owner: &Owner,
+    catalog: &Catalog,
+    workflow: &Workflow,
+) -> Result<Vec<FieldProblem>> {
+    let classes = category_classes(workflow, &catalog.categories, &catalog.policy).unwrap_or_default();
+    let workflow = workflow.clone().with_classes(&classes);
+    let mut warnings = Vec::new();
+    for step in &workflow.steps {
+        warnings.extend(workflow.steps.iter().filter_map(|source| tracking_warning(catalog, step, source)));
+        if let Some(fetch) = step.fetch()
+            && let Some(failure) = fetches.check_fetch(owner, &workflow, fetch).await?
+        {
+            warnings.push(warning(step, "fetch/url", format!("requests will fail: {}", fetch.describe(failure))));
         }
-        Ok(warnings)
     }
+    Ok(warnings)
 }
 
 /// Returns a warning for each result that a step's template reads and cannot get. It is not an error, because a

@@ -8,26 +8,37 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::observe::TelemetrySink;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::deliveries::DeliveryStore;
+use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::records::{StoredRecord, TakeDueRequest, WorkQueue};
-use belfry_core::records::{Result, Tracked};
+use belfry_core::records::{Records, Result, Tracked};
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::workflow::TriggerId;
 use belfry_domain::{Lane, Priority, UnixMs};
+use belfry_service::accept::Intake;
 use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::Notify;
 
-use crate::batches::Batch;
-use crate::pacing::Pacer;
-use crate::runs::events::RunEvent;
-use crate::runs::record::Run;
+use crate::WORK_LEASE;
+use crate::batches::{Batch, Batches};
+use crate::fetches::Fetches;
+use crate::pacing::{BulkThrottle, Pacer};
+use crate::recovery::Recovery;
+use crate::runs::events::{RunEvent, RunEvents};
+use crate::runs::record::{Run, RunRecords};
+use crate::runs::runner::StepRunner;
 use crate::triggers::MAX_SMALL_AUDIENCE;
+use crate::triggers::expiry::TriggerRetention;
+use crate::triggers::fan_out::FanOuts;
 use crate::triggers::record::{Phase, TriggerState};
 use crate::turns::{TenantTurns, group_by_tenant};
 use crate::waits::EventReceipt;
-use crate::{WORK_LEASE, WorkflowService};
+use crate::waits::wakes::RunWaker;
 
 /// Maximum time between polls, and so the time to notice work that another node added.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,37 +53,63 @@ const MAX_NEW_RUNS_PER_POLL: u16 = 2048;
 /// Number of batches closed concurrently.
 const MAX_CONCURRENT_BATCHES: usize = 16;
 
+/// Leases due records, and hands each to the component that advances it.
+pub struct Worker {
+    pub(crate) run_events: Arc<RunEvents>,
+    pub(crate) run_records: Arc<RunRecords>,
+    pub(crate) fetches: Arc<Fetches>,
+    pub(crate) batches: Arc<Batches>,
+    pub(crate) runner: Arc<StepRunner>,
+    pub(crate) retention: Arc<TriggerRetention>,
+    pub(crate) throttle: Arc<BulkThrottle>,
+    pub(crate) fan_outs: Arc<FanOuts>,
+    pub(crate) waker: Arc<RunWaker>,
+    pub(crate) recovery: Option<Arc<Recovery>>,
+    pub(crate) intake: Arc<Intake>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) holds: Arc<dyn HoldStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) telemetry: Arc<dyn TelemetrySink>,
+}
+
+impl Worker {
+    fn pacer(&self) -> Pacer<'_> {
+        Pacer::new(&self.throttle, &*self.deliveries, &*self.telemetry)
+    }
+}
+
 /// Starts both loops. At shutdown, each first finishes its current work, which no other node could take over until its
 /// lease expired.
-pub fn start(service: Arc<WorkflowService>, supervisor: &Supervisor) {
-    if service.recovery.get().is_some() {
-        supervisor.spawn("workflow recovery", service.clone(), crate::recovery::run);
+pub fn start(worker: Arc<Worker>, supervisor: &Supervisor) {
+    if let Some(recovery) = &worker.recovery {
+        supervisor.spawn("workflow recovery", recovery.clone(), crate::recovery::run);
     }
-    start_waker(service.clone(), supervisor);
-    supervisor.spawn_graceful("workflow fetches", service.clone(), crate::fetches::run);
-    supervisor.spawn_graceful("workflows", service.clone(), run_urgent);
-    supervisor.spawn_graceful("workflows", service, run_bulk);
+    start_waker(&worker, supervisor);
+    supervisor.spawn_graceful("workflow fetches", worker.fetches.clone(), crate::fetches::run);
+    supervisor.spawn_graceful("workflows", worker.clone(), run_urgent);
+    supervisor.spawn_graceful("workflows", worker, run_bulk);
 }
 
 /// Starts the only part of [`start`] that a node without the worker role needs.
-pub fn start_waker(service: Arc<WorkflowService>, supervisor: &Supervisor) {
-    supervisor.spawn("workflow wakes", service, crate::waits::run_waker);
+pub fn start_waker(worker: &Worker, supervisor: &Supervisor) {
+    supervisor.spawn("workflow wakes", worker.waker.clone(), crate::waits::run_waker);
 }
 
-async fn run_urgent(service: Arc<WorkflowService>, context: WorkerContext) {
-    let mut turns = TenantTurns::new(&service);
+async fn run_urgent(worker: Arc<Worker>, context: WorkerContext) {
+    let mut turns = TenantTurns::new(&worker);
     while !context.is_stopping() {
-        let delay = run_guarded_poll(&service, poll_urgent(&service, &mut turns)).await;
-        turns.drive(wait_for_next_poll(&context, &service.records.urgent_work, delay)).await;
+        let delay = run_guarded_poll(&worker, poll_urgent(&worker, &mut turns)).await;
+        turns.drive(wait_for_next_poll(&context, &worker.records.urgent_work, delay)).await;
     }
     turns.finish().await;
 }
 
-async fn run_bulk(service: Arc<WorkflowService>, context: WorkerContext) {
-    let mut pacer = Pacer::default();
+async fn run_bulk(worker: Arc<Worker>, context: WorkerContext) {
+    let mut pacer = worker.pacer();
     while !context.is_stopping() {
-        let delay = run_guarded_poll(&service, poll_bulk(&service, &mut pacer)).await;
-        wait_for_next_poll(&context, &service.records.bulk_work, delay).await;
+        let delay = run_guarded_poll(&worker, poll_bulk(&worker, &mut pacer)).await;
+        wait_for_next_poll(&context, &worker.records.bulk_work, delay).await;
     }
 }
 
@@ -80,15 +117,15 @@ async fn run_bulk(service: Arc<WorkflowService>, context: WorkerContext) {
 ///
 /// # Errors
 /// A store error.
-pub async fn run_until_idle(service: &WorkflowService) -> Result<()> {
-    let mut pacer = Pacer::default();
+pub async fn run_until_idle(worker: &Worker) -> Result<()> {
+    let mut pacer = worker.pacer();
     loop {
-        while service.wake_queued().await? {}
-        join_all(service.take_fetches()).await;
-        let mut turns = TenantTurns::new(service);
-        let urgent_delay = poll_urgent(service, &mut turns).await?;
+        while worker.waker.wake_queued().await? {}
+        join_all(worker.fetches.take_fetches()).await;
+        let mut turns = TenantTurns::new(worker);
+        let urgent_delay = poll_urgent(worker, &mut turns).await?;
         turns.finish().await;
-        let delays = [urgent_delay, poll_bulk(service, &mut pacer).await?];
+        let delays = [urgent_delay, poll_bulk(worker, &mut pacer).await?];
         if !delays.contains(&Duration::ZERO) {
             return Ok(());
         }
@@ -96,9 +133,9 @@ pub async fn run_until_idle(service: &WorkflowService) -> Result<()> {
 }
 
 /// Runs one poll with a timeout, and reports its error. Returns the time until the next poll.
-async fn run_guarded_poll(service: &WorkflowService, poll: impl Future<Output = Result<Duration>> + Send) -> Duration {
-    with_store_timeout(&*service.records.clock, POLL_TIMEOUT, poll).await.unwrap_or_else(|error| {
-        service.records.report(error);
+async fn run_guarded_poll(worker: &Worker, poll: impl Future<Output = Result<Duration>> + Send) -> Duration {
+    with_store_timeout(&*worker.clock, POLL_TIMEOUT, poll).await.unwrap_or_else(|error| {
+        worker.records.report(error);
         POLL_INTERVAL
     })
 }
@@ -142,12 +179,8 @@ impl LeasedWork {
     }
 }
 
-async fn lease_due_work(
-    service: &WorkflowService,
-    trigger_queue: WorkQueue,
-    run_queue: WorkQueue,
-) -> Result<LeasedWork> {
-    let (records, now) = (&service.records, service.now());
+async fn lease_due_work(worker: &Worker, trigger_queue: WorkQueue, run_queue: WorkQueue) -> Result<LeasedWork> {
+    let (records, now) = (&worker.records, worker.clock.now());
     let requests = vec![
         TakeDueRequest { queue: trigger_queue, limit: MAX_TRIGGERS_PER_POLL },
         TakeDueRequest { queue: run_queue, limit: MAX_RUNS_PER_STEP },
@@ -160,7 +193,7 @@ async fn lease_due_work(
         work.delay = until_due.clamp(Duration::from_millis(1), POLL_INTERVAL);
         return Ok(work);
     }
-    work.restored_at = service.deps.holds.active_hold().await?;
+    work.restored_at = worker.holds.active_hold().await?;
     let mut expired_events = Vec::new();
     let mut deletions = Vec::new();
     for StoredRecord { key, body } in due.records {
@@ -178,81 +211,83 @@ async fn lease_due_work(
         if let Err(StoreError::Corrupt(_)) = result {
             result = records.open(key, &body).map(|receipt| deletions.push(EventReceipt::deletion(&receipt)));
         }
-        report_failure(service, result);
+        report_failure(worker, result);
     }
-    report_failure(service, service.expire_run_events(&expired_events).await);
-    report_failure(service, records.commit(deletions).await.map(drop));
+    report_failure(worker, worker.run_events.expire_run_events(&expired_events).await);
+    report_failure(worker, records.commit(deletions).await.map(drop));
     // Sort, so that runs join a batch in the order in which they started.
     work.runs.sort_by_key(|run| (run.value.state.started_at, run.key));
     work.triggers.sort_by_key(|trigger| (trigger.value.created_at, trigger.key));
     Ok(work)
 }
 
-fn report_failure(service: &WorkflowService, result: Result<()>) {
+fn report_failure(worker: &Worker, result: Result<()>) {
     if let Err(error) = result {
-        service.records.report(error);
+        worker.records.report(error);
     }
 }
 
-async fn close_batches(service: &WorkflowService, batches: Vec<Tracked<Batch>>, restored_at: Option<UnixMs>) {
-    let closings: Vec<_> = batches.into_iter().map(|batch| service.close_batch(batch, restored_at)).collect();
+async fn close_batches(worker: &Worker, batches: Vec<Tracked<Batch>>, restored_at: Option<UnixMs>) {
+    let closings: Vec<_> = batches.into_iter().map(|batch| worker.batches.close_batch(batch, restored_at)).collect();
     let mut results = stream::iter(closings).buffer_unordered(MAX_CONCURRENT_BATCHES);
     while let Some(result) = results.next().await {
-        report_failure(service, result);
+        report_failure(worker, result);
     }
 }
 
-async fn resume_runs(service: &WorkflowService, runs: Vec<Tracked<Run>>, restored_at: Option<UnixMs>) -> Vec<Lane> {
-    let runs = service.attach_readable_triggers(runs).await;
-    service.resume(runs, restored_at).await
+async fn resume_runs(worker: &Worker, runs: Vec<Tracked<Run>>, restored_at: Option<UnixMs>) -> Vec<Lane> {
+    let runs = worker.run_records.attach_readable_triggers(runs).await;
+    worker.runner.resume(runs, restored_at).await
 }
 
-async fn poll_urgent(service: &WorkflowService, turns: &mut TenantTurns<'_>) -> Result<Duration> {
-    let work = turns.drive(lease_due_work(service, WorkQueue::Triggers, WorkQueue::Runs)).await?;
+async fn poll_urgent(worker: &Worker, turns: &mut TenantTurns<'_>) -> Result<Duration> {
+    let work = turns.drive(lease_due_work(worker, WorkQueue::Triggers, WorkQueue::Runs)).await?;
     let delay = work.delay;
-    let work_by_tenant = turns.drive(group_by_tenant(service, work)).await;
+    let work_by_tenant = turns.drive(group_by_tenant(worker, work)).await;
     turns.run(work_by_tenant).await;
     Ok(delay)
 }
 
 /// Does one tenant's share of the urgent loop's work.
-pub(crate) async fn process_urgent(service: &WorkflowService, work: LeasedWork) {
-    let processing = advance_urgent(service, work).map(Ok);
-    report_failure(service, with_store_timeout(&*service.records.clock, POLL_TIMEOUT, processing).await);
+pub(crate) async fn process_urgent(worker: &Worker, work: LeasedWork) {
+    let processing = advance_urgent(worker, work).map(Ok);
+    report_failure(worker, with_store_timeout(&*worker.clock, POLL_TIMEOUT, processing).await);
 }
 
-async fn advance_urgent(service: &WorkflowService, work: LeasedWork) {
+async fn advance_urgent(worker: &Worker, work: LeasedWork) {
     let LeasedWork { triggers, runs, batches, restored_at, .. } = work;
     let fan_outs: Vec<_> =
-        triggers.into_iter().map(|trigger| service.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at)).collect();
+        triggers.into_iter().map(|trigger| worker.fan_outs.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at)).collect();
     let mut lanes = join_all(fan_outs).await;
-    lanes.push(resume_runs(service, runs, restored_at).await);
+    lanes.push(resume_runs(worker, runs, restored_at).await);
     if lanes.iter().flatten().any(|lane| lane.priority == Priority::High) {
-        service.deps.intake.urgent_traffic().record(service.records.clock.monotonic());
+        worker.intake.urgent_traffic().record(worker.clock.monotonic());
     }
-    close_batches(service, batches, restored_at).await;
+    close_batches(worker, batches, restored_at).await;
 }
 
-async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Duration> {
-    let work = lease_due_work(service, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
-    let LeasedWork { triggers, runs, mut batches, restored_at, delay } = limit_to_budgets(service, work).await;
+async fn poll_bulk(worker: &Worker, pacer: &mut Pacer<'_>) -> Result<Duration> {
+    let work = lease_due_work(worker, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
+    let LeasedWork { triggers, runs, mut batches, restored_at, delay } = limit_to_budgets(worker, work).await;
     let (fan_outs, maintenance_triggers): (Vec<_>, Vec<_>) =
         triggers.into_iter().partition(|trigger| matches!(trigger.value.phase, Phase::FanOut(_)));
-    maintain_triggers(service, pacer, maintenance_triggers).await;
+    maintain_triggers(worker, pacer, maintenance_triggers).await;
     while !batches.is_empty() {
-        let limit = pacer.start_step(service).await;
+        let limit = pacer.start_step().await;
         let step_batches: Vec<_> = batches.drain(..batches.len().min(limit.into())).collect();
-        close_batches(service, step_batches, restored_at).await;
-        pacer.end_step(service);
+        close_batches(worker, step_batches, restored_at).await;
+        pacer.end_step();
     }
     let runs_per_fan_out = MAX_NEW_RUNS_PER_POLL / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
     for trigger in fan_outs {
         let id = TriggerId(trigger.key);
-        if let Some(limit) = pacer.start_run_step(service, id).await? {
-            let limit = limit.min(service.runs_within_budget(&trigger.value.tenant));
-            let lanes =
-                service.fan_out(trigger, limit.min(runs_per_fan_out.max(MAX_SMALL_AUDIENCE)), restored_at).await;
-            pacer.end_run_step(service, id, lanes);
+        if let Some(limit) = pacer.start_run_step(id).await? {
+            let limit = limit.min(worker.runner.runs_within_budget(&trigger.value.tenant));
+            let lanes = worker
+                .fan_outs
+                .fan_out(trigger, limit.min(runs_per_fan_out.max(MAX_SMALL_AUDIENCE)), restored_at)
+                .await;
+            pacer.end_run_step(id, lanes);
         }
     }
     let mut runs_by_trigger: BTreeMap<TriggerId, Vec<Tracked<Run>>> = BTreeMap::new();
@@ -261,9 +296,9 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
     }
     for (id, mut runs) in runs_by_trigger {
         while !runs.is_empty() {
-            let Some(limit) = pacer.start_run_step(service, id).await? else { break };
+            let Some(limit) = pacer.start_run_step(id).await? else { break };
             let step_runs: Vec<_> = runs.drain(..runs.len().min(limit.min(MAX_RUNS_PER_STEP).into())).collect();
-            pacer.end_run_step(service, id, resume_runs(service, step_runs, restored_at).await);
+            pacer.end_run_step(id, resume_runs(worker, step_runs, restored_at).await);
         }
     }
     Ok(delay)
@@ -271,10 +306,10 @@ async fn poll_bulk(service: &WorkflowService, pacer: &mut Pacer) -> Result<Durat
 
 /// Leaves out what a tenant with slow templates or conditions cannot do in its share of a poll. That work is taken
 /// again when its lease expires.
-async fn limit_to_budgets(service: &WorkflowService, work: LeasedWork) -> LeasedWork {
+async fn limit_to_budgets(worker: &Worker, work: LeasedWork) -> LeasedWork {
     let mut limited = LeasedWork { delay: work.delay, ..LeasedWork::default() };
-    for (tenant, mut work) in group_by_tenant(service, work).await {
-        let limit = service.runs_within_budget(&tenant).into();
+    for (tenant, mut work) in group_by_tenant(worker, work).await {
+        let limit = worker.runner.runs_within_budget(&tenant).into();
         work.triggers.truncate(limit);
         work.runs.truncate(limit);
         work.batches.truncate(limit);
@@ -284,16 +319,16 @@ async fn limit_to_budgets(service: &WorkflowService, work: LeasedWork) -> Leased
 }
 
 /// Continues cancellations and expiries. If any trigger is large, this is paced as a step of bulk work.
-async fn maintain_triggers(service: &WorkflowService, pacer: &mut Pacer, triggers: Vec<Tracked<TriggerState>>) {
+async fn maintain_triggers(worker: &Worker, pacer: &mut Pacer<'_>, triggers: Vec<Tracked<TriggerState>>) {
     let is_paced = triggers.iter().any(|trigger| trigger.value.is_bulk);
     if is_paced {
-        pacer.start_step(service).await;
+        pacer.start_step().await;
     }
-    let maintenance: Vec<_> = triggers.into_iter().map(|trigger| service.maintain_trigger(trigger)).collect();
+    let maintenance: Vec<_> = triggers.into_iter().map(|trigger| worker.retention.maintain_trigger(trigger)).collect();
     for result in join_all(maintenance).await {
-        report_failure(service, result);
+        report_failure(worker, result);
     }
     if is_paced {
-        pacer.end_step(service);
+        pacer.end_step();
     }
 }

@@ -9,8 +9,8 @@ use belfry_inbox::{RecordInboxes, WithdrawalScope};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::Problems;
 use belfry_service::request::object::request;
-use belfry_workflows::WorkflowService;
 use belfry_workflows::triggers::CancelRequest;
+use belfry_workflows::triggers::cancel_key_source;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -71,12 +71,16 @@ impl NewWithdrawal {
         }
         if let Some(id) = self.trigger {
             is_done &= inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;
-            api.deps.workflows.cancel_trigger(&owner, id).await?;
+            api.deps.workflows.cancellations.cancel_trigger(&owner, id).await?;
         }
         if let Some((workflow, cancel_key)) = self.workflow.zip(self.cancel_key) {
-            let source = WorkflowService::cancel_key_source(&owner, &workflow, &cancel_key);
+            let source = cancel_key_source(&owner, &workflow, &cancel_key);
             is_done &= inboxes.withdraw(&owner, source, WithdrawalScope::EarlierRequests).await?;
-            api.deps.workflows.cancel(&owner, &workflow, &CancelRequest { cancel_key, recipients: None }).await?;
+            api.deps
+                .workflows
+                .cancellations
+                .cancel(&owner, &workflow, &CancelRequest { cancel_key, recipients: None })
+                .await?;
         }
         Ok(is_done)
     }

@@ -139,7 +139,7 @@ pub async fn cancel_many(
     let mut cancelled_triggers = Vec::new();
     if let Some((workflow, after)) = &cancellation.workflow_cursor {
         let (owner, dry_run) = (&cancellation.query.owner, cancellation.dry_run);
-        let page = api.deps.workflows.cancel_workflow_page(owner, workflow, *after, dry_run);
+        let page = api.deps.workflows.cancellations.cancel_workflow_page(owner, workflow, *after, dry_run);
         let page = api.call_store("workflows", page).await?;
         cancelled_triggers = page.items.iter().map(ToString::to_string).collect();
         if let Some(cursor) = page.next_cursor {

@@ -261,7 +261,7 @@ async fn export(
     };
     let workflows = match subject.recipient.as_deref().zip(position.workflows) {
         Some((person, cursor)) => {
-            api.call_store("export", api.deps.workflows.export_person(&owner, person, cursor)).await?
+            api.call_store("export", api.deps.workflows.exports.export_person(&owner, person, cursor)).await?
         }
         None => WorkflowExport::default(),
     };

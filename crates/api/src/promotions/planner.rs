@@ -17,7 +17,7 @@ use belfry_templates::FilesByPath;
 use belfry_templates::diff::diff_file;
 use belfry_templates::stored::MAX_TEMPLATES;
 use belfry_workflows::definitions::{MAX_WORKFLOWS, expression_problems};
-use belfry_workflows::template_warnings;
+use belfry_workflows::{step_warnings, template_warnings};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
@@ -224,7 +224,7 @@ impl Planner<'_> {
         if changed_at(self.target) > changed_at(self.source) {
             plan.warn_of_newer_target(&item);
         }
-        let warnings = self.api.deps.workflows.step_warnings(&self.target.owner, catalog, workflow);
+        let warnings = step_warnings(&self.api.deps.workflows.fetches, &self.target.owner, catalog, workflow);
         let warnings = self.api.call_store("workflow", warnings).await?;
         plan.warnings.extend(warnings.iter().map(|warning| format!("workflow {name}: {}", warning.detail)));
         let Findings { mut problems, warnings } =

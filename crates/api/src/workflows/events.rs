@@ -72,7 +72,7 @@ async fn send(
     }
     api.check_recipient_region(&auth.caller, &event.recipient)?;
     api.require_format(StoreFormat::V0_3, "event").await?;
-    match api.call_store("workflow_event", api.deps.workflows.send_event(&auth.caller, &key, &event)).await? {
+    match api.call_store("workflow_event", api.deps.workflows.waits.send_event(&auth.caller, &key, &event)).await? {
         EventOutcome::Stored { trigger_count, is_duplicate } => {
             let mut response =
                 (StatusCode::ACCEPTED, Json(WorkflowEventReceipt { triggers: trigger_count })).into_response();

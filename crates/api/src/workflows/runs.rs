@@ -46,11 +46,11 @@ async fn read(
 ) -> Result<Json<WorkflowRun>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_PARAMETERS)?);
     let run =
-        api.call_store("get_run", api.deps.workflows.get_run(&owner, id)).await?.ok_or_else(Problem::not_found)?;
+        api.call_store("get_run", api.deps.workflows.runs.get_run(&owner, id)).await?.ok_or_else(Problem::not_found)?;
     let mut view = WorkflowRun::new(&run, options.time_zone.as_ref());
     // Responses are personal data, which such a key can also export.
     if audit.user.is_none() && auth.key.permissions.contains(&KeyPermission::Admin) {
-        let mut responses = api.call_store("get_run", api.deps.workflows.get_responses(&owner, &run)).await?;
+        let mut responses = api.call_store("get_run", api.deps.workflows.runs.get_responses(&owner, &run)).await?;
         for step in &mut view.steps {
             step.response = responses.remove(&step.name).and_then(|json| RawValue::from_string(json).ok());
         }
@@ -78,7 +78,7 @@ async fn list_for_trigger(
     uri: Uri,
 ) -> Result<Json<WorkflowRunList>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
-    let list_future = api.deps.workflows.list_trigger_runs(&owner, id, options.after, options.limit);
+    let list_future = api.deps.workflows.runs.list_trigger_runs(&owner, id, options.after, options.limit);
     let page = api.call_store("list_runs", list_future).await?.ok_or_else(Problem::not_found)?;
     Ok(Json(WorkflowRunList::from_runs(&page, options.time_zone.as_ref())))
 }
@@ -106,7 +106,7 @@ pub async fn list_for_recipient(
     uri: Uri,
 ) -> Result<Json<WorkflowRunList>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
-    let list_future = api.deps.workflows.list_recipient_runs(&owner, &recipient, options.after, options.limit);
+    let list_future = api.deps.workflows.runs.list_recipient_runs(&owner, &recipient, options.after, options.limit);
     let page = api.call_store("list_runs", list_future).await?;
     Ok(Json(WorkflowRunList::from_runs(&page, options.time_zone.as_ref())))
 }
@@ -136,7 +136,7 @@ async fn count_by_step(
 ) -> Result<Json<StepCountsList>, Problem> {
     let owner = auth.caller.owner();
     let current = api.call_store("workflow", api.deps.workflow_definitions.get(&owner, &name)).await?;
-    let counts = api.call_store("step_counts", api.deps.workflows.step_counts(&owner, &name)).await?;
+    let counts = api.call_store("step_counts", api.deps.workflows.runs.step_counts(&owner, &name)).await?;
     Ok(Json(StepCountsList::new(current.as_ref().map(|current| &*current.workflow), counts)))
 }
 
@@ -159,7 +159,7 @@ async fn list_failed(
     uri: Uri,
 ) -> Result<Json<WorkflowRunList>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, RUN_LIST_PARAMETERS)?);
-    let list_future = api.deps.workflows.list_failed_runs(&owner, options.after, options.limit);
+    let list_future = api.deps.workflows.runs.list_failed_runs(&owner, options.after, options.limit);
     let page = api.call_store("list_runs", list_future).await?;
     Ok(Json(WorkflowRunList::from_runs(&page, options.time_zone.as_ref())))
 }
@@ -183,7 +183,7 @@ async fn redrive(
     Id(id): Id<RunId>,
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
-    outcome_to_status(api.call_store("redrive_run", api.deps.workflows.redrive_run(&owner, id)).await?)
+    outcome_to_status(api.call_store("redrive_run", api.deps.workflows.runs.redrive_run(&owner, id)).await?)
 }
 
 /// Discard a failed run
@@ -204,7 +204,7 @@ async fn discard(
     Id(id): Id<RunId>,
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
-    match api.call_store("discard_run", api.deps.workflows.discard_run(&owner, id)).await? {
+    match api.call_store("discard_run", api.deps.workflows.runs.discard_run(&owner, id)).await? {
         FailedRunOutcome::NotFailed("discarded") => Ok(StatusCode::NO_CONTENT),
         outcome => outcome_to_status(outcome),
     }

@@ -140,7 +140,7 @@ async fn send_test(
     };
     let (definition, recipient, trigger) = api.optional_json_body(request, MAX_BODY_BYTES).await?.parse(parse)?;
     let owner = caller.owner();
-    let tested = api.call_store("get_trigger", api.deps.workflows.tested_definition(&owner, id)).await?;
+    let tested = api.call_store("get_trigger", api.deps.workflows.triggers.tested_definition(&owner, id)).await?;
     // A retry is recognised even if the draft has changed since.
     let workflow = if let Some(tested) = tested.filter(|_| definition.is_none()) {
         parse_workflow(&name, &json!(tested)).map_err(Problem::invalid)?
@@ -153,8 +153,10 @@ async fn send_test(
     let accept = async {
         let arrival = TriggerArrival { id, target: TriggerTarget::Test(&workflow), traceparent: None };
         let body = parse_json(trigger.as_bytes())?;
-        outcome_to_response(api.call_store("trigger", api.deps.workflows.trigger(caller, &arrival, &body)).await?)
-            .map(drop)
+        outcome_to_response(
+            api.call_store("trigger", api.deps.workflows.triggers.trigger(caller, &arrival, &body)).await?,
+        )
+        .map(drop)
     };
     audit.run(&api, &auth.key, &format!("version={}", workflow.version), accept, |()| StatusCode::ACCEPTED).await?;
     Ok((StatusCode::ACCEPTED, Json(WorkflowTest { id: id.to_string(), recipient })))

@@ -141,7 +141,7 @@ async fn submit(
     body: &BufferedBody,
 ) -> Result<Response, Problem> {
     let json = parse_with_attachments(&body.bytes, "attachments")?;
-    let outcome = api.call_store("trigger", api.deps.workflows.trigger(caller, &arrival, &json)).await?;
+    let outcome = api.call_store("trigger", api.deps.workflows.triggers.trigger(caller, &arrival, &json)).await?;
     outcome_to_response(outcome)
 }
 
@@ -149,7 +149,8 @@ async fn submit(
 /// that was accepted before its tenant changed region must still be recognised as a duplicate.
 async fn check_region(api: &Api, caller: &Caller, id: TriggerId) -> Result<(), Problem> {
     let Some(home) = (api.deps.policy)().regions.tenant_home(&caller.tenant) else { return Ok(()) };
-    let stored_trigger = api.call_store("get_trigger", api.deps.workflows.trigger_status(&caller.owner(), id)).await?;
+    let stored_trigger =
+        api.call_store("get_trigger", api.deps.workflows.triggers.trigger_status(&caller.owner(), id)).await?;
     stored_trigger.map(drop).ok_or_else(|| Problem::misdirected(home))
 }
 
@@ -212,7 +213,10 @@ async fn cancel(
         return Err(Problem::new(Code::Forbidden, "Your role can cancel only your own test runs."));
     }
     let owner = auth.caller.owner();
-    match api.call_store("cancel_workflow", api.deps.workflows.cancel(&owner, &name, &cancellation)).await? {
+    match api
+        .call_store("cancel_workflow", api.deps.workflows.cancellations.cancel(&owner, &name, &cancellation))
+        .await?
+    {
         CancelOutcome::Cancelled(counts) => Ok(Json(counts.into())),
         CancelOutcome::Refused(problem) => Err(Problem::invalid(vec![problem])),
     }
@@ -245,7 +249,7 @@ async fn list(
     uri: Uri,
 ) -> Result<Json<TriggerList>, Problem> {
     let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, PAGE_PARAMETERS)?);
-    let list_future = api.deps.workflows.list_triggers(&owner, &name, options.after, options.limit);
+    let list_future = api.deps.workflows.triggers.list_triggers(&owner, &name, options.after, options.limit);
     let page = api.call_store("list_triggers", list_future).await?;
     Ok(Json(Page::new(page.items.into_iter().map(Into::into), page.next_cursor.map(|cursor| cursor.to_string()))))
 }
@@ -268,7 +272,7 @@ async fn read(
     Id(id): Id<TriggerId>,
 ) -> Result<Json<TriggerView>, Problem> {
     let owner = auth.caller.owner();
-    let status = api.call_store("get_trigger", api.deps.workflows.trigger_status(&owner, id)).await?;
+    let status = api.call_store("get_trigger", api.deps.workflows.triggers.trigger_status(&owner, id)).await?;
     Ok(Json(status.ok_or_else(Problem::not_found)?.into()))
 }
 
@@ -290,7 +294,7 @@ async fn read_data(
     Id(id): Id<TriggerId>,
 ) -> Result<Json<TriggerData>, Problem> {
     let owner = auth.caller.owner();
-    let text = api.call_store("get_trigger", api.deps.workflows.trigger_data(&owner, id)).await?;
+    let text = api.call_store("get_trigger", api.deps.workflows.triggers.trigger_data(&owner, id)).await?;
     let data = RawValue::from_string(text.ok_or_else(Problem::not_found)?)
         .map_err(|_| Problem::new(Code::Internal, "The trigger's stored data is not valid JSON."))?;
     Ok(Json(TriggerData { data }))

@@ -52,7 +52,9 @@ pub(super) async fn validate(api: &Api, owner: &Owner, name: &str, document: &Va
 /// Returns what keeps a valid workflow's steps from working in the owner's environment.
 pub(super) async fn step_warnings(api: &Api, owner: &Owner, workflow: &Workflow) -> Result<Vec<FieldProblem>, Problem> {
     let catalog = api.call_store("category", api.deps.intake.catalog(owner)).await?;
-    let mut warnings = api.call_store("workflow", api.deps.workflows.step_warnings(owner, &catalog, workflow)).await?;
+    let mut warnings = api
+        .call_store("workflow", belfry_workflows::step_warnings(&api.deps.workflows.fetches, owner, &catalog, workflow))
+        .await?;
     let templates = load_templates(api, owner, workflow).await?;
     let content = |name: &str| templates.content_check(Some(name), &*api.deps.intake.deps().content_check);
     warnings.extend(template_warnings(workflow, &content));

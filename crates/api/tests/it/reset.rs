@@ -62,7 +62,7 @@ async fn a_reset_is_audited_and_deletes_the_earlier_generation() {
     for (method, path, body) in &writes {
         app.request(method.clone(), path).idempotency_key("k").json(body).send().await;
     }
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     read_all().await.iter().zip(&empty).for_each(|(filled, empty)| assert_ne!(filled, empty));
 
     reset(&app).await;

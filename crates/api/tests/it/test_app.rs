@@ -154,16 +154,27 @@ fn intake_deps(
 }
 
 fn workflow_service(intake: &Arc<Intake>, store: &Arc<SqliteStore>) -> Arc<WorkflowService> {
-    let (vault, clock) = (intake.deps().vault.clone(), intake.deps().clock.clone());
+    let IntakeDeps { deliveries, recipients, content_check, vault, clock, rng, telemetry, policy, .. } =
+        intake.deps().clone();
     WorkflowService::new(WorkflowDeps {
         intake: intake.clone(),
-        definitions: Arc::new(Definitions::new(vault, clock, WorkflowFolder::default())),
+        definitions: Arc::new(Definitions::new(vault.clone(), clock.clone(), WorkflowFolder::default())),
         workflows: store.clone(),
         topics: store.clone(),
         caps: store.clone(),
         holds: store.clone(),
         pauses: Arc::new(PauseCache::new(store.clone())),
+        deliveries,
+        recipients,
+        content_check,
+        vault,
+        clock,
+        rng,
+        telemetry,
+        policy,
         throttle_after_urgent: Duration::from_secs(10),
+        run_event_sinks: Vec::new(),
+        separate_live_store: None,
     })
 }
 
@@ -172,7 +183,14 @@ fn privacy_service(
     store: &Arc<SqliteStore>,
     workflows: Arc<WorkflowService>,
 ) -> Arc<PrivacyService> {
-    PrivacyService::new(intake, store.clone(), store.clone(), store.clone(), store.clone(), Some(workflows))
+    PrivacyService::new(
+        intake,
+        store.clone(),
+        store.clone(),
+        store.clone(),
+        store.clone(),
+        Some(workflows.erasure.clone()),
+    )
 }
 
 fn stored_templates(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<StoredTemplates> {
@@ -222,7 +240,7 @@ fn api_deps(
         intake: intake.clone(),
         schedules: Arc::new(ScheduleService::new(store.clone(), intake.clone(), clock.clone(), telemetry.clone())),
         broadcasts: Arc::new(BroadcastService::new(intake.clone(), store.clone(), store.clone())),
-        workflow_definitions: workflows.definitions().clone(),
+        workflow_definitions: workflows.definitions.clone(),
         workflows: workflows.clone(),
         deliveries: shared_deps.deliveries,
         api_keys: store.clone(),

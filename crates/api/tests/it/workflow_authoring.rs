@@ -173,7 +173,7 @@ async fn a_test_trigger_runs_apart_from_the_workflow_and_expires_with_its_defini
     let request = json!({"definition": throttled("2h"), "to": {"id": "ann", "email": "ann@example.com"}});
     let test = author.ok("POST workflows/w/test", request.clone()).await;
     assert_eq!(author.ok("POST workflows/w/test", request).await, test);
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     assert_eq!(column(&author.get("workflows/w/steps").await["data"], "outcomes"), json!([{}, {}]));
     let triggers = author.get("workflows/w@test/triggers").await["data"].take();
     assert_eq!(column(&triggers, "id"), json!([test["id"]]));
@@ -183,10 +183,10 @@ async fn a_test_trigger_runs_apart_from_the_workflow_and_expires_with_its_defini
     );
 
     author.ok("POST workflows/w/trigger", json!({"to": {"recipients": ["ann"]}})).await;
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     assert_eq!(column(&author.get("recipients/ann/runs").await["data"], "state"), json!(["completed", "completed"]));
     app.clock.advance(Duration::from_secs(400 * 86_400));
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     assert_eq!(author.get("workflows/w@test/triggers").await["data"], json!([]));
 }
 

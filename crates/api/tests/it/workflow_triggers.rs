@@ -55,7 +55,7 @@ fn order_trigger() -> Value {
 async fn trigger_and_process(app: &TestApp, key: &str, body: &Value) -> String {
     let response = post_with_key(app, TRIGGER_PATH, key, body).await;
     assert_eq!(response.status, 202, "{}", response.text);
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     response.header("location").unwrap().to_owned()
 }
 
@@ -131,7 +131,7 @@ async fn a_trigger_can_be_traced_through_its_runs_to_each_notification() {
     assert_eq!(app.get(&format!("{run_path}?time_zone=Asia/Tokio")).await.error_pointers(), ["/query/time_zone"]);
 
     app.clock.advance(HOUR);
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     let run = app.get(&run_path).await.json();
     assert_eq!((&run["state"], &app.get(&path).await.json()["state"]), (&json!("completed"), &json!("done")));
     let notification_path = format!("/v1/notifications/{}", run["steps"][1]["notification"].as_str().unwrap());
@@ -171,7 +171,7 @@ async fn a_cancellation_returns_counts_and_nothing_is_sent() {
     assert_eq!((&remaining_counts["runs_cancelled"], &remaining_counts["runs_already_ended"]), (&json!(1), &json!(1)));
 
     app.clock.advance(HOUR);
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     assert_eq!(app.get(&path).await.json()["runs"], json!({"cancelled": 2}));
     assert_eq!(app.get("/v1/notifications").await.json()["data"], json!([]));
 }
@@ -183,7 +183,7 @@ async fn a_bulk_cancellation_pages_through_all_triggers_of_a_workflow() {
     for number in 0..65 {
         assert_eq!(post_with_key(&app, TRIGGER_PATH, &format!("k{number}"), &body).await.status, 202);
     }
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     let class_filter = json!({"workflow": "shipping", "class": "receipt"});
     let workflow_filter = json!({"workflow": "shipping"});
     for (filter, dry_run, expected_per_page) in
@@ -200,7 +200,7 @@ async fn a_bulk_cancellation_pages_through_all_triggers_of_a_workflow() {
         assert_eq!(cancelled_per_page, expected_per_page, "{request}");
     }
     app.clock.advance(HOUR);
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     assert_eq!(app.get("/v1/notifications").await.json()["data"], json!([]));
 }
 
@@ -211,7 +211,7 @@ async fn a_topic_notification_reaches_each_subscriber_once_except_the_actor() {
     for is_duplicate in [false, true] {
         let response = post_with_key(&app, "/v1/topics/buyers/notifications", "k", &body).await;
         assert_eq!((response.status.as_u16(), response.is_replayed()), (202, is_duplicate), "{}", response.text);
-        run_until_idle(&app.workflows).await.unwrap();
+        run_until_idle(&app.workflows.worker).await.unwrap();
     }
     assert_eq!(app.get("/v1/notifications").await.json()["data"].as_array().unwrap().len(), 2);
     assert_eq!(app.get("/v1/workflows/@topic/steps").await.json()["data"][0]["outcomes"], json!({"accepted": 2}));
@@ -238,7 +238,7 @@ async fn failed_runs_are_listed_and_can_be_redriven_or_discarded() {
         let path = format!("/v1/runs/{}/{action}", run["id"].as_str().unwrap());
         assert_eq!(app.request(Method::POST, &path).send().await.status, status, "{action}");
     }
-    run_until_idle(&app.workflows).await.unwrap();
+    run_until_idle(&app.workflows.worker).await.unwrap();
     assert_eq!(only_run_of(&app, "ann").await["state"], "completed");
     assert_eq!(app.get("/v1/failed-runs").await.json()["data"], json!([]));
 }

@@ -2,23 +2,27 @@
 //! actor. Every copy of a message must be the same, so that content is never edited: it is deleted once it was sent.
 //! So is an inbox message that shows the actor's id, and a response that was fetched with it.
 
+use std::sync::Arc;
+
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::retention::{RecordVersion, RetentionStore};
 use belfry_core::ports::workflows::ActorErasurePage;
-use belfry_core::records::{Result, Tracked};
+use belfry_core::records::{Records, Result, Tracked};
 use belfry_domain::workflow::{RunId, Step, StepOutcome, TriggerId, Workflow};
 use belfry_domain::{Key, NotificationId, State, UnixMs};
+use belfry_service::accept::Intake;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::WorkflowService;
-use crate::lists::{Cursor, List};
+use crate::lists::{Cursor, List, list_keys};
 use crate::runs::record::{ActiveRun, Run};
-use crate::step_data::actor_fetches;
-use crate::triggers::record::TriggerState;
+use crate::step_data::{actor_fetches, erase_actor_responses};
+use crate::triggers::record::{TriggerRecords, TriggerState};
 
 /// Runs per page. The number is small because each may need several writes to both stores.
 const PAGE_SIZE: u16 = 16;
@@ -56,7 +60,17 @@ fn notifications_after_batch(workflow: &Workflow, run: RunId) -> Vec<Notificatio
     steps.map(|step| run.notification_id(&step.name)).collect()
 }
 
-impl WorkflowService {
+/// Erases an actor from other people's runs and messages.
+pub(crate) struct ActorErasure {
+    pub trigger_records: Arc<TriggerRecords>,
+    pub intake: Arc<Intake>,
+    pub records: Arc<Records>,
+    pub deliveries: Arc<dyn DeliveryStore>,
+    pub clock: Arc<dyn Clock>,
+    pub policy: PolicySource,
+}
+
+impl ActorErasure {
     pub(crate) async fn erase_actor_from_batches(
         &self,
         owner: &Owner,
@@ -67,19 +81,20 @@ impl WorkflowService {
         let mut position: Position = after.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         let mut page = ActorErasurePage::default();
         for _ in 0..MAX_TRIGGERS_PER_CALL {
-            let triggers = self.list_keys(List::triggers_of_erased_actor(owner, actor), position.trigger, 1).await?;
+            let triggers =
+                list_keys(&self.records, List::triggers_of_erased_actor(owner, actor), position.trigger, 1).await?;
             let Some(&key) = triggers.items.first() else { return Ok(page) };
             let after_run = position.run.take().filter(|(trigger, _)| *trigger == key).map(|(_, cursor)| cursor);
-            let trigger = self.load_trigger(owner, TriggerId(key)).await?;
+            let trigger = self.trigger_records.load_trigger(owner, TriggerId(key)).await?;
             let copying_trigger = trigger.filter(|trigger| {
                 trigger.workflow.sends().any(|(_, send)| send.follows_batch)
                     || !actor_fetches(&trigger.workflow).is_empty()
             });
             if let Some(trigger) = &copying_trigger {
-                let runs = self.list_keys(List::runs_of_trigger(trigger.id), after_run, PAGE_SIZE).await?;
+                let runs = list_keys(&self.records, List::runs_of_trigger(trigger.id), after_run, PAGE_SIZE).await?;
                 let items = self.records.get_all::<Run>(runs.items).await?;
                 let recipients = items.iter().map(|run| run.value.recipient.as_str()).collect();
-                self.erase_actor_responses(trigger, recipients).await?;
+                erase_actor_responses(&self.records, trigger, recipients).await?;
                 let mut erasures = Vec::new();
                 for item in items {
                     for run in runs_with_item(&trigger.workflow, &item) {
@@ -112,19 +127,19 @@ impl WorkflowService {
     ) -> Result<Vec<String>> {
         let mut retained_ids = Vec::new();
         let run = self.records.get::<Run>(id.0).await?.filter(|run| !run.value.is_tombstone());
-        if run.and_then(|run| run.value.runnable_at()).is_some_and(|at| at <= self.now()) {
+        if run.and_then(|run| run.value.runnable_at()).is_some_and(|at| at <= self.clock.now()) {
             // A worker may have read the actor and be about to send.
             retained_ids.push(id.to_string());
         }
         let member = format!(r#""actor":{}"#, json!(actor));
         for notification in self.notifications_with_items(&recipient.owner, workflow, id).await? {
-            let inputs = self.deps.intake.deps().deliveries.get_inputs(notification).await?;
+            let inputs = self.deliveries.get_inputs(notification).await?;
             if inputs.is_some_and(|inputs| inputs.contains(&member))
                 && !self.delete_sent_content(&recipient.owner, notification, retention).await?
             {
                 retained_ids.push(notification.to_string());
             }
-            self.deps.intake.erase_actor_from_inbox(&recipient, notification, actor).await?;
+            self.intake.erase_actor_from_inbox(&recipient, notification, actor).await?;
         }
         Ok(retained_ids)
     }
@@ -138,7 +153,7 @@ impl WorkflowService {
     ) -> Result<Vec<NotificationId>> {
         let mut ids = notifications_after_batch(workflow, run);
         for id in ids.clone() {
-            let record = self.deps.intake.deps().deliveries.read(owner, id).await?;
+            let record = self.deliveries.read(owner, id).await?;
             let deliveries = record.iter().flat_map(|record| &record.deliveries);
             ids.extend(deliveries.filter_map(|delivery| delivery.merged_into().or_else(|| delivery.merging_into())));
         }
@@ -153,7 +168,7 @@ impl WorkflowService {
         retention: &dyn RetentionStore,
     ) -> Result<bool> {
         for _ in 0..MAX_DELETE_ATTEMPTS {
-            let Some(record) = self.deps.intake.deps().deliveries.read(owner, id).await? else { return Ok(true) };
+            let Some(record) = self.deliveries.read(owner, id).await? else { return Ok(true) };
             let needs_content =
                 |state: &State| state.is_waiting() || matches!(state, State::Failed | State::Parked { .. });
             if record.deliveries.iter().any(|delivery| needs_content(&delivery.state)) {
@@ -179,7 +194,7 @@ impl WorkflowService {
             ids.extend(self.notifications_with_items(&recipient.owner, &trigger.workflow, sender).await?);
         }
         for id in ids {
-            match self.deps.intake.inbox_messages_with_actor(&recipient, id, actor).await {
+            match self.intake.inbox_messages_with_actor(&recipient, id, actor).await {
                 // An inbox that cannot be read shows nothing.
                 Err(StoreError::Corrupt(_)) => {}
                 messages => expiry = expiry.max(messages?.iter().map(|message| message.expires_at).max()),
@@ -200,14 +215,14 @@ impl WorkflowService {
         if keys.is_empty() && runs.iter().all(|run| skipped_steps(&run.value).next().is_none()) {
             return Ok(None);
         }
-        let trigger = self.load_trigger(&state.owner(), id).await?;
+        let trigger = self.trigger_records.load_trigger(&state.owner(), id).await?;
         let Some(trigger) = trigger.filter(|trigger| trigger.content.actor.is_some()) else { return Ok(None) };
         if runs.iter().all(|run| runs_with_item(&trigger.workflow, run).is_empty()) {
             return Ok(None);
         }
         let continuations = self.records.get_all::<Run>(keys).await?;
         let last_end = runs.iter().chain(&continuations).filter_map(|run| run.value.ended_at()).max();
-        let policy = (self.deps.intake.deps().policy)();
+        let policy = (self.policy)();
         let classes = trigger.workflow.sends().filter_map(|(_, send)| policy.classes.get(&send.class));
         // An item can wait for its digest until it expires, and the digest then has an expiry of its own.
         let expiries = |class: &str| if policy.admission_rules(class).digest.is_some() { 2 } else { 1 };

@@ -6,11 +6,11 @@ use belfry_core::records::Result;
 use belfry_domain::precedence::MessageKind;
 use belfry_domain::workflow::{RunId, Step, Windows};
 
-use crate::WorkflowService;
+use super::Batches;
 use crate::runs::record::ActiveRun;
 use crate::topics::find_topics;
 
-impl WorkflowService {
+impl Batches {
     /// Sets [`ActiveRun::frequencies`].
     pub(crate) async fn load_frequencies(&self, run: &mut ActiveRun) -> Result<()> {
         let trigger = run.trigger.clone();
@@ -20,7 +20,7 @@ impl WorkflowService {
             {
                 let kind = MessageKind { class, category, brand: trigger.content.brand_id() };
                 let recipients = [run.recipient().to_owned()];
-                for frequency in self.deps.intake.frequencies(&trigger.state.owner(), kind, &recipients).await? {
+                for frequency in self.intake.frequencies(&trigger.state.owner(), kind, &recipients).await? {
                     run.frequencies.insert(category.clone(), frequency?);
                 }
             }
@@ -34,7 +34,7 @@ impl WorkflowService {
         let batch = first.trigger.workflow.step(step).and_then(Step::batch);
         let Some(batch) = batch.filter(|batch| batch.drop_muted) else { return Ok(BTreeSet::new()) };
         let names = items.iter().flat_map(|item| &item.trigger.content.topics).map(String::as_str).collect();
-        let topics = find_topics(&*self.deps.topics, &first.trigger.state.owner(), first.recipient(), names).await?;
+        let topics = find_topics(&*self.topics, &first.trigger.state.owner(), first.recipient(), names).await?;
         let followed = topics.into_iter().filter(|topic| topic.is_subscribed && !topic.is_muted);
         let followed: BTreeSet<String> = followed.map(|topic| topic.topic).collect();
         let is_muted = |item: &&ActiveRun| {

@@ -13,14 +13,13 @@ use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::background::TENANT_ROUND_BUDGET;
 use futures::future::try_join_all;
 
-use super::Batch;
-use crate::WorkflowService;
+use super::{Batch, Batches};
 use crate::runs::record::{ActiveRun, Run, run_queue};
 
 /// Maximum number of items whose `drop_if` is evaluated in one turn.
 const MAX_DECISIONS_PER_TURN: usize = 128;
 
-impl WorkflowService {
+impl Batches {
     /// Takes one turn at closing a batch. If that is not enough, the batch is due again at once.
     pub(crate) async fn close_batch(&self, mut record: Tracked<Batch>, restored_at: Option<UnixMs>) -> Result<()> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
@@ -39,7 +38,7 @@ impl WorkflowService {
     async fn plan_turn(&self, mut record: Tracked<Batch>, restored_at: Option<UnixMs>) -> Result<Change> {
         let batch = &record.value;
         let keys: Vec<Key> = batch.items.iter().map(|(run, _)| run.0).collect();
-        let mut items = self.attach_triggers(self.records.get_all(keys.clone()).await?).await?;
+        let mut items = self.run_records.attach_triggers(self.records.get_all(keys.clone()).await?).await?;
         items.retain(|item| item.state().status == RunStatus::Batched { batch: batch.id });
         let muted = self.find_muted(batch.step, &items).await?;
         let kept_keys = keys.get(..batch.kept_count.unwrap_or(0)).unwrap_or_default();
@@ -77,12 +76,12 @@ impl WorkflowService {
             }
             if restored_at.is_some_and(|at| batch.closes_at <= at) {
                 // The batch may already have been sent between the backup and the restore.
-                continuation.record.value.state.fail(RunError::Restored, self.now());
+                continuation.record.value.state.fail(RunError::Restored, self.clock.now());
             }
             for item in kept {
                 self.end_item(&mut change, item, ItemDecision::Keep);
             }
-            self.put_run(&mut change, &mut continuation, self.now());
+            self.run_records.put_run(&mut change, &mut continuation, self.clock.now());
         }
         change.delete(&record, |_| Index::default());
         Ok(change)
@@ -92,8 +91,8 @@ impl WorkflowService {
     async fn decide_within_budget(&self, step: u8, items: &mut [ActiveRun]) -> Result<Vec<ItemDecision>> {
         let limit = items.len().min(MAX_DECISIONS_PER_TURN);
         let items = &mut items[..limit];
-        self.load_condition_inputs_of_all(items).await?;
-        let deadline = self.records.clock.monotonic() + TENANT_ROUND_BUDGET;
+        self.conditions.load_condition_inputs_of_all(items).await?;
+        let deadline = self.clock.monotonic() + TENANT_ROUND_BUDGET;
         let mut decisions = Vec::new();
         while decisions.len() < limit {
             // Groups start small and double, because the cost of the condition is not known yet.
@@ -101,7 +100,7 @@ impl WorkflowService {
             let group: Vec<_> =
                 items[decisions.len()..].iter().take(group_size).map(|item| self.decide_item(step, item)).collect();
             decisions.extend(try_join_all(group).await?);
-            if self.records.clock.monotonic() >= deadline {
+            if self.clock.monotonic() >= deadline {
                 break;
             }
         }
@@ -109,13 +108,14 @@ impl WorkflowService {
     }
 
     async fn decide_item(&self, step: u8, item: &ActiveRun) -> Result<ItemDecision> {
-        self.evaluate_for_run(item, |evaluator| decide_item(&item.trigger.workflow, step, item.state(), evaluator))
+        self.conditions
+            .evaluate_for_run(item, |evaluator| decide_item(&item.trigger.workflow, step, item.state(), evaluator))
             .await
     }
 
     fn end_item(&self, change: &mut Change, mut item: ActiveRun, decision: ItemDecision) {
-        item.record.value.state.leave_batch(decision, self.now());
-        self.put_run(change, &mut item, self.now());
+        item.record.value.state.leave_batch(decision, self.clock.now());
+        self.run_records.put_run(change, &mut item, self.clock.now());
     }
 
     /// Stores a batch for its next turn, which comes after the work that is already due.
@@ -129,7 +129,7 @@ impl WorkflowService {
         let items = kept.iter().chain(undecided);
         record.value.items = items.map(|item| (item.id(), item.trigger.content.data.len())).collect();
         record.value.kept_count = Some(kept.len());
-        let due = Due { queue: run_queue(record.value.is_bulk), at: self.now() };
+        let due = Due { queue: run_queue(record.value.is_bulk), at: self.clock.now() };
         self.records.put(change, record, Some(due), |_| Index::default());
     }
 
@@ -138,7 +138,7 @@ impl WorkflowService {
         let last_item = items.last()?;
         let run = Run {
             items: items.iter().map(|item| item.trigger.id).collect(),
-            state: RunState::after_batch(batch.step, self.now()),
+            state: RunState::after_batch(batch.step, self.clock.now()),
             is_bulk: batch.is_bulk,
             ..last_item.record.value.clone()
         };

@@ -8,11 +8,10 @@ use belfry_core::records::{Change, Index, Result, Tracked};
 use belfry_domain::Key;
 use belfry_domain::workflow::{ActionResult, JoinBatch, RunStatus};
 
-use super::Batch;
-use crate::WorkflowService;
+use super::{Batch, Batches};
 use crate::runs::record::{ActiveRun, Run};
 
-impl WorkflowService {
+impl Batches {
     /// Adds one run per group to the group's batch. Returns the runs that must try again.
     pub(crate) async fn join_batches(&self, mut joins: Vec<(ActiveRun, JoinBatch)>) -> Result<Vec<ActiveRun>> {
         // Items that were handed on together arrive in any order, and the oldest must fill a batch first.
@@ -47,7 +46,7 @@ impl WorkflowService {
         for (run, result) in runs.into_iter().zip(results) {
             match result {
                 CommitResult::Conflict if self.is_unchanged(&run).await? => runs_to_retry.push(run),
-                CommitResult::Conflict => self.record_late_sends(run).await?,
+                CommitResult::Conflict => self.run_records.record_late_sends(run).await?,
                 CommitResult::Done | CommitResult::Unavailable => {}
             }
         }
@@ -58,16 +57,16 @@ impl WorkflowService {
     /// so each item has its own key and `drop_if`, and can be cancelled or erased alone.
     pub(crate) fn plan_hand_on(&self, run: &mut ActiveRun) -> Change {
         let id = run.id();
-        let now = self.now();
+        let now = self.clock.now();
         let state = run.record.value.state.hand_on(id, now);
         let mut change = Change::default();
         for trigger in &run.items {
             let item =
                 Run { trigger: trigger.id, items: vec![trigger.id], state: state.clone(), ..run.record.value.clone() };
             let mut item = ActiveRun::new(Tracked::new(id.for_item(trigger.id).0, item), trigger.clone());
-            self.put_run(&mut change, &mut item, now);
+            self.run_records.put_run(&mut change, &mut item, now);
         }
-        self.put_run(&mut change, run, now);
+        self.run_records.put_run(&mut change, run, now);
         change
     }
 
@@ -75,7 +74,7 @@ impl WorkflowService {
     async fn is_unchanged(&self, run: &ActiveRun) -> Result<bool> {
         let body = self.records.store.get_records(vec![run.record.key]).await.pop().transpose()?.unwrap_or_default();
         Ok(version_stamp(&body) == run.record.stamp.as_slice()
-            || self.records.vault.is_reencryption_of(&body, &run.record.stamp))
+            || self.vault.is_reencryption_of(&body, &run.record.stamp))
     }
 
     /// Builds the transaction that adds `run` to its group's batch, opening a new batch if there is none or it is
@@ -87,7 +86,7 @@ impl WorkflowService {
         group_key: Key,
         open_batch: Option<Tracked<Batch>>,
     ) -> Result<Change> {
-        let (now, mut change) = (self.now(), Change::default());
+        let (now, mut change) = (self.clock.now(), Change::default());
         let is_bulk = run.record.value.is_bulk;
         let new_batch = Batch {
             id: join.new_batch,
@@ -121,7 +120,7 @@ impl WorkflowService {
         }
         let joined = ActionResult::Joined { batch: record.value.id, closes_at: record.value.closes_at };
         run.record.value.state.apply(joined, now);
-        self.put_run(&mut change, &mut run, now);
+        self.run_records.put_run(&mut change, &mut run, now);
         if is_full {
             change.delete(&record, |_| Index::default());
             record = Tracked::new(record.value.id.0, record.value);

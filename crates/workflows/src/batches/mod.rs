@@ -4,20 +4,27 @@
 //! A batch shares its partition with its recipient's runs, so joining and closing are single transactions. It holds
 //! only ids; the items' data stays with their triggers.
 
-mod actors;
+pub(crate) mod actors;
 mod choices;
 mod close;
 mod join;
 mod split;
 
+use std::sync::Arc;
+
+use belfry_core::crypto::vault::Vault;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::Due;
-use belfry_core::records::{Change, Index, JsonRecord, Tracked};
+use belfry_core::ports::topics::TopicStore;
+use belfry_core::records::{Change, Index, JsonRecord, Records, Tracked};
 use belfry_domain::workflow::{BatchId, RunId};
 use belfry_domain::{Key, UnixMs};
+use belfry_service::accept::Intake;
 use serde::{Deserialize, Serialize};
 
-use crate::WorkflowService;
-use crate::runs::record::run_queue;
+use crate::runs::decisions::Conditions;
+use crate::runs::record::{RunRecords, run_queue};
+use crate::runs::sends::Sends;
 
 /// A batch closes early once its items have this many bytes of data.
 const MAX_BATCH_DATA_BYTES: usize = 512 * 1024;
@@ -49,7 +56,19 @@ impl Batch {
     }
 }
 
-impl WorkflowService {
+/// Adds runs to batches, and closes the batches.
+pub(crate) struct Batches {
+    pub run_records: Arc<RunRecords>,
+    pub conditions: Arc<Conditions>,
+    pub sends: Arc<Sends>,
+    pub intake: Arc<Intake>,
+    pub records: Arc<Records>,
+    pub topics: Arc<dyn TopicStore>,
+    pub vault: Arc<Vault>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl Batches {
     fn put_batch(&self, change: &mut Change, record: &mut Tracked<Batch>) {
         let due = Due { queue: run_queue(record.value.is_bulk), at: record.value.closes_at };
         self.records.put(change, record, Some(due), |_| Index::default());

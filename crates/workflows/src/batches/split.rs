@@ -4,8 +4,7 @@
 use belfry_core::records::{Change, Result, Tracked};
 use belfry_domain::workflow::{BatchId, Step, StepKind};
 
-use super::Batch;
-use crate::WorkflowService;
+use super::{Batch, Batches};
 use crate::runs::record::ActiveRun;
 
 /// The variables whose values depend on a batch's items.
@@ -28,21 +27,21 @@ fn steps_taken_together<'r>(batch: &Batch, run: &'r ActiveRun) -> Vec<(u8, &'r S
         .collect()
 }
 
-impl WorkflowService {
+impl Batches {
     /// Whether a message of `run`, which continues a batch, is too large and would fit with fewer items.
     pub(super) async fn needs_split(&self, batch: &Batch, mut run: ActiveRun) -> Result<bool> {
         if run.items.len() < 2 {
             return Ok(false);
         }
-        self.load_condition_inputs_of_all(std::slice::from_mut(&mut run)).await?;
+        self.conditions.load_condition_inputs_of_all(std::slice::from_mut(&mut run)).await?;
         self.load_frequencies(&mut run).await?;
         let mut smallest = run.clone();
         smallest.items = Vec::from_iter(run.items.iter().min_by_key(|item| item.content.data.len()).cloned());
         let later_steps = steps_taken_together(batch, &run);
         for &(index, step) in &later_steps {
-            if self.is_message_too_large(run.clone(), index, batch.closes_at).await?
+            if self.sends.is_message_too_large(run.clone(), index, batch.closes_at).await?
                 && self.may_run(&run, step).await?
-                && !self.is_message_too_large(smallest.clone(), index, batch.closes_at).await?
+                && !self.sends.is_message_too_large(smallest.clone(), index, batch.closes_at).await?
             {
                 return self.halves_take_the_same_steps(&run, &later_steps).await;
             }
@@ -83,7 +82,7 @@ impl WorkflowService {
         if run.trigger.workflow.reads_result(condition) {
             return Ok(None);
         }
-        self.evaluate_for_run(run, |evaluator| evaluator.condition(condition, &[]).ok()).await
+        self.conditions.evaluate_for_run(run, |evaluator| evaluator.condition(condition, &[]).ok()).await
     }
 
     /// Whether nothing that can be evaluated yet keeps the run from the step.
@@ -112,7 +111,7 @@ impl WorkflowService {
         let id = BatchId::new(record.value.id.0, later_items[0].id(), later_items[0].state().redrives);
         for item in &mut later_items {
             item.record.value.state.move_to_batch(id);
-            self.put_run(change, item, self.now());
+            self.run_records.put_run(change, item, self.clock.now());
         }
         let mut later_half = Tracked::new(id.0, Batch { id, ..record.value.clone() });
         self.put_closing_batch(change, &mut record, &items, &[]);

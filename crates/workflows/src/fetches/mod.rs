@@ -7,21 +7,26 @@ mod slots;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use belfry_core::pause_cache::PauseCache;
+use belfry_core::policy::PolicySource;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::CommitResult;
-use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, contention_error};
+use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Records, Result, contention_error};
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::workflow::{FetchCall, FetchError, FetchFailure, FetchStep, RunStatus};
+use belfry_service::accept::Intake;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
 use tokio::sync::{Notify, RwLock};
 
 use self::slots::{Slot, Slots, Target};
-use crate::runs::record::{ActiveRun, Run};
-use crate::step_data::StoredStepData;
-use crate::{WORK_LEASE, WorkflowService};
+use crate::WORK_LEASE;
+use crate::runs::record::{ActiveRun, Run, RunRecords};
+use crate::step_data::{StoredStepData, read_step_data};
+use crate::triggers::record::TriggerRecords;
 
 /// Maximum size of all the responses for one trigger and recipient.
 const MAX_RESPONSE_BYTES: usize = 256 * 1024;
@@ -29,8 +34,9 @@ const MAX_RESPONSE_BYTES: usize = 256 * 1024;
 /// JSON text, or why there is none.
 type Response = std::result::Result<String, FetchError>;
 
+/// The attempts that are queued or in progress on this node.
 #[derive(Default)]
-pub(crate) struct Fetches {
+pub(crate) struct Attempts {
     slots: Slots,
     /// Bounded, because each attempt holds a slot.
     queue: Mutex<Vec<Attempt>>,
@@ -48,14 +54,14 @@ struct Attempt {
     slot: Slot,
 }
 
-pub(crate) async fn run(service: Arc<WorkflowService>, context: WorkerContext) {
-    let _worker = service.fetches.worker.read().await;
+pub(crate) async fn run(fetches: Arc<Fetches>, context: WorkerContext) {
+    let _worker = fetches.attempts.worker.read().await;
     let mut running = FuturesUnordered::new();
     loop {
-        running.extend(service.take_fetches());
+        running.extend(fetches.take_fetches());
         tokio::select! {
             biased;
-            () = context.idle(service.fetches.queued.notified()) => {}
+            () = context.idle(fetches.attempts.queued.notified()) => {}
             Some(()) = running.next() => {}
             () = context.wait_for_stop() => break,
         }
@@ -64,10 +70,22 @@ pub(crate) async fn run(service: Arc<WorkflowService>, context: WorkerContext) {
     context.idle(running.count()).await;
 }
 
-impl WorkflowService {
+/// Queues and makes the requests of `fetch` steps.
+pub struct Fetches {
+    pub(crate) trigger_records: Arc<TriggerRecords>,
+    pub(crate) run_records: Arc<RunRecords>,
+    pub(crate) intake: Arc<Intake>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) pauses: Arc<PauseCache>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) policy: PolicySource,
+    pub(crate) attempts: Attempts,
+}
+
+impl Fetches {
     /// Waits until the worker, which was told to stop, has stored the results of its requests.
     pub async fn drain_fetches(&self) {
-        drop(self.fetches.worker.write().await);
+        drop(self.attempts.worker.write().await);
     }
 
     /// Stores the runs, and queues an attempt for each that gets a slot. The others sleep until one should be free, or
@@ -76,15 +94,15 @@ impl WorkflowService {
         let mut changes = Vec::new();
         let mut planned = Vec::new();
         for (mut run, call) in fetches {
-            let now = self.now();
+            let now = self.clock.now();
             let slot = match self.fetch_paused_until(&run.trigger).await? {
                 Some(until) => Err(until),
-                None => self.fetches.slots.acquire(Target::new(&run, &call.fetch.url.endpoint_ids[0]), now),
+                None => self.attempts.slots.acquire(Target::new(&run, &call.fetch.url.endpoint_ids[0]), now),
             };
             let until = slot.as_ref().err().copied().unwrap_or(now.plus(call.fetch.timeout + WORK_LEASE));
             run.record.value.state.status = RunStatus::Sleeping { until };
             let mut change = Change::default();
-            self.put_run(&mut change, &mut run, now);
+            self.run_records.put_run(&mut change, &mut run, now);
             changes.push(change);
             planned.push((run, call, slot));
         }
@@ -100,10 +118,10 @@ impl WorkflowService {
                         idempotency_key,
                         slot,
                     };
-                    self.fetches.queue.lock().unwrap_or_else(PoisonError::into_inner).push(attempt);
-                    self.fetches.queued.notify_one();
+                    self.attempts.queue.lock().unwrap_or_else(PoisonError::into_inner).push(attempt);
+                    self.attempts.queued.notify_one();
                 }
-                (CommitResult::Conflict, _) => self.record_late_sends(run).await?,
+                (CommitResult::Conflict, _) => self.run_records.record_late_sends(run).await?,
                 _ => {}
             }
         }
@@ -112,16 +130,16 @@ impl WorkflowService {
 
     /// Returns the queued attempts, for the caller to drive.
     pub(crate) fn take_fetches(&self) -> Vec<BoxFuture<'_, ()>> {
-        let attempts = std::mem::take(&mut *self.fetches.queue.lock().unwrap_or_else(PoisonError::into_inner));
+        let attempts = std::mem::take(&mut *self.attempts.queue.lock().unwrap_or_else(PoisonError::into_inner));
         attempts.into_iter().map(|attempt| self.make_attempt(attempt).boxed()).collect()
     }
 
     async fn make_attempt(&self, attempt: Attempt) {
         let work = async { self.store_response(&attempt, self.request(&attempt).await?).await };
-        if let Err(error) = with_store_timeout(&*self.records.clock, attempt.fetch.timeout + WORK_LEASE, work).await {
+        if let Err(error) = with_store_timeout(&*self.clock, attempt.fetch.timeout + WORK_LEASE, work).await {
             self.records.report(error);
         }
-        attempt.slot.release(self.now());
+        attempt.slot.release(self.clock.now());
     }
 
     /// Stores the response and the run in one transaction, unless the step has a result or the run has ended.
@@ -143,8 +161,8 @@ impl WorkflowService {
                 Ok(json) => self.put_response(&mut change, attempt, json).await?,
                 Err(error) => Err(*error),
             };
-            run.record.value.state.record_fetch(&attempt.fetch, result, self.now());
-            self.put_run(&mut change, &mut run, self.now());
+            run.record.value.state.record_fetch(&attempt.fetch, result, self.clock.now());
+            self.run_records.put_run(&mut change, &mut run, self.clock.now());
             if self.records.commit_all(vec![change]).await? {
                 return Ok(());
             }
@@ -160,13 +178,13 @@ impl WorkflowService {
     ) -> Result<std::result::Result<(), FetchError>> {
         let owner = run.trigger.state.owner();
         if fetch.url.reads_actor()
-            && let Some(trigger) = self.load_trigger(&owner, run.trigger.id).await?
+            && let Some(trigger) = self.trigger_records.load_trigger(&owner, run.trigger.id).await?
             && trigger.content.actor != run.trigger.content.actor
         {
             // The actor was erased during the request.
             return Ok(Ok(()));
         }
-        let mut record = self.read_step_data(&owner, run.trigger.id, run.recipient()).await?;
+        let mut record = read_step_data(&self.records, &owner, run.trigger.id, run.recipient()).await?;
         let responses = &mut record.value.data.responses;
         responses.insert(step_name.clone(), json.to_owned());
         if responses.values().map(String::len).sum::<usize>() > MAX_RESPONSE_BYTES {

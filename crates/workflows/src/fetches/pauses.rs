@@ -5,19 +5,19 @@ use belfry_domain::pause::paused_until;
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{ChannelKind, UnixMs};
 
+use super::Fetches;
 use super::request::Sender;
-use crate::WorkflowService;
 use crate::triggers::record::Trigger;
 
-impl WorkflowService {
+impl Fetches {
     /// Returns when to ask again, if a webhook of the trigger would be paused in every class that the workflow sends.
     /// A request thus never delays a message of an exempt class.
     pub(super) async fn fetch_paused_until(&self, trigger: &Trigger) -> Result<Option<UnixMs>> {
-        if self.deps.pauses.snapshot().is_none() {
-            self.deps.pauses.refresh().await?;
+        if self.pauses.snapshot().is_none() {
+            self.pauses.refresh().await?;
         }
-        let pauses = self.deps.pauses.snapshot().unwrap_or_default();
-        let policy = (self.deps.intake.deps().policy)();
+        let pauses = self.pauses.snapshot().unwrap_or_default();
+        let policy = (self.policy)();
         let sender = Sender::of(trigger);
         let provider = sender.provider_name(&policy).unwrap_or_default();
         let caller = trigger.caller();
@@ -28,7 +28,7 @@ impl WorkflowService {
                 requested_by: Some(&caller.key_id),
                 ..CallSubject::generic(class, ChannelKind::Webhook, provider)
             };
-            paused_until(pauses.rules(), &subject, policy.admission_rules(class).pause_exempt, self.now())
+            paused_until(pauses.rules(), &subject, policy.admission_rules(class).pause_exempt, self.clock.now())
         };
         Ok(trigger.workflow.sends().map(|(_, send)| in_class(&send.class)).min().unwrap_or_else(|| in_class("")))
     }

@@ -14,8 +14,7 @@ use belfry_domain::workflow::{FetchFailure, FetchStep, Workflow};
 use belfry_templates::json::validate;
 use serde_json::json;
 
-use super::{Attempt, Response};
-use crate::WorkflowService;
+use super::{Attempt, Fetches, Response};
 use crate::runs::sends::items_json;
 use crate::triggers::record::Trigger;
 use crate::triggers::request::MAX_DATA_DEPTH;
@@ -43,7 +42,7 @@ impl<'a> Sender<'a> {
     }
 }
 
-impl WorkflowService {
+impl Fetches {
     /// Returns why the step's requests cannot be made in the owner's environment, without making one.
     pub(crate) async fn check_fetch(
         &self,
@@ -59,7 +58,7 @@ impl WorkflowService {
 
     async fn find_endpoint(&self, owner: &Owner, fetch: &FetchStep) -> Result<Option<Endpoint>> {
         for id in &fetch.url.endpoint_ids {
-            if let Some(endpoint) = self.deps.intake.endpoint(owner, id).await? {
+            if let Some(endpoint) = self.intake.endpoint(owner, id).await? {
                 return Ok(Some(endpoint));
             }
         }
@@ -68,7 +67,7 @@ impl WorkflowService {
 
     pub(super) async fn request(&self, attempt: &Attempt) -> Result<Response> {
         let endpoint = self.find_endpoint(&attempt.run.trigger.state.owner(), &attempt.fetch).await?;
-        let clock = &self.records.clock;
+        let clock = &self.clock;
         Ok(tokio::select! {
             biased;
             response = self.call_provider(attempt, endpoint) => response,
@@ -83,7 +82,7 @@ impl WorkflowService {
         url: &str,
         endpoint: Option<Endpoint>,
     ) -> std::result::Result<(Arc<dyn Provider>, FetchRequest), FetchFailure> {
-        let policy = (self.deps.intake.deps().policy)();
+        let policy = (self.policy)();
         let is_path = url.starts_with('/');
         let url =
             if is_path { join(&endpoint.as_ref().ok_or(FetchFailure::NoSigningKey)?.url, url) } else { url.to_owned() };
@@ -107,7 +106,7 @@ impl WorkflowService {
             body: None,
             signing_keys: endpoint
                 .as_ref()
-                .map(|endpoint| endpoint.signing_keys(self.now()).filter_map(|key| key.parse().ok()).collect()),
+                .map(|endpoint| endpoint.signing_keys(self.clock.now()).filter_map(|key| key.parse().ok()).collect()),
             headers: endpoint
                 .map(|endpoint| webhook_headers::request_headers(&endpoint.credentials))
                 .unwrap_or_default(),

@@ -4,23 +4,30 @@
 //! Each shard of the live store holds a checkpoint, which goes back in time with the shard's other data. When a shard's
 //! era differs from its checkpoint's, every step since that checkpoint is checked. Any number of nodes may do so.
 
-mod versions;
+pub(crate) mod versions;
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use belfry_core::crypto::vault::Document;
+use belfry_core::crypto::vault::{Document, Vault};
+use belfry_core::observe::TelemetrySink;
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::retention::RetentionStore;
-use belfry_core::records::Result;
+use belfry_core::records::{Records, Result};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, KeyKind, NotificationId, UnixMs, derive_key};
+use belfry_service::accept::Intake;
 use serde::{Deserialize, Serialize};
 
-use crate::WorkflowService;
-use crate::lists::{Cursor, List, MAX_PAGE_SIZE};
+use crate::lists::{Cursor, List, MAX_PAGE_SIZE, list_keys};
+use crate::runs::decisions::Conditions;
+use crate::runs::record::RunRecords;
+use crate::runs::sends::Sends;
+use crate::triggers::attachments::TriggerAttachments;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
@@ -43,11 +50,11 @@ pub trait LossDetector: Send + Sync + 'static {
     async fn is_lost(&self, id: NotificationId) -> Result<bool>;
 }
 
-pub(crate) struct Recovery {
+/// A live store that is separate from the record store.
+#[derive(Clone)]
+pub struct LiveStore {
     pub detector: Arc<dyn LossDetector>,
     pub retention: Arc<dyn RetentionStore>,
-    /// The workflow versions that are known to have a copy in the record store.
-    copied_versions: Mutex<BTreeSet<Key>>,
 }
 
 /// Says that a shard in this era has the notifications of all steps until `at`.
@@ -100,32 +107,41 @@ pub(crate) enum Pass {
 }
 
 /// Checks for a loss until the node stops.
-pub(crate) async fn run(service: Arc<WorkflowService>, context: WorkerContext) {
-    let Some(recovery) = service.recovery.get() else { return };
+pub(crate) async fn run(recovery: Arc<Recovery>, context: WorkerContext) {
     loop {
-        if let Err(error) = service.check_shards(recovery, &context).await {
-            service.records.report(error);
+        if let Err(error) = recovery.check_shards(&context).await {
+            recovery.records.report(error);
         }
         context.sleep(POLL_INTERVAL).await;
     }
 }
 
-impl WorkflowService {
-    /// Declares that the record store is separate from the live store. Call it before the service is used.
-    pub fn enable_recovery(&self, detector: Arc<dyn LossDetector>, retention: Arc<dyn RetentionStore>) {
-        self.recovery.get_or_init(|| Recovery { detector, retention, copied_versions: Mutex::default() });
-    }
+/// Finds and replaces the notifications that the live store has lost.
+pub struct Recovery {
+    pub(crate) run_records: Arc<RunRecords>,
+    pub(crate) attachments: Arc<TriggerAttachments>,
+    pub(crate) conditions: Arc<Conditions>,
+    pub(crate) sends: Arc<Sends>,
+    pub(crate) intake: Arc<Intake>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) holds: Arc<dyn HoldStore>,
+    pub(crate) vault: Arc<Vault>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) telemetry: Arc<dyn TelemetrySink>,
+    pub(crate) policy: PolicySource,
+    pub(crate) live_store: LiveStore,
+}
 
+impl Recovery {
     /// Replaces the notifications that a restored backup lacks, so that they are on hold before an operator reviews
     /// it. No worker may be running.
     ///
     /// # Errors
     /// A store error.
     pub async fn recover_after_restore(&self) -> Result<()> {
-        let Some(recovery) = self.recovery.get() else { return Ok(()) };
-        let shards = self.read_shards(recovery).await?;
-        let postponed_runs = self.scan_steps(recovery, &shards, Pass::Settled, || ()).await;
-        if postponed_runs.is_empty() && self.read_shards(recovery).await?.eras == shards.eras {
+        let shards = self.read_shards().await?;
+        let postponed_runs = self.scan_steps(&shards, Pass::Settled, || ()).await;
+        if postponed_runs.is_empty() && self.read_shards().await?.eras == shards.eras {
             return self.write_checkpoints(&shards).await;
         }
         // No shard has this era, so the workers continue from the same time.
@@ -134,15 +150,15 @@ impl WorkflowService {
             .await
     }
 
-    async fn check_shards(&self, recovery: &Recovery, context: &WorkerContext) -> Result<()> {
-        let shards = self.read_shards(recovery).await?;
+    async fn check_shards(&self, context: &WorkerContext) -> Result<()> {
+        let shards = self.read_shards().await?;
         match shards.oldest_checkpoint() {
             Some(at) if shards.are_intact() && shards.read_at.since(at) < CHECKPOINT_INTERVAL => return Ok(()),
             Some(_) if shards.are_intact() => {}
-            None if self.list_keys(List::runs_by_last_send(), None, 1).await?.items.is_empty() => {}
-            _ if self.recover(recovery, &shards, context).await => {
+            None if list_keys(&self.records, List::runs_by_last_send(), None, 1).await?.items.is_empty() => {}
+            _ if self.recover(&shards, context).await => {
                 // A further loss may have taken the replacements.
-                if self.read_shards(recovery).await?.eras != shards.eras {
+                if self.read_shards().await?.eras != shards.eras {
                     return Ok(());
                 }
             }
@@ -152,24 +168,24 @@ impl WorkflowService {
     }
 
     /// Runs all passes. Returns `false` if an era changes between them.
-    async fn recover(&self, recovery: &Recovery, shards: &Shards, context: &WorkerContext) -> bool {
+    async fn recover(&self, shards: &Shards, context: &WorkerContext) -> bool {
         let report_progress = || context.report_progress();
-        self.scan_steps(recovery, shards, Pass::First, report_progress).await;
-        if !self.wait_in_same_eras(recovery, shards, SETTLE_TIME, context).await {
+        self.scan_steps(shards, Pass::First, report_progress).await;
+        if !self.wait_in_same_eras(shards, SETTLE_TIME, context).await {
             return false;
         }
         let mut pass = Pass::Settled;
-        let mut postponed_runs = self.scan_steps(recovery, shards, pass, report_progress).await;
-        let deadline = self.records.clock.monotonic() + RETRY_PERIOD;
+        let mut postponed_runs = self.scan_steps(shards, pass, report_progress).await;
+        let deadline = self.clock.monotonic() + RETRY_PERIOD;
         while !postponed_runs.is_empty() && pass != Pass::Final {
-            if !self.wait_in_same_eras(recovery, shards, RETRY_INTERVAL, context).await {
+            if !self.wait_in_same_eras(shards, RETRY_INTERVAL, context).await {
                 return false;
             }
-            if self.records.clock.monotonic() >= deadline {
+            if self.clock.monotonic() >= deadline {
                 pass = Pass::Final;
             }
             for runs in std::mem::take(&mut postponed_runs).chunks(MAX_PAGE_SIZE.into()) {
-                let check = || self.replace_lost_sends(recovery, runs, self.start_of_check(shards), pass);
+                let check = || self.replace_lost_sends(runs, self.start_of_check(shards), pass);
                 postponed_runs.extend(self.retry(check, report_progress).await);
             }
         }
@@ -177,26 +193,20 @@ impl WorkflowService {
     }
 
     /// Returns `false` as soon as an era changes.
-    async fn wait_in_same_eras(
-        &self,
-        recovery: &Recovery,
-        shards: &Shards,
-        duration: Duration,
-        context: &WorkerContext,
-    ) -> bool {
-        let until = self.records.clock.monotonic() + duration;
-        while self.records.clock.monotonic() < until {
+    async fn wait_in_same_eras(&self, shards: &Shards, duration: Duration, context: &WorkerContext) -> bool {
+        let until = self.clock.monotonic() + duration;
+        while self.clock.monotonic() < until {
             context.sleep(POLL_INTERVAL).await;
-            if recovery.detector.eras().await.is_ok_and(|eras| eras != shards.eras) {
+            if self.live_store.detector.eras().await.is_ok_and(|eras| eras != shards.eras) {
                 return false;
             }
         }
         true
     }
 
-    async fn read_shards(&self, recovery: &Recovery) -> Result<Shards> {
-        let read_at = self.now();
-        let eras = recovery.detector.eras().await?;
+    async fn read_shards(&self) -> Result<Shards> {
+        let read_at = self.clock.now();
+        let eras = self.live_store.detector.eras().await?;
         let mut checkpoints = self.read_checkpoints(eras.len()).await?;
         // After a copy to fewer shards, the one that lost writes may be gone.
         let stored_count = checkpoints.iter().flatten().map(|checkpoint| checkpoint.shard_count).max();
@@ -204,12 +214,12 @@ impl WorkflowService {
             checkpoints = self.read_checkpoints(count).await?;
         }
         // Reading the checkpoints may be what makes the store notice a loss.
-        Ok(Shards { read_at, eras: recovery.detector.eras().await?, checkpoints })
+        Ok(Shards { read_at, eras: self.live_store.detector.eras().await?, checkpoints })
     }
 
     async fn read_checkpoints(&self, shard_count: usize) -> Result<Vec<Option<Checkpoint>>> {
         let keys = (0..=u16::MAX).take(shard_count).map(checkpoint_key).collect();
-        let reads = self.records.vault.get_each(keys).await;
+        let reads = self.vault.get_each(keys).await;
         reads.into_iter().map(|read| read.or_else(StoreError::absent_if_missing_key)).collect()
     }
 
@@ -222,34 +232,28 @@ impl WorkflowService {
                     *stored = Some(Checkpoint { era: era.clone(), at: shards.read_at, shard_count: shards.eras.len() });
                 }
             };
-            self.records.vault.replace(checkpoint_key(shard).into(), advance).await?;
+            self.vault.replace(checkpoint_key(shard).into(), advance).await?;
         }
         Ok(())
     }
 
     /// No step is replaced after half its deduplication window.
     fn start_of_check(&self, shards: &Shards) -> UnixMs {
-        let policy = (self.deps.intake.deps().policy)();
+        let policy = (self.policy)();
         let longest_window = policy.classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
         let limit = shards.read_at.minus(longest_window / 2);
         shards.oldest_checkpoint().map_or(limit, |at| at.minus(CHECKPOINT_MARGIN).max(limit))
     }
 
     /// Checks the steps since the oldest checkpoint, and returns the runs to check again.
-    async fn scan_steps(
-        &self,
-        recovery: &Recovery,
-        shards: &Shards,
-        pass: Pass,
-        report_progress: impl Fn() + Copy + Send,
-    ) -> Vec<Key> {
+    async fn scan_steps(&self, shards: &Shards, pass: Pass, report_progress: impl Fn() + Copy + Send) -> Vec<Key> {
         let since = self.start_of_check(shards);
         let mut cursor = Some(Cursor::oldest_first_from(since));
         let mut postponed_runs = Vec::new();
         while cursor.is_some() {
-            let list = || self.list_keys(List::runs_by_last_send(), cursor, MAX_PAGE_SIZE);
+            let list = || list_keys(&self.records, List::runs_by_last_send(), cursor, MAX_PAGE_SIZE);
             let page = self.retry(list, report_progress).await;
-            let check = || self.replace_lost_sends(recovery, &page.items, since, pass);
+            let check = || self.replace_lost_sends(&page.items, since, pass);
             postponed_runs.extend(self.retry(check, report_progress).await);
             cursor = page.next_cursor;
         }
@@ -267,7 +271,7 @@ impl WorkflowService {
                 Ok(value) => return value,
                 Err(error) => self.records.report(error),
             }
-            self.records.clock.sleep_until(self.records.clock.monotonic() + POLL_INTERVAL).await;
+            self.clock.sleep_until(self.clock.monotonic() + POLL_INTERVAL).await;
         }
     }
 }

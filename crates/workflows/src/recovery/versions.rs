@@ -1,23 +1,34 @@
 //! Keeps a copy of each triggered workflow version beside its runs, which could neither continue nor be erased if the
 //! live store lost the version.
 
-use std::sync::{Arc, PoisonError};
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::records::{Change, Index, JsonRecord, Result, Tracked};
+use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
 use belfry_domain::Key;
 use belfry_domain::workflow::Workflow;
 
-use crate::WorkflowService;
-use crate::definitions::{MAX_CACHED, StoredVersion, compile, version_key};
+use crate::definitions::{Definitions, MAX_CACHED, StoredVersion, compile, version_key};
 
 impl JsonRecord for StoredVersion {}
 
-impl WorkflowService {
+/// Loads workflow versions, and copies them to a separate record store.
+pub(crate) struct VersionCopies {
+    pub definitions: Arc<Definitions>,
+    pub records: Arc<Records>,
+    pub has_separate_store: bool,
+    /// The versions that are known to have a copy in the record store.
+    pub copied: Mutex<BTreeSet<Key>>,
+}
+
+impl VersionCopies {
     /// Writes the copy when this node first uses the version. Does nothing unless the record store is separate.
     pub(crate) async fn copy_version(&self, owner: &Owner, workflow: &Workflow) -> Result<()> {
-        let Some(recovery) = self.recovery.get() else { return Ok(()) };
-        let lock_copied = || recovery.copied_versions.lock().unwrap_or_else(PoisonError::into_inner);
+        if !self.has_separate_store {
+            return Ok(());
+        }
+        let lock_copied = || self.copied.lock().unwrap_or_else(PoisonError::into_inner);
         let key = version_key(owner, &workflow.name, workflow.version);
         if lock_copied().contains(&key) {
             return Ok(());
@@ -37,14 +48,14 @@ impl WorkflowService {
 
     /// Returns a version from the live store, or else puts its copy back there.
     pub(crate) async fn load_version(&self, owner: &Owner, name: &str, version: Key) -> Result<Option<Arc<Workflow>>> {
-        if let Some(workflow) = self.deps.definitions.version(owner, name, version).await? {
+        if let Some(workflow) = self.definitions.version(owner, name, version).await? {
             return Ok(Some(workflow));
         }
         let Some(copy) = self.records.get::<StoredVersion>(version_key(owner, name, version)).await? else {
             return Ok(None);
         };
         let workflow = compile(name, copy.value.definition)?;
-        self.deps.definitions.store_version(owner, &workflow).await?;
+        self.definitions.store_version(owner, &workflow).await?;
         Ok(Some(workflow))
     }
 }

@@ -7,7 +7,7 @@ use belfry_domain::workflow::RunId;
 
 use super::RunView;
 use super::record::Run;
-use crate::WorkflowService;
+use super::views::Runs;
 use crate::lists::{Cursor, List, Page};
 
 /// The result of redriving or discarding a run.
@@ -19,7 +19,7 @@ pub enum FailedRunOutcome {
     NotFailed(&'static str),
 }
 
-impl WorkflowService {
+impl Runs {
     /// Lists an owner's failed runs, latest failure first.
     ///
     /// # Errors
@@ -33,7 +33,7 @@ impl WorkflowService {
     /// # Errors
     /// A store error.
     pub async fn redrive_run(&self, owner: &Owner, id: RunId) -> Result<FailedRunOutcome> {
-        let now = self.now();
+        let now = self.clock.now();
         let redrive = move |run: &mut Run| {
             run.state.redrive(now);
         };
@@ -55,7 +55,7 @@ impl WorkflowService {
         modify: impl Fn(&mut Run) + Send,
     ) -> Result<FailedRunOutcome> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let Some(mut run) = self.load_runs(owner, vec![id.0]).await?.pop() else {
+            let Some(mut run) = self.run_records.load_runs(owner, vec![id.0]).await?.pop() else {
                 return Ok(FailedRunOutcome::NotFound);
             };
             if !run.record.value.is_dead_letter() {
@@ -63,7 +63,7 @@ impl WorkflowService {
             }
             modify(&mut run.record.value);
             let mut change = Change::default();
-            self.put_run(&mut change, &mut run, self.now());
+            self.run_records.put_run(&mut change, &mut run, self.clock.now());
             if self.records.commit_all(vec![change]).await? {
                 return Ok(FailedRunOutcome::Done);
             }

@@ -1,18 +1,36 @@
 //! Applies the workflow rules to a run, with its expressions evaluated where they belong.
 
+use std::sync::Arc;
+
 use belfry_core::ports::StoreError;
-use belfry_core::records::Result;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::recipients::RecipientStore;
+use belfry_core::records::{Records, Result};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{Evaluator, NextAction, RunFacts, RunState, StepData, Workflow, next_action};
 use belfry_sandbox::{JobError, Purpose, Requester};
+use belfry_service::accept::Intake;
 use belfry_templates::conditions::{RunEvaluator, RunVariables, evaluate_in_sandbox};
+use futures::future::try_join_all;
 use serde_json::json;
 
+use super::progress::ProgressReader;
 use super::record::ActiveRun;
 use super::sends::items_json;
-use crate::WorkflowService;
+use crate::definitions::Definitions;
+use crate::step_data::load_step_data;
 
-impl WorkflowService {
+/// Evaluates a workflow's expressions, and loads what they read.
+pub(crate) struct Conditions {
+    pub progress: Arc<ProgressReader>,
+    pub intake: Arc<Intake>,
+    pub definitions: Arc<Definitions>,
+    pub records: Arc<Records>,
+    pub recipients: Arc<dyn RecipientStore>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl Conditions {
     /// Calls the pure function `decide` with an evaluator. Only the operator's own workflows are evaluated in this
     /// process.
     pub(crate) async fn evaluate<T>(
@@ -22,10 +40,10 @@ impl WorkflowService {
         variables: &RunVariables<'_>,
         decide: impl Fn(&dyn Evaluator) -> T,
     ) -> std::result::Result<T, JobError> {
-        if self.deps.definitions.folder().get(&workflow.name).is_some_and(|own| own.version == workflow.version) {
+        if self.definitions.folder().get(&workflow.name).is_some_and(|own| own.version == workflow.version) {
             return Ok(decide(&RunEvaluator::new(variables)));
         }
-        evaluate_in_sandbox(self.deps.intake.sandbox(), requester, variables, decide).await
+        evaluate_in_sandbox(self.intake.sandbox(), requester, variables, decide).await
     }
 
     /// Like [`Self::evaluate`], with the run's variables.
@@ -85,5 +103,28 @@ impl WorkflowService {
             (state, action)
         })
         .await
+    }
+
+    /// Loads the data that the runs' conditions read (profiles, progress, events and responses), concurrently.
+    pub(crate) async fn load_condition_inputs_of_all(&self, runs: &mut [ActiveRun]) -> Result<()> {
+        let mut loads = Vec::with_capacity(runs.len());
+        for run in runs {
+            loads.push(self.load_condition_inputs(run));
+        }
+        try_join_all(loads).await.map(drop)
+    }
+
+    pub(crate) async fn load_condition_inputs(&self, run: &mut ActiveRun) -> Result<()> {
+        run.read_at = self.clock.now();
+        load_step_data(&self.records, run).await?;
+        if run.trigger.workflow.reads_recipient() {
+            let owner = run.trigger.state.owner();
+            let recipient = self.recipients.get_recipient(&owner, run.recipient()).await?;
+            run.profile = recipient.map(|recipient| recipient.profile);
+        }
+        if run.trigger.workflow.reads_progress() {
+            self.progress.refresh_progress(run).await?;
+        }
+        Ok(())
     }
 }

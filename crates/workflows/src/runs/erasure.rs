@@ -8,21 +8,27 @@
 //! and deletes it when it is due.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::records::{Due, WorkQueue};
 use belfry_core::ports::retention::RetentionStore;
-use belfry_core::records::{Change, Result, Tracked};
+use belfry_core::ports::workflows::{ActorErasurePage, RunEraser};
+use belfry_core::records::{Change, Records, Result, Tracked};
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
 use belfry_domain::workflow::{RunId, RunState, TriggerId};
 use belfry_domain::{Key, UnixMs};
 use futures::future::try_join_all;
 
-use super::record::{ActiveRun, Run};
-use crate::WorkflowService;
-use crate::lists::{List, MAX_PAGE_SIZE};
+use super::record::{ActiveRun, Run, RunRecords};
+use crate::batches::actors::ActorErasure;
+use crate::lists::{List, MAX_PAGE_SIZE, first_page_to_erase, list_keys};
+use crate::step_data::delete_step_data;
+use crate::triggers::erasure::TriggerErasure;
 
 /// The fingerprint in the tombstone of a notification that never existed. It matches no request.
 pub(super) const NO_FINGERPRINT: &str = "00000000000000000000000000000000";
@@ -70,31 +76,24 @@ impl ActiveRun {
     }
 }
 
-impl WorkflowService {
-    /// A tombstone must not outlast its trigger's deduplication `window`, after which the run's id can be used again.
-    fn tombstone_expiry(&self, window: Duration) -> Due {
-        Due { queue: WorkQueue::Runs, at: self.now().plus(TOMBSTONE_LIFETIME.min(window)) }
-    }
+/// Erases a person from triggers, runs and batches.
+pub struct Erasure {
+    pub(crate) run_records: Arc<RunRecords>,
+    pub(crate) actor_erasure: Arc<ActorErasure>,
+    pub(crate) trigger_erasure: Arc<TriggerErasure>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) has_separate_store: bool,
+}
 
-    pub(crate) fn plan_tombstone_if_absent(&self, id: RunId, window: Duration) -> Change {
-        let mut change = Change::default();
-        let mut tombstone = Tracked::new(id.0, Run::tombstone(self.now()));
-        self.records.put(
-            &mut change,
-            &mut tombstone,
-            Some(self.tombstone_expiry(window)),
-            Run::trigger_independent_index,
-        );
-        change
-    }
-
+impl Erasure {
     fn plan_run_erasure(&self, run: &ActiveRun, recipient_list: List) -> Change {
-        if self.now().since(run.state().started_at) >= TOMBSTONE_LIFETIME {
+        if self.clock.now().since(run.state().started_at) >= TOMBSTONE_LIFETIME {
             return run.deletion();
         }
         let mut change = Change::default();
-        let mut tombstone = Tracked { value: Run::tombstone(self.now()), ..run.record.clone() };
-        let expiry = self.tombstone_expiry(run.trigger.state.window);
+        let mut tombstone = Tracked { value: Run::tombstone(self.clock.now()), ..run.record.clone() };
+        let expiry = tombstone_expiry(&self.records, run.trigger.state.window);
         self.records
             .put(&mut change, &mut tombstone, Some(expiry), |value| value.index(&run.trigger, recipient_list.key));
         change
@@ -103,7 +102,8 @@ impl WorkflowService {
     /// Deletes the data of the runs' triggers that reached nobody else, and returns whether that is complete.
     async fn erase_unshared_data(&self, runs: &[ActiveRun], recipient: &str) -> Result<bool> {
         let ids: BTreeSet<TriggerId> = runs.iter().map(|run| run.trigger.id).collect();
-        let erasures: Vec<_> = ids.into_iter().map(|id| self.erase_data_unless_shared(id, recipient)).collect();
+        let erasures: Vec<_> =
+            ids.into_iter().map(|id| self.trigger_erasure.erase_data_unless_shared(id, recipient)).collect();
         Ok(!try_join_all(erasures).await?.contains(&false))
     }
 
@@ -115,12 +115,12 @@ impl WorkflowService {
         retention: &dyn RetentionStore,
     ) -> Result<bool> {
         let list = List::runs_of_recipient(owner, recipient);
-        let page = self.first_page_to_erase(list).await?;
+        let page = first_page_to_erase(&self.records, list).await?;
         if page.items.is_empty() {
             return Ok(true);
         }
         let records = self.records.get_all::<Run>(page.items.clone()).await?;
-        let (runs, now) = (self.attach_triggers(records).await?, self.now());
+        let (runs, now) = (self.run_records.attach_triggers(records).await?, self.clock.now());
         let tombstones: Vec<Tombstone> = runs.iter().flat_map(|run| run.tombstones_of_unsent_steps(now)).collect();
         for batch in tombstones.chunks(MAX_BATCH_ITEMS) {
             retention.insert_tombstones_if_absent(batch.to_vec()).await?;
@@ -138,7 +138,44 @@ impl WorkflowService {
             return Ok(false);
         }
         // Read the list again: a batch that closed in the meantime has created a new run.
-        let remaining = self.list_keys(list, None, MAX_PAGE_SIZE).await?;
+        let remaining = list_keys(&self.records, list, None, MAX_PAGE_SIZE).await?;
         Ok(remaining.items.iter().all(|key| page.items.contains(key)))
     }
+}
+
+#[async_trait]
+impl RunEraser for Erasure {
+    fn has_separate_store(&self) -> bool {
+        self.has_separate_store
+    }
+
+    async fn erase_runs(&self, owner: &Owner, recipient: &str, retention: &dyn RetentionStore) -> Result<bool> {
+        // Erase the person from triggers first, so that none of them creates a run afterwards.
+        Ok(self.trigger_erasure.erase_from_fan_outs(owner, recipient).await?
+            && self.trigger_erasure.erase_from_page_of_triggers(owner, recipient).await?
+            && self.erase_page_of_runs(owner, recipient, retention).await?
+            && delete_step_data(&self.records, List::step_data_of_recipient(owner, recipient)).await?)
+    }
+
+    async fn erase_actor(
+        &self,
+        owner: &Owner,
+        actor: &str,
+        after: Option<&str>,
+        retention: &dyn RetentionStore,
+    ) -> Result<ActorErasurePage> {
+        self.actor_erasure.erase_actor_from_batches(owner, actor, after, retention).await
+    }
+}
+
+/// A tombstone must not outlast its trigger's deduplication `window`, after which the run's id can be used again.
+fn tombstone_expiry(records: &Records, window: Duration) -> Due {
+    Due { queue: WorkQueue::Runs, at: records.clock.now().plus(TOMBSTONE_LIFETIME.min(window)) }
+}
+
+pub(crate) fn plan_tombstone_if_absent(records: &Records, id: RunId, window: Duration) -> Change {
+    let mut change = Change::default();
+    let mut tombstone = Tracked::new(id.0, Run::tombstone(records.clock.now()));
+    records.put(&mut change, &mut tombstone, Some(tombstone_expiry(records, window)), Run::trigger_independent_index);
+    change
 }

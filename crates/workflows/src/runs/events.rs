@@ -2,15 +2,18 @@
 //! deleted when the sink has confirmed it. It holds no personal data: the recipient is read when it is published.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use belfry_core::generation::environment_name;
-use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
+use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::policy::PolicySource;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::{OutboundEvent, STRUCTURED_CONTENT_TYPE};
 use belfry_core::ports::journal::JOURNAL_LEASE;
 use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
-use belfry_core::records::{Change, Index, JsonRecord, Result, Tracked};
+use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
 use belfry_domain::workflow::{RunEnd, RunId, TriggerId};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use belfry_service::request::instant::rfc3339;
@@ -19,8 +22,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::record::{ActiveRun, Run};
-use crate::WorkflowService;
-use crate::lists::{List, MAX_PAGE_SIZE};
+use crate::lists::{List, MAX_PAGE_SIZE, list_keys};
 
 const EVENT_TYPE: &str = "belfry.run.ended";
 /// Counts the events that a sink has yet to confirm.
@@ -85,18 +87,22 @@ struct PublisherLease {
 
 impl JsonRecord for PublisherLease {}
 
-impl WorkflowService {
-    /// Sets the sinks, each with its owner, for which this node stores an event when it ends a run. Only the first
-    /// call has an effect.
-    pub fn set_run_event_sinks(&self, sinks: Vec<(String, Owner)>) {
-        self.run_event_sinks.get_or_init(|| sinks);
-    }
+/// The outbox of events about ended runs.
+pub(crate) struct RunEvents {
+    pub records: Arc<Records>,
+    pub clock: Arc<dyn Clock>,
+    pub telemetry: Arc<dyn TelemetrySink>,
+    pub policy: PolicySource,
+    /// The name and owner of each sink.
+    pub sinks: Vec<(String, Owner)>,
+}
 
+impl RunEvents {
     /// Adds the events about the end of `run` to `change`.
     pub(super) fn put_run_events(&self, change: &mut Change, run: &ActiveRun, end: RunEnd) {
-        let (state, ended_at) = (&run.trigger.state, run.record.value.ended_at().unwrap_or_else(|| self.now()));
+        let (state, ended_at) = (&run.trigger.state, run.record.value.ended_at().unwrap_or_else(|| self.clock.now()));
         let is_owner = |owner: &Owner| owner.includes(&state.tenant, &state.environment);
-        for (sink, _) in self.run_event_sinks.get().into_iter().flatten().filter(|(_, owner)| is_owner(owner)) {
+        for (sink, _) in self.sinks.iter().filter(|(_, owner)| is_owner(owner)) {
             // A redriven run ends a second time, so the key includes the run's previous version stamp to give each end
             // its own event.
             let key_parts: [&[u8]; 4] = [b"run event", sink.as_bytes(), run.record.key.as_bytes(), &run.record.stamp];
@@ -113,17 +119,22 @@ impl WorkflowService {
                 ended_at,
                 traceparent: run.trigger.content.traceparent.clone(),
             };
-            let expires_at = ended_at.plus((self.deps.intake.deps().policy)().record_retention);
+            let expires_at = ended_at.plus((self.policy)().record_retention);
             let due = Due { queue: WorkQueue::BulkRuns, at: expires_at };
             self.records.put(change, &mut Tracked::new(key, event), Some(due), RunEvent::index);
         }
+    }
+
+    /// Deletes the events that their sink has confirmed.
+    pub(crate) async fn confirm(&self, keys: Vec<Key>) -> Result<()> {
+        self.delete_run_events(&self.records.get_all(keys).await?).await
     }
 
     /// Returns a page of the sink's oldest unconfirmed events, and their total number as `lag`. The page is empty if
     /// another node holds the publisher lease.
     pub(crate) async fn oldest_run_events(&self, sink: &str, node: &str) -> Result<RunEventBatch> {
         let list = List::run_events(sink);
-        let page = self.list_keys(list, None, MAX_PAGE_SIZE).await?;
+        let page = list_keys(&self.records, list, None, MAX_PAGE_SIZE).await?;
         if page.items.is_empty() {
             return Ok(RunEventBatch::default());
         }
@@ -147,7 +158,7 @@ impl WorkflowService {
 
     /// Acquires or renews the lease unless another node holds it. Returns whether `node` holds it.
     async fn take_publisher_lease(&self, key: Key, node: &str) -> Result<bool> {
-        let lease = PublisherLease { node: node.to_owned(), taken_at: self.now() };
+        let lease = PublisherLease { node: node.to_owned(), taken_at: self.clock.now() };
         let mut record = match self.records.get::<PublisherLease>(key).await? {
             None => Tracked::new(key, lease),
             Some(stored) => {
@@ -180,7 +191,7 @@ impl WorkflowService {
         self.delete_run_events(events).await?;
         for event in events {
             let lost = TelemetryEvent::Flow(FlowSide::Sink, event.value.sink.clone(), FlowEvent::Lost(1));
-            self.records.telemetry.record(&lost);
+            self.telemetry.record(&lost);
         }
         Ok(())
     }

@@ -21,8 +21,8 @@ use super::erasure::NO_FINGERPRINT;
 use super::preparation::SendPreparer;
 use super::record::Run;
 use super::sends::{PendingSend, retry_period};
-use crate::WorkflowService;
 use crate::recovery::{Pass, Recovery};
+use crate::step_data::load_step_data;
 use crate::triggers::record::Program;
 
 const EARLIEST_ZONE: Offset = Offset::constant(14);
@@ -43,17 +43,11 @@ impl PendingSend {
     }
 }
 
-impl WorkflowService {
+impl Recovery {
     /// Checks the steps that these runs took from `since` on, and returns the runs to check again. A damaged run is
     /// reported and skipped.
-    pub(crate) async fn replace_lost_sends(
-        &self,
-        recovery: &Recovery,
-        runs: &[Key],
-        since: UnixMs,
-        pass: Pass,
-    ) -> Result<Vec<Key>> {
-        let checks: Vec<_> = runs.iter().map(|key| self.check_sends_of_run(recovery, *key, since, pass)).collect();
+    pub(crate) async fn replace_lost_sends(&self, runs: &[Key], since: UnixMs, pass: Pass) -> Result<Vec<Key>> {
+        let checks: Vec<_> = runs.iter().map(|key| self.check_sends_of_run(*key, since, pass)).collect();
         let mut results = stream::iter(checks).buffered(MAX_CONCURRENT_RENDERS).enumerate();
         let mut postponed_runs = Vec::new();
         while let Some((index, result)) = results.next().await {
@@ -71,9 +65,9 @@ impl WorkflowService {
     }
 
     /// Returns `false` if a replacement has to be retried.
-    async fn check_sends_of_run(&self, recovery: &Recovery, key: Key, since: UnixMs, pass: Pass) -> Result<bool> {
+    async fn check_sends_of_run(&self, key: Key, since: UnixMs, pass: Pass) -> Result<bool> {
         let records = self.records.get_all::<Run>(vec![key]).await?;
-        let Some(mut run) = self.attach_triggers(records).await?.pop() else { return Ok(true) };
+        let Some(mut run) = self.run_records.attach_triggers(records).await?.pop() else { return Ok(true) };
         let recent_sends: Vec<_> = run.record.value.accepted_sends().filter(|(_, at)| *at >= since).collect();
         let workflow = run.trigger.workflow.clone();
         let mut is_done = true;
@@ -83,10 +77,10 @@ impl WorkflowService {
                 continue;
             }
             let id = run.id().notification_id(&definition.name);
-            if recovery.detector.is_lost(id).await? {
-                self.load_step_data(&mut run).await?;
+            if self.live_store.detector.is_lost(id).await? {
+                load_step_data(&self.records, &mut run).await?;
                 let pending = PendingSend { run: run.clone(), step, id, collapse: None };
-                is_done &= self.replace_send(recovery, pending, accepted_at, pass).await?;
+                is_done &= self.replace_send(pending, accepted_at, pass).await?;
             }
         }
         Ok(is_done)
@@ -95,30 +89,26 @@ impl WorkflowService {
     /// Returns `None` if the notification cannot be built. Like the first send, it never goes without its collapse key.
     async fn prepare_replacement(&self, caller: &Caller, send: &mut PendingSend) -> Result<Option<Candidate>> {
         let Some((_, step)) = send.send_step() else { return Ok(None) };
-        let collapse = self.evaluate_for_run(&send.run, |evaluator| step.render_collapse(evaluator)).await?;
+        let collapse = self.conditions.evaluate_for_run(&send.run, |evaluator| step.render_collapse(evaluator)).await?;
         let Ok(collapse) = collapse else { return Ok(None) };
         send.collapse = collapse;
-        let (recipients, templates) = self.load_send_inputs(caller, std::slice::from_ref(send)).await?;
-        let intake = &self.deps.intake;
-        Ok(SendPreparer { intake, caller, recipients, templates, stand_in_results: None }.prepare(send).await)
+        let (recipients, templates) = self.sends.load_send_inputs(caller, std::slice::from_ref(send)).await?;
+        let intake = &self.intake;
+        Ok(SendPreparer { intake, clock: &*self.clock, caller, recipients, templates, stand_in_results: None }
+            .prepare(send)
+            .await)
     }
 
-    async fn replace_send(
-        &self,
-        recovery: &Recovery,
-        mut send: PendingSend,
-        accepted_at: UnixMs,
-        pass: Pass,
-    ) -> Result<bool> {
-        let intake = &self.deps.intake;
-        let policy = (intake.deps().policy)();
+    async fn replace_send(&self, mut send: PendingSend, accepted_at: UnixMs, pass: Pass) -> Result<bool> {
+        let intake = &self.intake;
+        let policy = (self.policy)();
         let class = send.send_step().and_then(|(_, step)| policy.classes.get(&step.class));
         let window = class.map_or(Duration::MAX, |class| class.dedup_window).min(send.original_window());
         // An older notification may simply have expired. Half the window allows for clock skew.
-        if self.now().since(accepted_at) >= window / 2 {
+        if self.clock.now().since(accepted_at) >= window / 2 {
             return Ok(true);
         }
-        let _memory = self.reserve_attachment_memory(std::slice::from_ref(&send.run)).await;
+        let _memory = self.attachments.reserve_attachment_memory(std::slice::from_ref(&send.run)).await;
         let caller = send.run.trigger.caller();
         let candidate = match self.prepare_replacement(&caller, &mut send).await {
             Err(error) if pass == Pass::Final && error.is_newer_or_missing_key() => None,
@@ -128,7 +118,7 @@ impl WorkflowService {
         if pass != Pass::Final && !retry_period(&problems, intake.should_await_rollout(&problems).await).is_zero() {
             return Ok(false);
         }
-        let restored_at = self.deps.holds.active_hold().await?;
+        let restored_at = self.holds.active_hold().await?;
         let original = LostOriginal { accepted_at, earliest_send_at: send.earliest_local_send_at(), restored_at };
         let replacement = class.and(candidate).map(|candidate| candidate.replacing_lost(&policy, original));
         let outcome = match intake.accept(&caller, Vec::from_iter(replacement)).await?.pop() {
@@ -141,13 +131,13 @@ impl WorkflowService {
                     state: StateName::Unknown,
                     dedup_until: accepted_at.plus(window),
                 };
-                recovery.retention.insert_tombstones_if_absent(vec![tombstone]).await?;
+                self.live_store.retention.insert_tombstones_if_absent(vec![tombstone]).await?;
                 "unrecoverable"
             }
             _ => return Ok(true),
         };
         let event = WorkflowEvent::SendLost { run: send.run.id(), notification: send.id, outcome };
-        self.records.telemetry.record(&TelemetryEvent::Workflow(event));
+        self.telemetry.record(&TelemetryEvent::Workflow(event));
         Ok(true)
     }
 }

@@ -1,19 +1,20 @@
 //! Runs: executions of a workflow, each for one recipient.
 
 mod dead_letters;
-mod decisions;
+pub(crate) mod decisions;
 mod encoding;
-mod erasure;
+pub(crate) mod erasure;
 pub(crate) mod events;
 mod lost_sends;
 mod preparation;
-mod progress;
+pub(crate) mod progress;
 pub(crate) mod record;
-mod runner;
+pub(crate) mod runner;
 pub(crate) mod sends;
 mod throttles;
-mod views;
+pub(crate) mod views;
 
 pub use dead_letters::FailedRunOutcome;
 pub use encoding::trigger_counter_shares;
-pub use views::{RunView, StepCounts};
+pub use erasure::Erasure;
+pub use views::{RunView, Runs, StepCounts};

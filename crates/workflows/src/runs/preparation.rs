@@ -2,6 +2,7 @@
 //! why.
 
 use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::Clock;
 use belfry_core::records::Result;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
@@ -18,14 +19,14 @@ use serde_json::json;
 
 use super::record::ActiveRun;
 use super::sends::{
-    PendingSend, ROLLOUT_RETRY_PERIOD, SLOW_TEMPLATE_RETRY_PERIOD, StepRequest, items_json, parse_step_request,
+    PendingSend, ROLLOUT_RETRY_PERIOD, SLOW_TEMPLATE_RETRY_PERIOD, Sends, StepRequest, items_json, parse_step_request,
 };
-use crate::WorkflowService;
 use crate::expected_results::ExpectedResults;
 use crate::triggers::people::actors_of;
 
 pub(super) struct SendPreparer<'a> {
     pub intake: &'a Intake,
+    pub clock: &'a dyn Clock,
     pub caller: &'a Caller,
     pub recipients: StoredRecipients,
     pub templates: LoadedTemplates,
@@ -64,7 +65,7 @@ impl SendPreparer<'_> {
     /// Whether another node may soon be able to send on every channel. None could send a message that is too large.
     async fn should_await_rollout(&self, pending: &PendingSend, problems: &[FieldProblem]) -> bool {
         problems.iter().all(|problem| skip_reason(problem) != Some(ChannelSkipReason::TooLarge))
-            && pending.is_within(ROLLOUT_RETRY_PERIOD, self.intake.deps().clock.now())
+            && pending.is_within(ROLLOUT_RETRY_PERIOD, self.clock.now())
             && self.intake.should_await_rollout(problems).await
     }
 
@@ -108,7 +109,7 @@ impl SendPreparer<'_> {
     }
 }
 
-impl WorkflowService {
+impl Sends {
     /// Returns the problems of the message that `run` would send at `step`. Nothing is sent.
     async fn probe_send(
         &self,
@@ -116,14 +117,20 @@ impl WorkflowService {
         step: u8,
         stand_in_results: Option<String>,
     ) -> Result<Vec<FieldProblem>> {
-        let _memory = self.reserve_attachment_memory(std::slice::from_ref(&run)).await;
+        let _memory = self.attachments.reserve_attachment_memory(std::slice::from_ref(&run)).await;
         let caller = run.trigger.caller();
         // The notification is never accepted, so any id will do.
         let pending = PendingSend { id: run.id().notification_id(""), run, step, collapse: None };
         let Some((_, send)) = pending.send_step() else { return Ok(Vec::new()) };
         let (recipients, templates) = self.load_send_inputs(&caller, std::slice::from_ref(&pending)).await?;
-        let preparer =
-            SendPreparer { intake: &self.deps.intake, caller: &caller, recipients, templates, stand_in_results };
+        let preparer = SendPreparer {
+            intake: &self.intake,
+            clock: &*self.clock,
+            caller: &caller,
+            recipients,
+            templates,
+            stand_in_results,
+        };
         let candidate = preparer.prepare_on(&pending, &send.channels, &SkippedChannels::new()).await;
         Ok(candidate.map(|candidate| candidate.problems().to_vec()).unwrap_or_default())
     }
@@ -139,7 +146,9 @@ impl WorkflowService {
     pub(crate) async fn is_message_too_large(&self, run: ActiveRun, step: u8, due_at: UnixMs) -> Result<bool> {
         let results = ExpectedResults::for_send(&run.trigger.workflow, step).to_json();
         let problems = self.probe_send(run, step, results).await?;
-        if problems.iter().any(FieldProblem::is_retryable) && self.now().since(due_at) < SLOW_TEMPLATE_RETRY_PERIOD {
+        if problems.iter().any(FieldProblem::is_retryable)
+            && self.clock.now().since(due_at) < SLOW_TEMPLATE_RETRY_PERIOD
+        {
             return Err(StoreError::Unavailable("a batch's message was not rendered in time".into()));
         }
         let mut reasons = problems.iter().filter_map(skip_reason);

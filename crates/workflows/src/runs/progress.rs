@@ -3,17 +3,20 @@
 //! before the expiry. After the expiry, the tombstone still has the final state, and the inbox still knows whether its
 //! message was read.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::ports::deliveries::Owner;
+use belfry_core::policy::PolicySource;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::records::Result;
 use belfry_domain::delivery::StateName;
 use belfry_domain::workflow::{SendFact, SendProgress};
 use belfry_domain::{Delivery, NotificationId, UnixMs};
+use belfry_service::accept::Intake;
 
 use super::record::ActiveRun;
-use crate::WorkflowService;
 
 /// Maximum time between copying a notification's progress and the expiry of its record.
 const MAX_EXPIRY_MARGIN: Duration = Duration::from_secs(600);
@@ -40,7 +43,15 @@ impl ActiveRun {
     }
 }
 
-impl WorkflowService {
+/// Reads what has become of a run's notifications.
+pub(crate) struct ProgressReader {
+    pub intake: Arc<Intake>,
+    pub deliveries: Arc<dyn DeliveryStore>,
+    pub clock: Arc<dyn Clock>,
+    pub policy: PolicySource,
+}
+
+impl ProgressReader {
     /// Adds the latest progress of the run's notifications to its state, without writing it.
     pub(super) async fn refresh_progress(&self, run: &mut ActiveRun) -> Result<()> {
         let (owner, workflow) = (run.trigger.state.owner(), run.trigger.workflow.clone());
@@ -48,9 +59,9 @@ impl WorkflowService {
         for index in send_steps {
             let Some(step) = workflow.step(index) else { continue };
             let id = run.state().inherited_from(index).unwrap_or(run.id()).notification_id(&step.name);
-            let progress = match self.deps.intake.deps().deliveries.read(&owner, id).await? {
+            let progress = match self.deliveries.read(&owner, id).await? {
                 Some(record) => {
-                    let now = self.now();
+                    let now = self.clock.now();
                     let ended_at = record.deliveries.iter().map(|delivery| delivery.ended_at.unwrap_or(now)).max();
                     let progress = SendProgress::from_deliveries(&record.deliveries);
                     let unfinished = record.deliveries.iter().filter(|delivery| !delivery.has_ended());
@@ -72,9 +83,9 @@ impl WorkflowService {
     /// Schedules a progress check shortly before a notification's record can expire. `ended_at` is the time at which
     /// the notification ended, or the earliest at which it can end.
     pub(super) fn schedule_progress_check(&self, run: &mut ActiveRun, ended_at: UnixMs) {
-        let retention = (self.deps.intake.deps().policy)().record_retention;
+        let retention = (self.policy)().record_retention;
         let check_at = ended_at.plus(retention).minus((retention / 4).min(MAX_EXPIRY_MARGIN));
-        if check_at > self.now() {
+        if check_at > self.clock.now() {
             run.check_progress_by(check_at);
         }
     }
@@ -88,11 +99,11 @@ impl WorkflowService {
         id: NotificationId,
     ) -> Result<SendProgress> {
         let recipient = RecipientRef { owner: owner.clone(), recipient: run.recipient().to_owned() };
-        let now = self.now();
-        if let Some(seen_at) = self.deps.intake.inbox_seen_at(&recipient, id).await? {
+        let now = self.clock.now();
+        if let Some(seen_at) = self.intake.inbox_seen_at(&recipient, id).await? {
             return Ok(SendProgress::from_fact(SendFact::Seen, seen_at));
         }
-        let tombstone = self.deps.intake.deps().deliveries.get_tombstone(id).await?;
+        let tombstone = self.deliveries.get_tombstone(id).await?;
         let milestone = match tombstone.map(|tombstone| tombstone.state) {
             Some(StateName::Accepted) => SendFact::Sent,
             Some(StateName::Delivered) => SendFact::Delivered,
@@ -113,7 +124,7 @@ impl WorkflowService {
 
     /// Whether the notification has a record or a tombstone. If it has a record, waits until that is durable.
     pub(super) async fn notification_exists(&self, owner: &Owner, id: NotificationId) -> Result<bool> {
-        let deliveries = &self.deps.intake.deps().deliveries;
+        let deliveries = &self.deliveries;
         if deliveries.read(owner, id).await?.is_some() {
             deliveries.wait_until_durable().await?;
             return Ok(true);

@@ -4,17 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use belfry_core::observe::WorkflowEvent;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::Profile;
 use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
-use belfry_core::records::{Change, Index, Result, Tracked};
+use belfry_core::records::{Change, Index, Records, Result, Tracked};
 use belfry_domain::frequency::Frequency;
 use belfry_domain::inbox::MessageSources;
 use belfry_domain::workflow::{RunEnd, RunId, RunState, RunStatus, StepData, StepOutcome, TriggerId};
 use belfry_domain::{Key, UnixMs};
 
-use crate::WorkflowService;
+use super::events::RunEvents;
 use crate::lists::{List, newest_first, oldest_first};
-use crate::triggers::record::{Trigger, Triggers};
+use crate::triggers::record::{Trigger, TriggerRecords, Triggers};
 use crate::waits::SECOND_CHECK_DELAY;
 
 /// Per-trigger counter of unfinished continuation runs whose batch contained one of the trigger's runs. A trigger
@@ -285,7 +287,16 @@ pub(crate) const fn run_queue(is_bulk: bool) -> WorkQueue {
     if is_bulk { WorkQueue::BulkRuns } else { WorkQueue::Runs }
 }
 
-impl WorkflowService {
+/// Reads and writes the records of runs.
+pub(crate) struct RunRecords {
+    pub trigger_records: Arc<TriggerRecords>,
+    pub run_events: Arc<RunEvents>,
+    pub records: Arc<Records>,
+    pub clock: Arc<dyn Clock>,
+    pub has_separate_store: bool,
+}
+
+impl RunRecords {
     /// Adds a write of `run` to `change`. If the run can take its next step, it becomes due at `runnable_due_at`.
     pub(crate) fn put_run(&self, change: &mut Change, run: &mut ActiveRun, runnable_due_at: UnixMs) {
         let (saved, end) = (run.record.saved.as_ref(), run.state().end());
@@ -294,10 +305,10 @@ impl WorkflowService {
         }
         if let Some(end) = end.filter(|end| saved.and_then(|saved| saved.state.end()) != Some(*end)) {
             change.events.push(WorkflowEvent::RunEnded { trigger: run.trigger.id, run: run.id(), outcome: end.name() });
-            self.put_run_events(change, run, end);
+            self.run_events.put_run_events(change, run, end);
         }
-        run.record.value.updated_at = self.now();
-        run.record.value.is_recoverable = self.recovery.get().is_some();
+        run.record.value.updated_at = self.clock.now();
+        run.record.value.is_recoverable = self.has_separate_store;
         let (due, trigger, recipient_list) = (run.due(runnable_due_at), &run.trigger, run.recipient_list);
         self.records.put(change, &mut run.record, due, |value| value.index(trigger, recipient_list));
     }
@@ -308,7 +319,7 @@ impl WorkflowService {
             ids.insert(record.value.trigger);
             ids.extend(record.value.items.iter().copied());
         }
-        self.load_triggers(ids).await
+        self.trigger_records.load_triggers(ids).await
     }
 
     /// Loads the runs' triggers. Omits runs whose trigger does not exist.
@@ -342,5 +353,32 @@ impl WorkflowService {
             self.records.report(error);
         }
         runs
+    }
+
+    /// Called for a run that another writer has changed. If that writer cancelled the run while this worker was stalled
+    /// in a `send` step, adds the step to the stored run, which would otherwise show that nothing was sent.
+    pub(crate) async fn record_late_sends(&self, mut run: ActiveRun) -> Result<()> {
+        let steps = std::mem::take(&mut run.record.value.state.records);
+        let Some(last_send_index) = steps.iter().rposition(|step| matches!(step.outcome, StepOutcome::Accepted(_)))
+        else {
+            return Ok(());
+        };
+        let Some(stored) = self.records.get::<Run>(run.record.key).await? else { return Ok(()) };
+        let stored_step_count = stored.value.state.records.len();
+        if stored.value.state.end() != Some(RunEnd::Cancelled) || stored_step_count > last_send_index {
+            return Ok(());
+        }
+        run.record = stored;
+        run.record.value.state.records.extend_from_slice(&steps[stored_step_count..=last_send_index]);
+        let mut change = Change::default();
+        self.put_run(&mut change, &mut run, self.clock.now());
+        self.records.commit_all(vec![change]).await.map(drop)
+    }
+
+    /// Loads the runs with these keys, omitting those that do not exist or belong to another owner.
+    pub(crate) async fn load_runs(&self, owner: &Owner, keys: Vec<Key>) -> Result<Vec<ActiveRun>> {
+        let mut runs = self.attach_triggers(self.records.get_all(keys).await?).await?;
+        runs.retain(|run| run.trigger.state.owner() == *owner);
+        Ok(runs)
     }
 }

@@ -2,20 +2,28 @@
 //! run is written by compare-and-set. After a crash, or on a second worker, the step is repeated under the same ids and
 //! has no further effect.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::ports::caps::CapStore;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::{CommitResult, Due};
-use belfry_core::records::{Change, Index, Result};
-use belfry_domain::workflow::{ActionResult, NextAction, RunEnd, RunError, StepOutcome};
+use belfry_core::records::{Change, Index, Records, Result};
+use belfry_domain::workflow::{ActionResult, NextAction, RunEnd, RunError};
 use belfry_domain::{Lane, UnixMs};
+use belfry_service::accept::Intake;
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::background::TENANT_ROUND_BUDGET;
-use futures::future::try_join_all;
 use futures::{StreamExt as _, stream};
 
-use super::record::{ActiveRun, Run, run_queue};
-use super::sends::PendingSend;
-use crate::{WORK_LEASE, WorkflowService};
+use super::decisions::Conditions;
+use super::progress::ProgressReader;
+use super::record::{ActiveRun, RunRecords, run_queue};
+use super::sends::{PendingSend, Sends};
+use crate::WORK_LEASE;
+use crate::batches::Batches;
+use crate::fetches::Fetches;
+use crate::triggers::attachments::TriggerAttachments;
 
 /// Maximum number of rounds per call to `resume`. Each run takes one action per round. The limit is high because only
 /// one run per round can join a given batch.
@@ -23,20 +31,35 @@ const MAX_ROUNDS: usize = 512;
 /// How long other work waits for leased runs with attachments. The rest are taken again when their lease expires.
 const MAX_ATTACHMENT_TURN: Duration = Duration::from_secs(2);
 
-impl WorkflowService {
+/// Takes runs through their steps.
+pub(crate) struct StepRunner {
+    pub run_records: Arc<RunRecords>,
+    pub attachments: Arc<TriggerAttachments>,
+    pub progress: Arc<ProgressReader>,
+    pub conditions: Arc<Conditions>,
+    pub sends: Arc<Sends>,
+    pub fetches: Arc<Fetches>,
+    pub batches: Arc<Batches>,
+    pub intake: Arc<Intake>,
+    pub records: Arc<Records>,
+    pub caps: Arc<dyn CapStore>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl StepRunner {
     /// Advances runs that this worker has leased until each waits or ends. Returns the lanes of the new deliveries.
     /// Store errors are reported, and the runs are resumed again when their lease expires.
     pub(crate) async fn resume(&self, mut runs: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Vec<Lane> {
         let mut lanes = Vec::new();
-        let started_at = self.records.clock.monotonic();
+        let started_at = self.clock.monotonic();
         // Slow runs advance in small groups, each of which stores its progress. Those that are left when the lease ends
         // are read again, because they may have been cancelled or taken by another worker.
         while let Some(run) = runs.first()
-            && self.records.clock.monotonic() < started_at + WORK_LEASE
+            && self.clock.monotonic() < started_at + WORK_LEASE
         {
             let group_size = self.runs_within_budget(&run.trigger.state.tenant);
-            let group = self.reserve_attachment_memory(&runs[..runs.len().min(group_size.into())]).await;
-            if group.permit.is_some() && self.records.clock.monotonic() >= started_at + MAX_ATTACHMENT_TURN {
+            let group = self.attachments.reserve_attachment_memory(&runs[..runs.len().min(group_size.into())]).await;
+            if group.permit.is_some() && self.clock.monotonic() >= started_at + MAX_ATTACHMENT_TURN {
                 runs.retain(|run| run.trigger.content.attachments.is_none());
                 continue;
             }
@@ -49,7 +72,7 @@ impl WorkflowService {
 
     /// Returns how many of the tenant's runs may take a step together, given what its templates and conditions cost.
     pub(crate) fn runs_within_budget(&self, tenant: &str) -> u16 {
-        self.deps.intake.sandbox().jobs_within(tenant, TENANT_ROUND_BUDGET)
+        self.intake.sandbox().jobs_within(tenant, TENANT_ROUND_BUDGET)
     }
 
     async fn resume_together(&self, runs: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Vec<Lane> {
@@ -87,7 +110,7 @@ impl WorkflowService {
                 ready_runs.push(run);
                 continue;
             }
-            let due = Due { queue: run_queue(run.record.value.is_bulk), at: self.now().plus(WORK_LEASE) };
+            let due = Due { queue: run_queue(run.record.value.is_bulk), at: self.clock.now().plus(WORK_LEASE) };
             let mut change = Change::default();
             self.records.put(&mut change, &mut run.record, Some(due), |_| Index::default());
             changes.push(change);
@@ -102,29 +125,6 @@ impl WorkflowService {
         ready_runs
     }
 
-    /// Loads the data that the runs' conditions read (profiles, progress, events and responses), concurrently.
-    pub(crate) async fn load_condition_inputs_of_all(&self, runs: &mut [ActiveRun]) -> Result<()> {
-        let mut loads = Vec::with_capacity(runs.len());
-        for run in runs {
-            loads.push(self.load_condition_inputs(run));
-        }
-        try_join_all(loads).await.map(drop)
-    }
-
-    async fn load_condition_inputs(&self, run: &mut ActiveRun) -> Result<()> {
-        run.read_at = self.now();
-        self.load_step_data(run).await?;
-        if run.trigger.workflow.reads_recipient() {
-            let owner = run.trigger.state.owner();
-            let recipient = self.deps.intake.deps().recipients.get_recipient(&owner, run.recipient()).await?;
-            run.profile = recipient.map(|recipient| recipient.profile);
-        }
-        if run.trigger.workflow.reads_progress() {
-            self.refresh_progress(run).await?;
-        }
-        Ok(())
-    }
-
     /// Loads the data that a run's conditions read. Ends the run if it is cancelled or was due before a restore.
     async fn prepare_run(&self, mut run: ActiveRun, restored_at: Option<UnixMs>) -> Result<ActiveRun> {
         if run.record.value.is_dead_letter() {
@@ -132,29 +132,29 @@ impl WorkflowService {
             run.record.value.is_discarded = true;
             return Ok(run);
         }
-        self.load_condition_inputs(&mut run).await?;
-        self.load_frequencies(&mut run).await?;
+        self.conditions.load_condition_inputs(&mut run).await?;
+        self.batches.load_frequencies(&mut run).await?;
         if run.is_cancelled() {
             self.recover_sends(&mut run).await?;
-            run.record.value.state.cancel(self.now());
+            run.record.value.state.cancel(self.clock.now());
         } else if run.record.value.runnable_at().zip(restored_at).is_some_and(|(runnable, at)| runnable <= at) {
             // The run may have sent messages between the backup and the restore, of which no record is left.
-            run.record.value.state.fail(RunError::Restored, self.now());
+            run.record.value.state.fail(RunError::Restored, self.clock.now());
         }
         Ok(run)
     }
 
     /// Records in a cancelled run the notifications that a worker accepted but did not record before it crashed.
     async fn recover_sends(&self, run: &mut ActiveRun) -> Result<()> {
-        let (workflow, now) = (run.trigger.workflow.clone(), self.now());
+        let (workflow, now) = (run.trigger.workflow.clone(), self.clock.now());
         let (mut state, mut is_last_send_recovered) = (run.state().clone(), false);
         loop {
-            let (next_state, action) = self.decide(run, &workflow, &state, now).await?;
+            let (next_state, action) = self.conditions.decide(run, &workflow, &state, now).await?;
             state = next_state;
             match action {
                 NextAction::Throttle(_) => state.apply(ActionResult::Reserved, now),
                 NextAction::Send(send) => {
-                    if self.notification_exists(&run.trigger.state.owner(), send.id).await? {
+                    if self.progress.notification_exists(&run.trigger.state.owner(), send.id).await? {
                         state.apply(ActionResult::Accepted, now);
                         (run.record.value.state, is_last_send_recovered) = (state.clone(), true);
                     } else {
@@ -171,35 +171,18 @@ impl WorkflowService {
         }
     }
 
-    /// Called for a run that another writer has changed. If that writer cancelled the run while this worker was stalled
-    /// in a `send` step, adds the step to the stored run, which would otherwise show that nothing was sent.
-    pub(crate) async fn record_late_sends(&self, mut run: ActiveRun) -> Result<()> {
-        let steps = std::mem::take(&mut run.record.value.state.records);
-        let Some(last_send_index) = steps.iter().rposition(|step| matches!(step.outcome, StepOutcome::Accepted(_)))
-        else {
-            return Ok(());
-        };
-        let Some(stored) = self.records.get::<Run>(run.record.key).await? else { return Ok(()) };
-        let stored_step_count = stored.value.state.records.len();
-        if stored.value.state.end() != Some(RunEnd::Cancelled) || stored_step_count > last_send_index {
-            return Ok(());
-        }
-        run.record = stored;
-        run.record.value.state.records.extend_from_slice(&steps[stored_step_count..=last_send_index]);
-        let mut change = Change::default();
-        self.put_run(&mut change, &mut run, self.now());
-        self.records.commit_all(vec![change]).await.map(drop)
-    }
-
     /// Takes one action for each run, and returns the runs that can take another.
     async fn run_round(&self, runs: Vec<ActiveRun>, lanes: &mut Vec<Lane>) -> Result<Vec<ActiveRun>> {
-        let now = self.now();
+        let now = self.clock.now();
         let (mut sends, mut throttles, mut joins) = (Vec::new(), Vec::new(), Vec::new());
         let (mut changes, mut saved_runs) = (Vec::new(), Vec::new());
         let mut fetches = Vec::new();
         let workflows: Vec<_> = runs.iter().map(|run| run.trigger.workflow.clone()).collect();
-        let decisions: Vec<_> =
-            runs.iter().zip(&workflows).map(|(run, workflow)| self.decide(run, workflow, run.state(), now)).collect();
+        let decisions: Vec<_> = runs
+            .iter()
+            .zip(&workflows)
+            .map(|(run, workflow)| self.conditions.decide(run, workflow, run.state(), now))
+            .collect();
         let decisions: Vec<_> = stream::iter(decisions).buffered(MAX_CONCURRENT_RENDERS).collect().await;
         for (mut run, decision) in runs.into_iter().zip(decisions) {
             // The sandbox has reported why it could not run. The run is resumed when its lease expires.
@@ -213,12 +196,12 @@ impl WorkflowService {
                 NextAction::JoinBatch(join) => joins.push((run, join)),
                 NextAction::Fetch(call) => fetches.push((run, call)),
                 NextAction::HandOn => {
-                    changes.push(self.plan_hand_on(&mut run));
+                    changes.push(self.batches.plan_hand_on(&mut run));
                     saved_runs.push((run, false));
                 }
                 NextAction::Save | NextAction::Sleep { .. } | NextAction::AwaitBatch(_) | NextAction::End(_) => {
                     let mut change = Change::default();
-                    self.put_run(&mut change, &mut run, now.plus(WORK_LEASE));
+                    self.run_records.put_run(&mut change, &mut run, now.plus(WORK_LEASE));
                     changes.push(change);
                     saved_runs.push((run, action == NextAction::Save));
                 }
@@ -226,10 +209,10 @@ impl WorkflowService {
         }
         let (results, runs_after_send, runs_after_throttle, runs_to_rejoin, fetch_result) = futures::future::join5(
             self.records.commit(changes),
-            self.accept_sends(sends, lanes),
+            self.sends.accept_sends(sends, lanes),
             self.reserve_throttles(throttles),
-            self.join_batches(joins),
-            self.start_fetches(fetches),
+            self.batches.join_batches(joins),
+            self.fetches.start_fetches(fetches),
         )
         .await;
         fetch_result?;
@@ -238,7 +221,7 @@ impl WorkflowService {
             match result {
                 CommitResult::Done if should_continue => runs_after_save.push(run),
                 // Another writer changed the run and set its due time, so this worker stops advancing it.
-                CommitResult::Conflict => self.record_late_sends(run).await?,
+                CommitResult::Conflict => self.run_records.record_late_sends(run).await?,
                 CommitResult::Done | CommitResult::Unavailable => {}
             }
         }

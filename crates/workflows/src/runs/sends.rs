@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
-use belfry_core::records::Result;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS};
+use belfry_core::records::{Records, Result};
 use belfry_domain::notification::{ChannelSkipReason, Collapse, SkippedChannels};
 use belfry_domain::workflow::{ActionResult, RunError, SendStep, StepKind};
 use belfry_domain::{Lane, NotificationId, UnixMs};
@@ -15,7 +16,7 @@ use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::StoredRecipients;
 use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::accept::unreadable;
+use belfry_service::accept::{Intake, unreadable};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
@@ -26,9 +27,9 @@ use futures::{StreamExt as _, stream};
 use serde_json::json;
 
 use super::preparation::SendPreparer;
-use super::progress::MIN_OUTCOME_CHECK_DELAY;
+use super::progress::{MIN_OUTCOME_CHECK_DELAY, ProgressReader};
 use super::record::ActiveRun;
-use crate::WorkflowService;
+use crate::triggers::attachments::TriggerAttachments;
 use crate::triggers::record::{Program, Trigger, TriggerContent};
 
 /// A step whose template keeps timing out is retried for this long, then fails.
@@ -140,7 +141,17 @@ pub(crate) fn parse_step_request(json: &str) -> Node<'_> {
     parse(json.as_bytes()).unwrap_or(Node { raw: "null", value: Value::Null })
 }
 
-impl WorkflowService {
+/// Prepares and submits the notifications of `send` steps.
+pub(crate) struct Sends {
+    pub attachments: Arc<TriggerAttachments>,
+    pub progress: Arc<ProgressReader>,
+    pub intake: Arc<Intake>,
+    pub records: Arc<Records>,
+    pub deliveries: Arc<dyn DeliveryStore>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl Sends {
     /// Accepts the notifications, and returns the runs whose step has a result. The others are retried when their lease
     /// expires. Adds the lanes of new deliveries to `lanes`.
     pub(super) async fn accept_sends(&self, sends: Vec<PendingSend>, lanes: &mut Vec<Lane>) -> Vec<ActiveRun> {
@@ -180,8 +191,14 @@ impl WorkflowService {
             inputs => inputs?,
         };
         let (mut candidates, mut valid_sends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
-        let preparer =
-            SendPreparer { intake: &self.deps.intake, caller: &caller, recipients, templates, stand_in_results: None };
+        let preparer = SendPreparer {
+            intake: &self.intake,
+            clock: &*self.clock,
+            caller: &caller,
+            recipients,
+            templates,
+            stand_in_results: None,
+        };
         let prepare = |send: PendingSend| async { (preparer.prepare(&send).await, send) };
         let mut preparations = stream::iter(sends).map(prepare).buffered(MAX_CONCURRENT_RENDERS).enumerate();
         while let Some((index, (candidate, send))) = preparations.next().await {
@@ -199,8 +216,7 @@ impl WorkflowService {
             }
         }
         let (mut runs, mut lanes) = (Vec::new(), Vec::new());
-        for ((send, send_lanes), outcome) in
-            valid_sends.into_iter().zip(self.deps.intake.accept(&caller, candidates).await?)
+        for ((send, send_lanes), outcome) in valid_sends.into_iter().zip(self.intake.accept(&caller, candidates).await?)
         {
             match outcome {
                 AcceptOutcome::Refused(refusal) => refusals.push((send, refusal.errors)),
@@ -225,15 +241,15 @@ impl WorkflowService {
     ) -> Result<(StoredRecipients, LoadedTemplates)> {
         for send in sends {
             if let Some((_, step)) = send.send_step() {
-                self.load_attachments(&send.run.trigger, step).await?;
+                self.attachments.load_attachments(&send.run.trigger, step).await?;
             }
         }
         let recipient_ids: BTreeSet<String> = sends.iter().map(|send| send.run.recipient().to_owned()).collect();
-        let recipients = self.deps.intake.load_stored_recipients(caller, recipient_ids).await?;
+        let recipients = self.intake.load_stored_recipients(caller, recipient_ids).await?;
         let template_names: BTreeSet<&str> =
             sends.iter().filter_map(|send| Some(send.send_step()?.1.template.as_str())).collect();
         let template_names: BTreeSet<String> = template_names.into_iter().map(str::to_owned).collect();
-        let templates = self.load_templates(caller, template_names).await?.with_render_cache();
+        let templates = load_templates(&self.intake, caller, template_names).await?.with_render_cache();
         Ok((recipients, templates))
     }
 
@@ -249,16 +265,6 @@ impl WorkflowService {
         loadable_sends
     }
 
-    /// Loads the caller's published versions of these templates. A step with inline content has the empty name.
-    pub(crate) async fn load_templates(
-        &self,
-        caller: &Caller,
-        mut template_names: BTreeSet<String>,
-    ) -> Result<LoadedTemplates> {
-        template_names.remove("");
-        self.deps.intake.load_templates(&caller.owner(), template_names).await
-    }
-
     /// Records the result of a step whose notification id is already taken by a different request. Usually this step
     /// made that request earlier, when the recipient had other addresses, so the step counts as accepted. If an expired
     /// trigger with the same idempotency key made it, this step has sent nothing and fails.
@@ -267,7 +273,7 @@ impl WorkflowService {
         // An expired trigger's notifications are at least one deduplication window older than this trigger. Use half a
         // window as the cutoff, to allow for clock skew.
         let cutoff = trigger.created_at.minus(trigger.window / 2);
-        let record = self.deps.intake.deps().deliveries.read(&owner, send.id).await?;
+        let record = self.deliveries.read(&owner, send.id).await?;
         let is_from_expired_trigger = record.is_some_and(|record| record.notification.created_at < cutoff);
         let result =
             if is_from_expired_trigger { ActionResult::Failed(RunError::Refused) } else { ActionResult::Accepted };
@@ -277,7 +283,7 @@ impl WorkflowService {
     /// Returns the runs whose refusal is final.
     async fn handle_refusals(&self, refusals: Vec<(PendingSend, Vec<FieldProblem>)>) -> Result<Vec<ActiveRun>> {
         let all_problems: Vec<FieldProblem> = refusals.iter().flat_map(|(_, problems)| problems.clone()).collect();
-        let is_rolling_out = self.deps.intake.should_await_rollout(&all_problems).await;
+        let is_rolling_out = self.intake.should_await_rollout(&all_problems).await;
         let handlers: Vec<_> =
             refusals.into_iter().map(|(send, problems)| self.handle_refusal(send, problems, is_rolling_out)).collect();
         join_all(handlers).await.into_iter().filter_map(Result::transpose).collect()
@@ -291,18 +297,18 @@ impl WorkflowService {
         is_rolling_out: bool,
     ) -> Result<Option<ActiveRun>> {
         // A request that is invalid now may have been valid, and accepted, before a crash.
-        if self.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
+        if self.progress.notification_exists(&send.run.trigger.state.owner(), send.id).await? {
             return Ok(Some(self.record_result(send.run, ActionResult::Accepted)));
         }
-        let may_retry = send.is_within(retry_period(&problems, is_rolling_out), self.now());
+        let may_retry = send.is_within(retry_period(&problems, is_rolling_out), self.clock.now());
         Ok((!may_retry).then(|| self.record_result(send.run, refusal_result(&problems))))
     }
 
     fn record_result(&self, mut run: ActiveRun, result: ActionResult) -> ActiveRun {
-        let now = self.now();
+        let now = self.clock.now();
         run.record.value.state.apply(result, now);
         if result == ActionResult::Accepted && run.trigger.workflow.reads_progress() {
-            self.schedule_progress_check(&mut run, now);
+            self.progress.schedule_progress_check(&mut run, now);
             // If the step was repeated, the message may have changed already, and has then woken the run.
             if run.record.value.woken_at.is_some() || run.awaits_outcome_of(run.state().next_step() - 1) {
                 run.check_progress_by(now.plus(MIN_OUTCOME_CHECK_DELAY));
@@ -310,6 +316,16 @@ impl WorkflowService {
         }
         run
     }
+}
+
+/// Loads the caller's published versions of these templates. A step with inline content has the empty name.
+pub(crate) async fn load_templates(
+    intake: &Intake,
+    caller: &Caller,
+    mut template_names: BTreeSet<String>,
+) -> Result<LoadedTemplates> {
+    template_names.remove("");
+    intake.load_templates(&caller.owner(), template_names).await
 }
 
 /// Returns how long a refused step is retried; zero if the cause is permanent.

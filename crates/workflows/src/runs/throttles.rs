@@ -8,9 +8,9 @@ use belfry_core::records::Result;
 use belfry_domain::workflow::{ActionResult, ReserveThrottle};
 
 use super::record::ActiveRun;
-use crate::WorkflowService;
+use super::runner::StepRunner;
 
-impl WorkflowService {
+impl StepRunner {
     /// Returns the runs whose reservation has a known result.
     pub(super) async fn reserve_throttles(
         &self,
@@ -19,7 +19,7 @@ impl WorkflowService {
         let requests: Vec<ReserveRequest> = throttles.iter().map(|(_, throttle)| reserve_request(throttle)).collect();
         let mut results = Vec::with_capacity(requests.len());
         for chunk in requests.chunks(MAX_BATCH_ITEMS) {
-            results.extend(self.deps.caps.reserve_caps(chunk.to_vec()).await?);
+            results.extend(self.caps.reserve_caps(chunk.to_vec()).await?);
         }
         let mut runs = Vec::with_capacity(results.len());
         for ((mut run, _), result) in throttles.into_iter().zip(results) {
@@ -28,7 +28,7 @@ impl WorkflowService {
                 ReserveResult::Full { .. } => ActionResult::Throttled,
                 ReserveResult::Unavailable => continue,
             };
-            run.record.value.state.apply(result, self.now());
+            run.record.value.state.apply(result, self.clock.now());
             runs.push(run);
         }
         Ok(runs)

@@ -3,17 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use belfry_core::ports::deliveries::Owner;
-use belfry_core::records::Result;
+use belfry_core::ports::clock::Clock;
+use belfry_core::ports::deliveries::{DeliveryStore, Owner};
+use belfry_core::records::{Records, Result};
 use belfry_domain::notification::SkippedChannels;
 use belfry_domain::workflow::{
     RunEnd, RunError, RunId, RunState, StepExplanation, StepOutcome, TriggerId, Workflow, explain_run,
 };
-use belfry_domain::{Key, NotificationId, UnixMs};
+use belfry_domain::{NotificationId, UnixMs};
 
-use super::record::ActiveRun;
-use crate::WorkflowService;
-use crate::lists::{Cursor, List, Page, step_counter_group};
+use super::progress::ProgressReader;
+use super::record::{ActiveRun, RunRecords};
+use super::sends::Sends;
+use crate::lists::{Cursor, List, Page, list_keys, step_counter_group};
+use crate::step_data::{load_step_data, read_step_data};
+use crate::triggers::record::TriggerRecords;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunView {
@@ -34,9 +38,9 @@ pub struct RunView {
     pub items: Vec<RunId>,
     /// If it has reached another batch, the run in which each of its `items` continues.
     pub continued_in: Vec<RunId>,
-    /// By step. Only [`WorkflowService::get_run`] loads them, from the notifications that are still on record.
+    /// By step. Only [`Runs::get_run`] loads them, from the notifications that are still on record.
     pub skipped_channels: BTreeMap<u8, SkippedChannels>,
-    /// The file, line and variable of a `render_failed`, never a value. Only [`WorkflowService::get_run`] loads it.
+    /// The file, line and variable of a `render_failed`, never a value. Only [`Runs::get_run`] loads it.
     pub render_problem: Option<String>,
 }
 
@@ -97,18 +101,29 @@ pub struct StepCounts {
     pub outcomes: BTreeMap<String, u64>,
 }
 
-impl WorkflowService {
+/// Inspects runs, and redrives or discards those that have failed.
+pub struct Runs {
+    pub(crate) trigger_records: Arc<TriggerRecords>,
+    pub(crate) run_records: Arc<RunRecords>,
+    pub(crate) progress: Arc<ProgressReader>,
+    pub(crate) sends: Arc<Sends>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) clock: Arc<dyn Clock>,
+}
+
+impl Runs {
     /// Returns a run with the latest progress of its notifications, or `None` if it is absent or another owner's.
     ///
     /// # Errors
     /// A store error.
     pub async fn get_run(&self, owner: &Owner, id: RunId) -> Result<Option<RunView>> {
-        let Some(mut run) = self.load_runs(owner, vec![id.0]).await?.pop() else { return Ok(None) };
-        self.refresh_progress(&mut run).await?;
+        let Some(mut run) = self.run_records.load_runs(owner, vec![id.0]).await?.pop() else { return Ok(None) };
+        self.progress.refresh_progress(&mut run).await?;
         let mut view = RunView::new(&run);
         for (step, id) in view.notifications() {
             if view.workflow.sends().any(|(index, send)| index == step && send.channels.len() > 1)
-                && let Some(record) = self.deps.intake.deps().deliveries.read(owner, id).await?
+                && let Some(record) = self.deliveries.read(owner, id).await?
                 && let Some(origin) = record.notification.workflow
             {
                 view.skipped_channels.insert(step, origin.skipped_channels);
@@ -116,8 +131,8 @@ impl WorkflowService {
         }
         if view.state.end() == Some(RunEnd::Failed(RunError::RenderFailed)) {
             let diagnosis = async {
-                self.load_step_data(&mut run).await?;
-                self.describe_render_failure(run).await
+                load_step_data(&self.records, &mut run).await?;
+                self.sends.describe_render_failure(run).await
             };
             // The run stays readable if its template or attachments are not.
             view.render_problem =
@@ -134,7 +149,7 @@ impl WorkflowService {
         if run.state.records.iter().all(|record| record.outcome != StepOutcome::Fetched) {
             return Ok(BTreeMap::new());
         }
-        Ok(self.read_step_data(owner, run.trigger, &run.recipient).await?.value.data.responses)
+        Ok(read_step_data(&self.records, owner, run.trigger, &run.recipient).await?.value.data.responses)
     }
 
     /// Lists a trigger's runs in the order of their ids, including runs that continue a batch whose last item came from
@@ -149,7 +164,7 @@ impl WorkflowService {
         after: Option<Cursor>,
         limit: u16,
     ) -> Result<Option<Page<RunView>>> {
-        if self.load_trigger(owner, id).await?.is_none() {
+        if self.trigger_records.load_trigger(owner, id).await?.is_none() {
             return Ok(None);
         }
         self.list_runs(owner, List::runs_of_trigger(id), after, limit).await.map(Some)
@@ -194,15 +209,8 @@ impl WorkflowService {
         after: Option<Cursor>,
         limit: u16,
     ) -> Result<Page<RunView>> {
-        let page = self.list_keys(list, after, limit).await?;
-        let runs = self.load_runs(owner, page.items).await?;
+        let page = list_keys(&self.records, list, after, limit).await?;
+        let runs = self.run_records.load_runs(owner, page.items).await?;
         Ok(Page { items: runs.iter().map(RunView::new).collect(), next_cursor: page.next_cursor })
-    }
-
-    /// Loads the runs with these keys, omitting those that do not exist or belong to another owner.
-    pub(crate) async fn load_runs(&self, owner: &Owner, keys: Vec<Key>) -> Result<Vec<ActiveRun>> {
-        let mut runs = self.attach_triggers(self.records.get_all(keys).await?).await?;
-        runs.retain(|run| run.trigger.state.owner() == *owner);
-        Ok(runs)
     }
 }

@@ -5,14 +5,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use belfry_core::brand::Brand;
-use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
+use belfry_core::crypto::vault::Vault;
+use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
-use belfry_core::records::{Change, Index, Result, Tracked};
+use belfry_core::ports::clock::{Clock, Rng};
+use belfry_core::ports::deliveries::DeliveryStore;
+use belfry_core::records::{Change, Index, Records, Result, Tracked};
 use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::workflow::{TriggerId, Workflow, check_trigger};
 use belfry_domain::{Key, UnixMs};
 use belfry_sandbox::{Purpose, Requester};
+use belfry_service::accept::Intake;
 use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::canonical::fingerprint;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
@@ -23,13 +28,17 @@ use belfry_service::request::json::Node;
 use belfry_service::workflows::TriggerTarget;
 use belfry_templates::conditions::RunVariables;
 
+use super::attachments::TriggerAttachments;
 use super::audience::SkippedRecipients;
-use super::people::explain_nameless_actor;
-use super::record::{Phase, Program, TriggerContent, TriggerState, as_test, content_key, with_classes};
+use super::people::{TriggerPeople, explain_nameless_actor};
+use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, as_test, content_key, with_classes};
 use super::request::TriggerRequest;
-use crate::definitions::resolve_categories;
+use crate::WORK_LEASE;
+use crate::definitions::{Definitions, resolve_categories};
 use crate::lists::List;
-use crate::{WORK_LEASE, WorkflowService};
+use crate::recovery::versions::VersionCopies;
+use crate::runs::decisions::Conditions;
+use crate::runs::sends::load_templates;
 
 /// The parts of a trigger request other than its body.
 #[derive(Clone, Debug)]
@@ -74,7 +83,26 @@ pub(super) struct NewTrigger {
     pub class: String,
 }
 
-impl WorkflowService {
+/// Accepts triggers and reports their status.
+pub struct Triggers {
+    pub(crate) versions: Arc<VersionCopies>,
+    pub(crate) trigger_records: Arc<TriggerRecords>,
+    pub(crate) attachments: Arc<TriggerAttachments>,
+    pub(crate) people: Arc<TriggerPeople>,
+    pub(crate) conditions: Arc<Conditions>,
+    pub(crate) intake: Arc<Intake>,
+    pub(crate) definitions: Arc<Definitions>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) vault: Arc<Vault>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) rng: Arc<dyn Rng>,
+    pub(crate) telemetry: Arc<dyn TelemetrySink>,
+    pub(crate) policy: PolicySource,
+    pub(crate) has_separate_store: bool,
+}
+
+impl Triggers {
     /// Accepts a trigger. It is durable on return, and its runs start in the background.
     ///
     /// # Errors
@@ -85,7 +113,7 @@ impl WorkflowService {
         arrival: &TriggerArrival<'_>,
         body: &Node<'_>,
     ) -> Result<TriggerOutcome> {
-        let (id, request_fingerprint) = (arrival.id, fingerprint(self.deps.intake.secret(), body, None));
+        let (id, request_fingerprint) = (arrival.id, fingerprint(self.intake.secret(), body, None));
         let refusal = match self.plan_trigger(caller, arrival, body, &request_fingerprint, None).await? {
             Ok(trigger) => match self.store_trigger(id, trigger).await? {
                 Some(receipt) => return Ok(TriggerOutcome::Created(receipt)),
@@ -101,7 +129,7 @@ impl WorkflowService {
     pub(super) async fn store_trigger(&self, id: TriggerId, trigger: NewTrigger) -> Result<Option<TriggerReceipt>> {
         let NewTrigger { mut state, mut content, version, .. } = trigger;
         if let Some(actor) = &mut content.frozen_actor {
-            self.records.vault.seal_actor(&state.owner(), actor, &*self.deps.intake.deps().rng).await?;
+            self.vault.seal_actor(&state.owner(), actor, &*self.rng).await?;
         }
         if state.has_pending_profiles() {
             // This request holds the lease, so that the profiles are stored before it is answered.
@@ -110,9 +138,9 @@ impl WorkflowService {
         let receipt = TriggerReceipt { id, workflow: state.workflow.clone(), version, created_at: state.created_at };
         let mut change = Change::default();
         let mut record = Tracked::new(id.0, state);
-        self.put_trigger(&mut change, &mut record);
+        self.trigger_records.put_trigger(&mut change, &mut record);
         let has_attachments = content.attachments.is_some();
-        self.put_attachments(&mut change, id, &content);
+        self.attachments.put_attachments(&mut change, id, &content);
         self.records.put(&mut change, &mut Tracked::new(content_key(id), content), None, |_| Index::default());
         if has_attachments {
             // The time so far went into validating and encrypting them.
@@ -122,7 +150,7 @@ impl WorkflowService {
         if !self.records.commit_all(vec![change]).await? {
             return Ok(None);
         }
-        self.write_pending_profiles(record).await?;
+        self.people.write_pending_profiles(record).await?;
         Ok(Some(receipt))
     }
 
@@ -134,18 +162,18 @@ impl WorkflowService {
         request_fingerprint: &Fingerprint,
     ) -> Result<Option<TriggerOutcome>> {
         let id = arrival.id;
-        let Some(stored) = self.load_trigger(&caller.owner(), id).await? else { return Ok(None) };
-        self.deps.intake.deps().deliveries.wait_until_durable().await?;
+        let Some(stored) = self.trigger_records.load_trigger(&caller.owner(), id).await? else { return Ok(None) };
+        self.deliveries.wait_until_durable().await?;
         let is_same_request = stored.content.target == arrival.target.path()
             && stored.content.fingerprint.request_hash == request_fingerprint.request_hash;
         if is_same_request
             && stored.state.has_pending_profiles()
             && let Some(record) = self.records.get(id.0).await?
         {
-            self.write_pending_profiles(record).await?;
+            self.people.write_pending_profiles(record).await?;
         }
         let result = if is_same_request { "duplicate" } else { "key_reused" };
-        self.records.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::Triggered { trigger: id, result }));
+        self.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::Triggered { trigger: id, result }));
         Ok(Some(if is_same_request {
             TriggerOutcome::Duplicate(stored.receipt())
         } else {
@@ -166,13 +194,13 @@ impl WorkflowService {
             Ok(parsed) => parsed,
             Err(refusal) => return Ok(Err(refusal)),
         };
-        let categories = match resolve_categories(&self.deps.intake, &caller.owner(), &workflow).await? {
+        let categories = match resolve_categories(&self.intake, &caller.owner(), &workflow).await? {
             Ok(categories) => categories,
             Err(problems) => return Ok(Err(category_refusal(problems, arrival.target))),
         };
         let workflow = with_classes(workflow, &categories);
-        let attachments = match request.attachments.take().map(|json| self.new_attachments(json, &workflow)).transpose()
-        {
+        let attachments = request.attachments.take().map(|json| self.attachments.new_attachments(json, &workflow));
+        let attachments = match attachments.transpose() {
             Ok(attachments) => attachments,
             Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
         };
@@ -183,7 +211,7 @@ impl WorkflowService {
         let mut content = TriggerContent {
             target: arrival.target.path(),
             fingerprint: request_fingerprint.clone(),
-            nonce: self.deps.intake.deps().rng.next_u64(),
+            nonce: self.rng.next_u64(),
             program: take_program(&mut request, arrival.target, &workflow),
             requested_by: caller.key_id.clone(),
             traceparent: arrival.traceparent.clone(),
@@ -198,9 +226,10 @@ impl WorkflowService {
             named_runs: request.audience.named_runs(arrival.id, &workflow),
         };
         let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();
-        let templates = self.load_templates(caller, template_names).await?;
-        let used = self.people_used(&workflow, &templates);
-        let mut problems = self.plan_people(&caller.owner(), &mut request, &mut content, &used, written_at).await?;
+        let templates = load_templates(&self.intake, caller, template_names).await?;
+        let used = self.people.people_used(&workflow, &templates);
+        let mut problems =
+            self.people.plan_people(&caller.owner(), &mut request, &mut content, &used, written_at).await?;
         if problems.is_empty() {
             problems = self.check_steps(caller, &workflow, &content, &templates).await;
             explain_nameless_actor(&mut problems, &content, &used);
@@ -209,12 +238,12 @@ impl WorkflowService {
             return Ok(Err(TriggerOutcome::Refused(problems)));
         }
         if let Some(field) = newer_field(&workflow, &request, &content)
-            && let Err(blocker) = self.deps.intake.format().raise(StoreFormat::V0_3).await?
+            && let Err(blocker) = self.intake.format().raise(StoreFormat::V0_3).await?
         {
             return Ok(Err(TriggerOutcome::NeedsUpgrade(field, blocker)));
         }
         if let Program::Workflow { .. } = content.program {
-            self.copy_version(&caller.owner(), &workflow).await?;
+            self.versions.copy_version(&caller.owner(), &workflow).await?;
         }
         let state = self.initial_state(caller, &workflow, request, &content);
         Ok(Ok(NewTrigger { state, content, version: workflow.version, class: default_class(&workflow) }))
@@ -226,7 +255,7 @@ impl WorkflowService {
         caller: &Caller,
         request: &TriggerRequest,
     ) -> Result<std::result::Result<Option<Brand>, FieldProblem>> {
-        let intake = &self.deps.intake;
+        let intake = &self.intake;
         let mut ids = BTreeSet::from_iter(request.brand.clone());
         let topics = Vec::from_iter(request.audience.topics.iter().map(String::as_str));
         if !topics.is_empty() {
@@ -252,7 +281,7 @@ impl WorkflowService {
     ) -> Result<std::result::Result<(TriggerRequest, Arc<Workflow>), TriggerOutcome>> {
         let (request, defined_workflow) = match target {
             TriggerTarget::Workflow(name) => {
-                (TriggerRequest::parse(body), self.deps.definitions.for_trigger(&caller.owner(), name).await?)
+                (TriggerRequest::parse(body), self.definitions.for_trigger(&caller.owner(), name).await?)
             }
             TriggerTarget::Test(workflow) => (TriggerRequest::parse(body), Some(as_test(workflow.clone()))),
             TriggerTarget::Topic(topic) => (TriggerRequest::parse_topic_notification(topic, body), None),
@@ -272,7 +301,7 @@ impl WorkflowService {
         content: &TriggerContent,
         templates: &LoadedTemplates,
     ) -> Vec<FieldProblem> {
-        let now = self.now();
+        let now = self.clock.now();
         let variables = RunVariables {
             data: &content.data,
             recipient: None,
@@ -282,8 +311,9 @@ impl WorkflowService {
             results: None,
         };
         let requester = Requester::new(&caller.tenant, Purpose::Accept);
-        let checked =
-            self.evaluate(requester, workflow, &variables, |evaluator| check_trigger(workflow, evaluator, now));
+        let checked = self
+            .conditions
+            .evaluate(requester, workflow, &variables, |evaluator| check_trigger(workflow, evaluator, now));
         let sends = match checked.await {
             Ok(Ok(sends)) => sends,
             Ok(Err(error)) => return vec![FieldProblem::new("/data", error.to_string())],
@@ -318,11 +348,11 @@ impl WorkflowService {
         request: TriggerRequest,
         content: &TriggerContent,
     ) -> TriggerState {
-        let (owner, now, policy) = (caller.owner(), self.now(), (self.deps.intake.deps().policy)());
+        let (owner, now, policy) = (caller.owner(), self.clock.now(), (self.policy)());
         let classes = workflow.sends().map(|(_, send)| &send.class).chain([&workflow.definition.class]);
         let mut classes: Vec<_> = classes.filter_map(|class| policy.classes.get(class)).collect();
         let window = classes.iter().map(|class| class.dedup_window).max();
-        classes.retain(|class| Some(class.dedup_window) < window && self.recovery.get().is_some());
+        classes.retain(|class| Some(class.dedup_window) < window && self.has_separate_store);
         let people = content.actor.iter().chain(&content.only_recipient);
         let lists = (people.map(|person| List::triggers_of_person(&owner, person)))
             .chain(request.cancel_key.map(|key| List::triggers_with_cancel_key(&owner, &workflow.name, &key)))

@@ -4,18 +4,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
-use belfry_core::records::{Change, Index, Record, Result, Tracked};
+use belfry_core::records::{Change, Index, Record, Records, Result, Tracked};
 use belfry_domain::workflow::{SendStep, TriggerId, Workflow};
 use belfry_domain::{ChannelKind, Key, KeyKind, derive_key, hex};
+use belfry_service::accept::Intake;
 use belfry_service::request::fields::FieldProblem;
 use serde::{Deserialize, Serialize};
-use tokio::sync::{OnceCell, SemaphorePermit};
+use tokio::sync::{OnceCell, Semaphore, SemaphorePermit};
 
 use super::MAX_SMALL_AUDIENCE;
 use super::audience::Audience;
 use super::record::{Trigger, TriggerContent};
-use crate::WorkflowService;
 use crate::runs::record::ActiveRun;
 
 const CHUNK_BYTES: usize = 256 * 1024;
@@ -54,7 +55,7 @@ impl Attachments {
             || (channels.is_empty() && self.email_classes.contains(&send.class))
     }
 
-    /// Returns the JSON for a step's request on `channels`, after [`WorkflowService::load_attachments`].
+    /// Returns the JSON for a step's request on `channels`, after [`TriggerAttachments::load_attachments`].
     pub fn json_for(&self, send: &SendStep, channels: &[&String]) -> Option<&String> {
         self.json.get().filter(|_| self.apply_to(send, channels))
     }
@@ -78,20 +79,29 @@ pub(crate) struct RunGroup<'a> {
     pub permit: Option<SemaphorePermit<'a>>,
 }
 
-impl WorkflowService {
+/// Stores and loads attachments, and limits the memory that they take.
+pub(crate) struct TriggerAttachments {
+    pub intake: Arc<Intake>,
+    pub records: Arc<Records>,
+    pub policy: PolicySource,
+    /// One permit per byte.
+    pub memory: Semaphore,
+}
+
+impl TriggerAttachments {
     /// Refuses attachments that no step would send.
     pub(super) fn new_attachments(
         &self,
         json: String,
         workflow: &Workflow,
     ) -> std::result::Result<Attachments, FieldProblem> {
-        let policy = (self.deps.intake.deps().policy)();
+        let policy = (self.policy)();
         let uses_email = |class: &String| match &policy.admission_rules(class).escalation {
             Some(escalation) => escalation.channels().any(|channel| channel == ChannelKind::Email),
             None => policy.classes.get(class).is_some_and(|class| class.channels.contains(&ChannelKind::Email)),
         };
         let attachments = Attachments {
-            digest: hex(&self.deps.intake.secret().hash(&[b"attachments", json.as_bytes()])[..16]),
+            digest: hex(&self.intake.secret().hash(&[b"attachments", json.as_bytes()])[..16]),
             byte_count: json.len(),
             email_classes: workflow.sends().map(|(_, send)| send.class.clone()).filter(uses_email).collect(),
             json: Arc::new(json.into()),
@@ -157,7 +167,7 @@ impl WorkflowService {
         if byte_count == 0 {
             return RunGroup { run_count, permit: None };
         }
-        let permit = self.attachment_memory.acquire_many(byte_count.min(MAX_BYTES_IN_PROGRESS) as u32).await.ok();
+        let permit = self.memory.acquire_many(byte_count.min(MAX_BYTES_IN_PROGRESS) as u32).await.ok();
         RunGroup { run_count, permit }
     }
 }

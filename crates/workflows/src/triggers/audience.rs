@@ -9,7 +9,7 @@ use belfry_domain::workflow::{RunId, Step, TriggerId, Workflow};
 use belfry_service::recipients::profiles::ProfileWrite;
 use serde::{Deserialize, Serialize};
 
-use crate::WorkflowService;
+use super::fan_out::FanOuts;
 
 /// The part of a trigger's audience that has no runs yet.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -75,7 +75,7 @@ pub(super) struct AudiencePage {
     pub skipped: SkippedRecipients,
 }
 
-impl WorkflowService {
+impl FanOuts {
     /// Reads the next page of up to `limit` people.
     pub(super) async fn read_audience_page(
         &self,
@@ -91,7 +91,7 @@ impl WorkflowService {
         while remaining_capacity > 0 && !audience.topics.is_empty() {
             let topic = &audience.topics[0];
             let page =
-                self.deps.topics.list_subscribers(owner, topic, audience.after.as_deref(), remaining_capacity).await?;
+                self.topics.list_subscribers(owner, topic, audience.after.as_deref(), remaining_capacity).await?;
             if audience.after.is_none() && page.items.is_empty() && page.next_cursor.is_none() {
                 skipped.empty_topics.push(topic.clone());
             }
@@ -109,7 +109,7 @@ impl WorkflowService {
                 audience.topics.remove(0);
             }
         }
-        let policy = (self.deps.intake.deps().policy)();
+        let policy = (self.policy)();
         recipients.retain(|recipient| {
             let is_excluded = audience.excluded.contains(recipient);
             let is_in_other_region = !is_excluded

@@ -4,21 +4,23 @@
 //! Notifications that were already accepted are not affected.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::CommitResult;
-use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
+use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Records, Result, Tracked, contention_error};
 use belfry_core::store_deadline;
 use belfry_domain::workflow::{RunEnd, RunId, RunStatus, TriggerId};
 use belfry_domain::{Key, UnixMs};
 use belfry_service::request::fields::FieldProblem;
 
-use super::record::{Phase, TriggerState};
+use super::record::{Phase, TriggerRecords, TriggerState};
 use super::request::CancelRequest;
-use crate::lists::{Cursor, List, MAX_PAGE_SIZE, Page};
-use crate::runs::record::{Run, count_open_runs};
-use crate::{WORK_LEASE, WorkflowService};
+use crate::WORK_LEASE;
+use crate::lists::{Cursor, List, MAX_PAGE_SIZE, Page, list_keys};
+use crate::runs::record::{Run, RunRecords, count_open_runs};
 
 /// Maximum number of individually cancelled recipients per trigger.
 pub const MAX_CANCELLED_RECIPIENTS: usize = 10_000;
@@ -58,7 +60,15 @@ enum MarkCancelledResult {
     TooManyRecipients,
 }
 
-impl WorkflowService {
+/// Cancels triggers and ends their runs.
+pub struct Cancellations {
+    pub(crate) trigger_records: Arc<TriggerRecords>,
+    pub(crate) run_records: Arc<RunRecords>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) clock: Arc<dyn Clock>,
+}
+
+impl Cancellations {
     /// Cancels the runs of a workflow's triggers that have the request's key.
     ///
     /// # Errors
@@ -67,7 +77,7 @@ impl WorkflowService {
         let list = List::triggers_with_cancel_key(owner, workflow, &request.cancel_key);
         let (mut counts, mut pages_left, mut after) = (CancelCounts::default(), MAX_PAGES_PER_REQUEST, None);
         loop {
-            let page = self.list_keys(list, after, MAX_PAGE_SIZE).await?;
+            let page = list_keys(&self.records, list, after, MAX_PAGE_SIZE).await?;
             for key in page.items {
                 let id = TriggerId(key);
                 let runs: Option<Vec<RunId>> = request
@@ -106,13 +116,11 @@ impl WorkflowService {
     /// # Errors
     /// [`StoreError`].
     pub async fn cancel_trigger(&self, owner: &Owner, id: TriggerId) -> Result<()> {
-        if self.load_trigger(owner, id).await?.is_some() { self.cancel_all_runs(id).await } else { Ok(()) }
-    }
-
-    /// Returns the source under which inboxes list the messages of triggers with this cancel key.
-    #[must_use]
-    pub fn cancel_key_source(owner: &Owner, workflow: &str, cancel_key: &str) -> Key {
-        List::triggers_with_cancel_key(owner, workflow, cancel_key).key
+        if self.trigger_records.load_trigger(owner, id).await?.is_some() {
+            self.cancel_all_runs(id).await
+        } else {
+            Ok(())
+        }
     }
 
     pub(crate) async fn cancel_all_runs(&self, id: TriggerId) -> Result<()> {
@@ -131,7 +139,8 @@ impl WorkflowService {
         after: Option<Cursor>,
         dry_run: bool,
     ) -> Result<Page<TriggerId>> {
-        let page = self.list_keys(List::triggers_of_workflow(owner, workflow), after, BULK_CANCEL_PAGE_SIZE).await?;
+        let page =
+            list_keys(&self.records, List::triggers_of_workflow(owner, workflow), after, BULK_CANCEL_PAGE_SIZE).await?;
         let mut cancellations = Vec::new();
         for record in self.records.get_all::<TriggerState>(page.items).await? {
             cancellations.push(async move {
@@ -157,12 +166,12 @@ impl WorkflowService {
             let was_fanning_out = matches!(record.value.phase, Phase::FanOut(_));
             match runs {
                 Some(runs) => record.value.cancelled_runs.extend(runs.iter().copied()),
-                None => record.value.cancel(self.now()),
+                None => record.value.cancel(self.clock.now()),
             }
             if record.value.cancelled_runs.len() > MAX_CANCELLED_RECIPIENTS {
                 return Ok(MarkCancelledResult::TooManyRecipients);
             }
-            if self.save_trigger(record).await? {
+            if self.trigger_records.save_trigger(record).await? {
                 return Ok(MarkCancelledResult::Done { was_fanning_out });
             }
         }
@@ -178,7 +187,7 @@ impl WorkflowService {
     ) -> Result<()> {
         let (pending_before, mut after) = (counts.runs_pending, None);
         loop {
-            let page = self.list_keys(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
+            let page = list_keys(&self.records, List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
             self.end_cancelled_runs(page.items, counts).await?;
             after = page.next_cursor;
             if after.is_none() {
@@ -200,10 +209,10 @@ impl WorkflowService {
         after: Option<Cursor>,
         needs_another_pass: bool,
     ) -> Result<(Phase, UnixMs)> {
-        let page = self.list_keys(List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
+        let page = list_keys(&self.records, List::runs_of_trigger(id), after, MAX_PAGE_SIZE).await?;
         let mut counts = CancelCounts::default();
         self.end_cancelled_runs(page.items, &mut counts).await?;
-        let (needs_another_pass, now) = (needs_another_pass || counts.runs_pending > 0, self.now());
+        let (needs_another_pass, now) = (needs_another_pass || counts.runs_pending > 0, self.clock.now());
         Ok(match page.next_cursor {
             Some(cursor) => (Phase::Cancelling { after: Some(cursor), needs_another_pass }, now),
             None if needs_another_pass => {
@@ -230,8 +239,8 @@ impl WorkflowService {
             records.extend(self.records.get_all::<Run>(successors).await?);
             merged_runs = &records[known_count..];
         }
-        let runs = self.attach_triggers(records).await?;
-        let (now, mut changes, mut batch_item_flags) = (self.now(), Vec::new(), Vec::new());
+        let runs = self.run_records.attach_triggers(records).await?;
+        let (now, mut changes, mut batch_item_flags) = (self.clock.now(), Vec::new(), Vec::new());
         for mut run in runs {
             if !run.is_cancelled() {
                 continue;
@@ -246,7 +255,7 @@ impl WorkflowService {
                 RunStatus::Sleeping { .. } | RunStatus::Batched { .. } | RunStatus::Ended { .. } => {
                     run.record.value.state.cancel(now);
                     let mut change = Change::default();
-                    self.put_run(&mut change, &mut run, now);
+                    self.run_records.put_run(&mut change, &mut run, now);
                     changes.push(change);
                     batch_item_flags.push(matches!(status, RunStatus::Batched { .. }));
                 }
@@ -262,6 +271,12 @@ impl WorkflowService {
         }
         Ok(())
     }
+}
+
+/// Returns the source under which inboxes list the messages of triggers with this cancel key.
+#[must_use]
+pub fn cancel_key_source(owner: &Owner, workflow: &str, cancel_key: &str) -> Key {
+    List::triggers_with_cancel_key(owner, workflow, cancel_key).key
 }
 
 impl TriggerState {

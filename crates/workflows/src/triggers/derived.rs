@@ -10,8 +10,7 @@ use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::parse;
 use belfry_service::workflows::{DerivedOutcome, DerivedTrigger};
 
-use super::accept::{NewTrigger, TriggerArrival, TriggerOutcome};
-use crate::WorkflowService;
+use super::accept::{NewTrigger, TriggerArrival, TriggerOutcome, Triggers};
 
 const TOO_OLD_MESSAGE: &str = "is older than the deduplication window and may be a duplicate";
 
@@ -19,12 +18,12 @@ fn refused(problem: FieldProblem) -> TriggerOutcome {
     TriggerOutcome::Refused(vec![problem])
 }
 
-impl WorkflowService {
+impl Triggers {
     pub(crate) async fn accept_derived(&self, caller: &Caller, derived: DerivedTrigger<'_>) -> Result<DerivedOutcome> {
         let DerivedTrigger { id, target, intent_at, .. } = derived;
         let arrival = TriggerArrival { id, target, traceparent: derived.traceparent.map(str::to_owned) };
         let source_fingerprint = match parse(derived.fingerprint_json.as_bytes()) {
-            Ok(node) => fingerprint(self.deps.intake.secret(), &node, None),
+            Ok(node) => fingerprint(self.intake.secret(), &node, None),
             Err(_) => return Err(StoreError::Corrupt("invalid JSON in the source of a trigger".into())),
         };
         let plan_result = match derived.body.map(|body| parse(body.as_bytes())) {
@@ -33,7 +32,7 @@ impl WorkflowService {
             Err(problem) => Err(refused(problem.clone())),
         };
         let refusal = match plan_result {
-            Ok(trigger) if intent_at.is_some_and(|at| at.plus(trigger.state.window) < self.now()) => {
+            Ok(trigger) if intent_at.is_some_and(|at| at.plus(trigger.state.window) < self.clock.now()) => {
                 Some(refused(FieldProblem::new("", TOO_OLD_MESSAGE)))
             }
             Ok(trigger) if !derived.accepts_expired && self.is_expired(&trigger, intent_at) => {
@@ -42,7 +41,7 @@ impl WorkflowService {
             Ok(trigger) => {
                 let created_outcome = DerivedOutcome::Created { is_expired: self.is_expired(&trigger, intent_at) };
                 let is_new = if derived.dry_run {
-                    self.load_trigger(&caller.owner(), id).await?.is_none()
+                    self.trigger_records.load_trigger(&caller.owner(), id).await?.is_none()
                 } else {
                     self.store_trigger(id, trigger).await?.is_some()
                 };
@@ -70,7 +69,7 @@ impl WorkflowService {
     }
 
     fn is_expired(&self, trigger: &NewTrigger, intent_at: Option<UnixMs>) -> bool {
-        let expiry = (self.deps.intake.deps().policy)().classes.get(&trigger.class).map(|class| class.expiry);
-        intent_at.zip(expiry).is_some_and(|(at, expiry)| at.plus(expiry) <= self.now())
+        let expiry = (self.policy)().classes.get(&trigger.class).map(|class| class.expiry);
+        intent_at.zip(expiry).is_some_and(|(at, expiry)| at.plus(expiry) <= self.clock.now())
     }
 }

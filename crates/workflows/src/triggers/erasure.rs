@@ -1,15 +1,19 @@
 //! Erases a person from triggers, and deletes the data of triggers that reached nobody else.
 
+use std::sync::Arc;
+
 use belfry_core::crypto::actors::FrozenActor;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::records::{Change, Index, Result, Tracked};
+use belfry_core::records::{Change, Index, Records, Result, Tracked};
 use belfry_domain::Key;
 use belfry_domain::workflow::{MAX_STEPS, RunId, TriggerId};
 use belfry_service::workflows::ERASED_ACTOR;
 
-use super::record::{Phase, Program, TriggerContent, TriggerState, content_key};
-use crate::WorkflowService;
-use crate::lists::{List, MAX_PAGE_SIZE};
+use super::attachments::TriggerAttachments;
+use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, content_key};
+use crate::lists::{List, MAX_PAGE_SIZE, first_page_to_erase, list_keys};
+use crate::runs::erasure::plan_tombstone_if_absent;
 use crate::runs::record::Run;
 
 /// More runs than one person has for a trigger: their own, and two for each batch step.
@@ -31,13 +35,21 @@ impl TriggerContent {
     }
 }
 
-impl WorkflowService {
+/// Erases a person from triggers.
+pub(crate) struct TriggerErasure {
+    pub trigger_records: Arc<TriggerRecords>,
+    pub attachments: Arc<TriggerAttachments>,
+    pub records: Arc<Records>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl TriggerErasure {
     /// Removes a person from the audiences of unfinished fan-outs, and returns whether the removal is complete. Their
     /// run also gets a tombstone, in case a worker has already read the page that creates it.
     pub(crate) async fn erase_from_fan_outs(&self, owner: &Owner, person: &str) -> Result<bool> {
         let mut after = None;
         loop {
-            let page = self.list_keys(List::unfinished_fan_outs(owner), after, MAX_PAGE_SIZE).await?;
+            let page = list_keys(&self.records, List::unfinished_fan_outs(owner), after, MAX_PAGE_SIZE).await?;
             let mut tombstones = Vec::new();
             let mut changes = Vec::new();
             for mut record in self.records.get_all::<TriggerState>(page.items).await? {
@@ -50,10 +62,10 @@ impl WorkflowService {
                 if !was_listed && audience.topics.is_empty() {
                     continue;
                 }
-                tombstones.push(self.plan_tombstone_if_absent(RunId::new(id, person), record.value.window));
+                tombstones.push(plan_tombstone_if_absent(&self.records, RunId::new(id, person), record.value.window));
                 if record.value.cancelled_runs.insert(erasure_mark(id)) || was_listed {
                     let mut change = Change::default();
-                    self.put_trigger(&mut change, &mut record);
+                    self.trigger_records.put_trigger(&mut change, &mut record);
                     changes.push(change);
                 }
             }
@@ -72,7 +84,7 @@ impl WorkflowService {
     /// Removes a person from a page of the triggers that name them, and returns whether none is left.
     pub(crate) async fn erase_from_page_of_triggers(&self, owner: &Owner, person: &str) -> Result<bool> {
         let list = List::triggers_of_person(owner, person);
-        let page = self.first_page_to_erase(list).await?;
+        let page = first_page_to_erase(&self.records, list).await?;
         let mut changes = Vec::new();
         for key in page.items {
             changes.extend(self.plan_trigger_erasure(key, person, list).await?);
@@ -88,9 +100,9 @@ impl WorkflowService {
         let (Some(mut state), Some(mut content)) = (state, content) else { return Ok(None) };
         let mut change = Change::default();
         if content.value.only_recipient.as_deref() == Some(person) {
-            self.delete_attachments(&mut change, TriggerId(key), &mut content.value).await?;
+            self.attachments.delete_attachments(&mut change, TriggerId(key), &mut content.value).await?;
             content.value.erase_data();
-            state.value.cancel(self.now());
+            state.value.cancel(self.clock.now());
         }
         if content.value.actor.as_deref() == Some(person) {
             content.value.actor = Some(ERASED_ACTOR.to_owned());
@@ -98,7 +110,7 @@ impl WorkflowService {
             state.value.lists.push(List::triggers_of_erased_actor(&state.value.owner(), person).key);
         }
         state.value.lists.retain(|list_key| *list_key != list.key);
-        self.put_trigger(&mut change, &mut state);
+        self.trigger_records.put_trigger(&mut change, &mut state);
         self.records.put(&mut change, &mut content, None, |_| Index::default());
         Ok(Some(change))
     }
@@ -110,7 +122,7 @@ impl WorkflowService {
         if matches!(state.value.phase, Phase::FanOut(_)) {
             return Ok(true);
         }
-        let page = self.list_keys(List::runs_of_trigger(id), None, SAMPLED_RUN_COUNT).await?;
+        let page = list_keys(&self.records, List::runs_of_trigger(id), None, SAMPLED_RUN_COUNT).await?;
         if page.next_cursor.is_some()
             || self.records.get_all::<Run>(page.items).await?.iter().any(|run| run.value.recipient != person)
         {
@@ -118,7 +130,7 @@ impl WorkflowService {
         }
         let mut change = Change::default();
         self.cancel_and_erase_data(&mut change, &mut state).await?;
-        self.put_trigger(&mut change, &mut state);
+        self.trigger_records.put_trigger(&mut change, &mut state);
         self.records.commit_all(vec![change]).await
     }
 
@@ -132,7 +144,7 @@ impl WorkflowService {
         let cancelled_runs = &state.value.cancelled_runs;
         if !cancelled_runs.is_empty()
             && cancelled_runs.contains(&erasure_mark(id))
-            && self.list_keys(List::runs_of_trigger(id), None, 1).await?.items.is_empty()
+            && list_keys(&self.records, List::runs_of_trigger(id), None, 1).await?.items.is_empty()
         {
             self.cancel_and_erase_data(change, state).await?;
         }
@@ -141,10 +153,10 @@ impl WorkflowService {
 
     /// The caller adds `state` to `change`, so that no run can send the emptied data.
     async fn cancel_and_erase_data(&self, change: &mut Change, state: &mut Tracked<TriggerState>) -> Result<()> {
-        state.value.cancel(self.now());
+        state.value.cancel(self.clock.now());
         if let Some(mut content) = self.records.get::<TriggerContent>(content_key(TriggerId(state.key))).await? {
             content.value.erase_data();
-            self.delete_attachments(change, TriggerId(state.key), &mut content.value).await?;
+            self.attachments.delete_attachments(change, TriggerId(state.key), &mut content.value).await?;
             self.records.put(change, &mut content, None, |_| Index::default());
         }
         Ok(())

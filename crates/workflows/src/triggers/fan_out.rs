@@ -6,17 +6,24 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use belfry_core::observe::WorkflowEvent;
+use belfry_core::policy::PolicySource;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::CommitResult;
-use belfry_core::records::{Change, Result, Tracked};
+use belfry_core::ports::topics::TopicStore;
+use belfry_core::records::{Change, Records, Result, Tracked};
 use belfry_domain::workflow::{RunError, TriggerId};
 use belfry_domain::{Lane, UnixMs};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
 use super::audience::{Audience, AudiencePage, SkippedRecipients};
-use super::record::{Phase, Trigger, TriggerContent, TriggerState, content_key};
-use crate::runs::record::{ActiveRun, Run};
-use crate::{WORK_LEASE, WorkflowService};
+use super::erasure::TriggerErasure;
+use super::people::TriggerPeople;
+use super::record::{Phase, Trigger, TriggerContent, TriggerRecords, TriggerState, content_key};
+use crate::WORK_LEASE;
+use crate::pacing::BulkThrottle;
+use crate::runs::record::{ActiveRun, Run, RunRecords};
+use crate::runs::runner::StepRunner;
 
 /// The size of an audience page. A trigger whose audience fits one page bypasses the pacing of large ones.
 pub const MAX_SMALL_AUDIENCE: u16 = 128;
@@ -34,7 +41,21 @@ struct FanOut {
     next_page: Option<AudiencePage>,
 }
 
-impl WorkflowService {
+/// Creates the runs of a trigger's audience.
+pub(crate) struct FanOuts {
+    pub trigger_records: Arc<TriggerRecords>,
+    pub run_records: Arc<RunRecords>,
+    pub people: Arc<TriggerPeople>,
+    pub runner: Arc<StepRunner>,
+    pub trigger_erasure: Arc<TriggerErasure>,
+    pub throttle: Arc<BulkThrottle>,
+    pub records: Arc<Records>,
+    pub topics: Arc<dyn TopicStore>,
+    pub clock: Arc<dyn Clock>,
+    pub policy: PolicySource,
+}
+
+impl FanOuts {
     /// Creates and starts the runs of up to `limit` more recipients, and returns the lanes of the new deliveries. Store
     /// errors are reported, and the work is repeated when its lease expires.
     pub(crate) async fn fan_out(
@@ -58,7 +79,7 @@ impl WorkflowService {
             };
             match creation_result {
                 Ok((runs, rest)) => {
-                    started_pages.push(self.resume(runs, restored_at));
+                    started_pages.push(self.runner.resume(runs, restored_at));
                     remaining_fan_out = rest;
                 }
                 Err(error) => self.records.report(error),
@@ -75,13 +96,13 @@ impl WorkflowService {
     async fn create_page(&self, fan_out: FanOut) -> Result<(Vec<ActiveRun>, Option<FanOut>)> {
         let FanOut { mut record, trigger, mut remaining_count, next_page } = fan_out;
         if record.value.has_pending_profiles() {
-            return self.write_pending_profiles(record).await.map(|()| (Vec::new(), None));
+            return self.people.write_pending_profiles(record).await.map(|()| (Vec::new(), None));
         }
         if record.value.is_bulk {
             // Shorten this step of bulk work if an urgent message has arrived since it began.
-            remaining_count = remaining_count.min(self.max_bulk_step_size());
+            remaining_count = remaining_count.min(self.throttle.max_bulk_step_size());
         }
-        let (id, owner, now) = (TriggerId(record.key), record.value.owner(), self.now());
+        let (id, owner, now) = (TriggerId(record.key), record.value.owner(), self.clock.now());
         let Phase::FanOut(audience) = &record.value.phase else { return Ok((Vec::new(), None)) };
         let page_size = remaining_count.min(MAX_SMALL_AUDIENCE);
         let next_page = next_page.filter(|page| page.limit == page_size);
@@ -97,7 +118,7 @@ impl WorkflowService {
         record.value.due_at = now;
         if !record.value.is_bulk && !rest.is_empty() {
             record.value.is_bulk = true;
-            return self.save_trigger(record).await.map(|_| (Vec::new(), None));
+            return self.trigger_records.save_trigger(record).await.map(|_| (Vec::new(), None));
         }
         let remaining_count = if rest.is_empty() { 0 } else { remaining_count - page_size };
         let read_ahead = async {
@@ -112,16 +133,19 @@ impl WorkflowService {
         let (runs, is_page_durable) = creation_result?;
         let mut change = record.value.advance_cursor(id, rest, skipped, now);
         if matches!(record.value.phase, Phase::Running) {
-            self.erase_data_if_audience_was_erased(&mut change, &mut record).await?;
+            self.trigger_erasure.erase_data_if_audience_was_erased(&mut change, &mut record).await?;
         }
         if remaining_count > 0 {
-            self.put_leased_trigger(&mut change, &mut record);
+            self.trigger_records.put_leased_trigger(&mut change, &mut record);
         } else {
-            self.put_trigger(&mut change, &mut record);
+            self.trigger_records.put_trigger(&mut change, &mut record);
         }
         if !is_page_durable || !self.records.commit_all(vec![change]).await? {
             // Reload the runs' trigger, which may have been cancelled since it was read.
-            return Ok((self.attach_readable_triggers(runs.into_iter().map(|run| run.record).collect()).await, None));
+            return Ok((
+                self.run_records.attach_readable_triggers(runs.into_iter().map(|run| run.record).collect()).await,
+                None,
+            ));
         }
         let fan_out = FanOut { record, trigger: Some(trigger), remaining_count, next_page };
         Ok((runs, (remaining_count > 0).then_some(fan_out)))
@@ -137,13 +161,13 @@ impl WorkflowService {
         }
         let id = TriggerId(record.key);
         let Some(content) = self.records.get::<TriggerContent>(content_key(id)).await? else { return Ok(None) };
-        self.assemble_trigger(id, record.value.clone(), content.value).await.map(Some)
+        self.trigger_records.assemble_trigger(id, record.value.clone(), content.value).await.map(Some)
     }
 
     /// Creates runs, leased to this worker. Returns the newly created runs that have not ended, and whether every
     /// recipient is known to have a run.
     async fn create_runs(&self, trigger: &Arc<Trigger>, recipients: Vec<String>) -> Result<(Vec<ActiveRun>, bool)> {
-        let now = self.now();
+        let now = self.clock.now();
         let (mut runs, mut changes) = (Vec::new(), Vec::new());
         for recipient in recipients {
             let mut run = ActiveRun::new(Run::start(trigger, recipient, now), trigger.clone());
@@ -153,7 +177,7 @@ impl WorkflowService {
                 run.record.value.state.fail(RunError::Restored, now);
             }
             let mut change = Change::default();
-            self.put_run(&mut change, &mut run, now.plus(WORK_LEASE));
+            self.run_records.put_run(&mut change, &mut run, now.plus(WORK_LEASE));
             runs.push(run);
             changes.push(change);
         }

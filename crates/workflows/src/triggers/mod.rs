@@ -1,13 +1,13 @@
 //! Triggers: requests to run a workflow once for each person in an audience.
 
-mod accept;
+pub(crate) mod accept;
 pub(crate) mod attachments;
 mod audience;
-mod cancellation;
+pub(crate) mod cancellation;
 mod derived;
-mod erasure;
-mod expiry;
-mod fan_out;
+pub(crate) mod erasure;
+pub(crate) mod expiry;
+pub(crate) mod fan_out;
 pub(crate) mod people;
 pub(crate) mod record;
 pub(crate) mod request;
@@ -15,10 +15,11 @@ mod reset;
 mod send_check;
 mod status;
 
-pub use accept::{TriggerArrival, TriggerOutcome, TriggerReceipt};
+pub use accept::{TriggerArrival, TriggerOutcome, TriggerReceipt, Triggers};
 pub use audience::SkippedRecipients;
 pub use belfry_service::workflows::TriggerTarget;
-pub use cancellation::{CancelCounts, CancelOutcome, MAX_CANCELLED_RECIPIENTS};
+pub use cancellation::{CancelCounts, CancelOutcome, Cancellations, MAX_CANCELLED_RECIPIENTS, cancel_key_source};
+pub use expiry::TriggerRetention;
 pub use fan_out::MAX_SMALL_AUDIENCE;
 pub use record::TOPIC_NOTIFICATION_WORKFLOW;
 pub use request::{

@@ -1,22 +1,28 @@
 //! A trigger's inline people and its actor. Changes to profiles are stored with the trigger and applied afterwards, so
 //! a duplicate or refused request changes none, and a worker completes them after a crash.
 
+use std::sync::Arc;
+
 use belfry_core::crypto::actors::FrozenActor;
+use belfry_core::crypto::vault::Vault;
 use belfry_core::person::Person;
+use belfry_core::policy::PolicySource;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Result, Tracked};
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::Workflow;
+use belfry_service::accept::Intake;
+use belfry_service::accept::content_check::ContentCheck;
 use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::recipients::profiles::PlannedMerge;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::workflows::ERASED_ACTOR;
 use belfry_templates::people::{People, PeopleUsed};
 
-use super::record::{Phase, TriggerContent, TriggerState};
+use super::record::{Phase, TriggerContent, TriggerRecords, TriggerState};
 use super::request::TriggerRequest;
-use crate::WorkflowService;
 
 /// Returns the actors of triggers, which are oldest first.
 pub fn actors_of<'a>(triggers: impl IntoIterator<Item = &'a TriggerContent>) -> People {
@@ -41,14 +47,24 @@ impl TriggerState {
     }
 }
 
-impl WorkflowService {
+/// Plans and applies the changes that triggers make to profiles.
+pub(crate) struct TriggerPeople {
+    pub trigger_records: Arc<TriggerRecords>,
+    pub intake: Arc<Intake>,
+    pub content_check: Arc<dyn ContentCheck>,
+    pub vault: Arc<Vault>,
+    pub clock: Arc<dyn Clock>,
+    pub policy: PolicySource,
+}
+
+impl TriggerPeople {
     /// Returns what each of the workflow's templates reads about people.
     pub(super) fn people_used(&self, workflow: &Workflow, templates: &LoadedTemplates) -> Vec<PeopleUsed> {
         workflow.sends().filter_map(|(_, send)| self.people_used_by(&send.template, templates)).collect()
     }
 
     pub(super) fn people_used_by(&self, template: &str, templates: &LoadedTemplates) -> Option<PeopleUsed> {
-        let check = templates.content_check(Some(template), &*self.deps.intake.deps().content_check);
+        let check = templates.content_check(Some(template), &*self.content_check);
         Some(check.people_used(&check.pin_template(template, None).ok()?))
     }
 
@@ -61,16 +77,15 @@ impl WorkflowService {
         used: &[PeopleUsed],
         written_at: Option<UnixMs>,
     ) -> Result<Vec<FieldProblem>> {
-        let intake = &self.deps.intake;
+        let intake = &self.intake;
         let merges = match intake.plan_merges(owner, std::mem::take(&mut request.people), written_at).await? {
             Ok(merges) => merges,
             Err(problems) => return Ok(problems),
         };
-        let policy = (intake.deps().policy)();
+        let policy = (self.policy)();
         for PlannedMerge { write, is_change, renews_times, merged } in merges {
             if content.actor.as_ref() == Some(&write.id) {
-                let mut actor =
-                    Person::new(&write.id, intake.deps().vault.readable_identity(owner, &write.id, &merged.profile));
+                let mut actor = Person::new(&write.id, self.vault.readable_identity(owner, &write.id, &merged.profile));
                 if used.iter().any(|used| used.actor && used.attributes) {
                     actor.attributes = merged.profile.attributes;
                 }
@@ -98,13 +113,13 @@ impl WorkflowService {
         let owner = record.value.owner();
         let created_at = record.value.created_at;
         let new_ids: Vec<String> = writes.iter().filter(|write| write.is_new).map(|write| write.id.clone()).collect();
-        self.deps.intake.write_profiles(&owner, writes).await?;
-        record.value.due_at = self.now();
-        let is_saved = self.save_trigger(record).await;
+        self.intake.write_profiles(&owner, writes).await?;
+        record.value.due_at = self.clock.now();
+        let is_saved = self.trigger_records.save_trigger(record).await;
         if is_saved != Ok(true) {
             // An erasure may have changed the trigger after it was read.
             for id in new_ids {
-                self.deps.intake.remove_if_erased_since(&owner, &id, created_at).await?;
+                self.intake.remove_if_erased_since(&owner, &id, created_at).await?;
             }
         }
         is_saved.map(drop)

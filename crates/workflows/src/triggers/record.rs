@@ -7,22 +7,25 @@ use std::time::Duration;
 use belfry_core::brand::Brand;
 use belfry_core::crypto::actors::FrozenActor;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::{Due, WorkQueue};
-use belfry_core::records::{Change, Index, JsonRecord, Result, Tracked};
+use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::time::duration_ms;
 use belfry_domain::workflow::{Definition, RunId, SendStep, TEST_SUFFIX, TriggerId, Workflow};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use belfry_service::request::caller::Caller;
-pub use belfry_service::workflows::TOPIC_NOTIFICATION_WORKFLOW;
 use serde::{Deserialize, Serialize};
 
 use super::attachments::Attachments;
 use super::audience::{Audience, SkippedRecipients};
+use crate::WORK_LEASE;
 use crate::definitions::compile;
 use crate::lists::{Cursor, List, newest_first, step_counter_group};
-use crate::{WORK_LEASE, WorkflowService};
+use crate::recovery::versions::VersionCopies;
+
+pub use belfry_service::workflows::TOPIC_NOTIFICATION_WORKFLOW;
 
 /// What the worker does next for a trigger.
 #[derive(Clone, Serialize, Deserialize)]
@@ -228,7 +231,14 @@ impl Trigger {
 /// Triggers by id: `None` if one does not exist, and an error if it cannot be read.
 pub(crate) type Triggers = BTreeMap<TriggerId, Result<Option<Arc<Trigger>>>>;
 
-impl WorkflowService {
+/// Reads and writes the records of triggers.
+pub(crate) struct TriggerRecords {
+    pub versions: Arc<VersionCopies>,
+    pub records: Arc<Records>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl TriggerRecords {
     /// Adds a write of a trigger's state to `change`.
     pub(crate) fn put_trigger(&self, change: &mut Change, record: &mut Tracked<TriggerState>) {
         let due = record.value.due();
@@ -237,7 +247,7 @@ impl WorkflowService {
 
     /// Like [`Self::put_trigger`], but renews this worker's lease. Any other write makes the trigger due again.
     pub(super) fn put_leased_trigger(&self, change: &mut Change, record: &mut Tracked<TriggerState>) {
-        let due = Due { at: self.now().plus(WORK_LEASE), ..record.value.due() };
+        let due = Due { at: self.clock.now().plus(WORK_LEASE), ..record.value.due() };
         self.records.put(change, record, Some(due), TriggerState::index);
     }
 
@@ -276,13 +286,6 @@ impl WorkflowService {
         Ok(trigger.filter(|trigger| trigger.state.owner() == *owner))
     }
 
-    /// Returns the definition that a test trigger was accepted with.
-    pub async fn tested_definition(&self, owner: &Owner, id: TriggerId) -> Result<Option<Definition>> {
-        let Some(trigger) = self.load_trigger(owner, id).await? else { return Ok(None) };
-        let Program::Test(definition) = &trigger.content.program else { return Ok(None) };
-        Ok(Some(Definition::clone(definition)))
-    }
-
     pub(crate) async fn assemble_trigger(
         &self,
         id: TriggerId,
@@ -296,7 +299,7 @@ impl WorkflowService {
                 as_test(Arc::unwrap_or_clone(workflow))
             }
             Program::Workflow { version } => {
-                let workflow = self.load_version(&state.owner(), &state.workflow, *version).await?;
+                let workflow = self.versions.load_version(&state.owner(), &state.workflow, *version).await?;
                 workflow.ok_or_else(|| StoreError::Corrupt(format!("the workflow version of {id} is missing")))?
             }
         };

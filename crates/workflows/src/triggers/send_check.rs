@@ -15,9 +15,9 @@ use belfry_service::accept::channels::is_missing_address;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::request::fields::FieldProblem;
 
+use super::accept::Triggers;
 use super::people::actors_of;
 use super::record::TriggerContent;
-use crate::WorkflowService;
 use crate::expected_results::ExpectedResults;
 use crate::runs::sends::{StepRequest, item_json, parse_step_request};
 
@@ -28,7 +28,7 @@ const BASIC_ADDRESSES: [AddressKind; 3] = [AddressKind::Email, AddressKind::Phon
 const FULL_SAMPLE_RECIPIENT: &str = r#"{"recipient":"sample","email":"sample@example.com","phone":"+46701234567",
     "webhook":"https://example.com/","chat":"sample"}"#;
 
-impl WorkflowService {
+impl Triggers {
     /// Returns the problems that runs would have with the step's notification.
     pub(super) async fn check_send(
         &self,
@@ -38,8 +38,7 @@ impl WorkflowService {
         PossibleSend { step, send, .. }: PossibleSend<'_>,
     ) -> Vec<FieldProblem> {
         let results = ExpectedResults::for_send(workflow, step);
-        let intake = &self.deps.intake;
-        let items = send.follows_batch.then(|| (format!("[{}]", item_json(content, self.now())), 1));
+        let items = send.follows_batch.then(|| (format!("[{}]", item_json(content, self.clock.now())), 1));
         // Some classes allow no collapse key. The real one is checked with the other expressions.
         let sample_collapse = Collapse { key: "sample".to_owned(), version: None };
         let collapse = send.collapse.as_ref().and(Some(&sample_collapse));
@@ -47,7 +46,7 @@ impl WorkflowService {
             StepRequest { content, send, to: BASIC_SAMPLE_RECIPIENT.to_owned(), items: items.clone(), collapse };
         let mut problems = self.validate_step(context, &request, &results).await;
         problems.retain(|problem| !is_missing_address(problem) && problem.pointer != "/to/recipient");
-        let policy = (intake.deps().policy)();
+        let policy = (self.policy)();
         let channels = unchecked_channels(send, &policy);
         // A step without a template has inline content, which uses no data and so needs no further check.
         if !problems.is_empty() || channels.is_empty() || send.template.is_empty() {
@@ -74,11 +73,11 @@ impl WorkflowService {
     ) -> Vec<FieldProblem> {
         let validate = |json: String, _| async move {
             let people = actors_of([request.content]).with_steps(results.to_json());
-            self.deps.intake.validate(context, people, &parse_step_request(&json)).await
+            self.intake.validate(context, people, &parse_step_request(&json)).await
         };
         let mut problems = request.validate_with(validate, Vec::as_slice).await;
         let reads_results =
-            || self.people_used_by(&request.send.template, context.templates).is_some_and(|used| used.steps);
+            || self.people.people_used_by(&request.send.template, context.templates).is_some_and(|used| used.steps);
         problems.retain(|problem| !(results.may_cause(problem) && reads_results()));
         problems
     }

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_domain::UnixMs;
-use belfry_domain::workflow::TriggerId;
+use belfry_domain::workflow::{Definition, TriggerId};
 
-use super::record::{Phase, Trigger};
+use super::accept::Triggers;
+use super::record::{Phase, Program, Trigger};
 use super::{SkippedRecipients, TriggerReceipt};
-use crate::WorkflowService;
-use crate::lists::{Cursor, List, Page};
+use crate::lists::{Cursor, List, Page, list_keys};
 use crate::runs::record::{NO_ADDRESS_COUNTER, OPEN_BATCH_RUNS_COUNTER, count_open_runs};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,14 +42,14 @@ impl Trigger {
     }
 }
 
-impl WorkflowService {
+impl Triggers {
     /// Returns a trigger's progress, or `None` if it is absent or another owner's.
     ///
     /// # Errors
     /// A store error.
     pub async fn trigger_status(&self, owner: &Owner, id: TriggerId) -> Result<Option<TriggerStatus>> {
         // The trigger is read first: if its fan-out has finished, the counters then include every run.
-        let Some(trigger) = self.load_trigger(owner, id).await? else { return Ok(None) };
+        let Some(trigger) = self.trigger_records.load_trigger(owner, id).await? else { return Ok(None) };
         let counters = self.records.store.get_counters(id.0).await?;
         let Trigger { state, content, .. } = &*trigger;
         let state_name = match state.phase {
@@ -81,7 +81,7 @@ impl WorkflowService {
     /// # Errors
     /// A store error.
     pub async fn trigger_data(&self, owner: &Owner, id: TriggerId) -> Result<Option<String>> {
-        Ok(self.load_trigger(owner, id).await?.map(|trigger| trigger.content.data.clone()))
+        Ok(self.trigger_records.load_trigger(owner, id).await?.map(|trigger| trigger.content.data.clone()))
     }
 
     /// Lists a workflow's triggers, newest first.
@@ -95,13 +95,20 @@ impl WorkflowService {
         after: Option<Cursor>,
         limit: u16,
     ) -> Result<Page<TriggerReceipt>> {
-        let page = self.list_keys(List::triggers_of_workflow(owner, workflow), after, limit).await?;
+        let page = list_keys(&self.records, List::triggers_of_workflow(owner, workflow), after, limit).await?;
         let ids: BTreeSet<TriggerId> = page.items.iter().copied().map(TriggerId).collect();
-        let mut triggers = self.load_triggers(ids).await;
+        let mut triggers = self.trigger_records.load_triggers(ids).await;
         let mut items = Vec::with_capacity(page.items.len());
         for key in page.items {
             items.extend(triggers.remove(&TriggerId(key)).unwrap_or(Ok(None))?.map(|trigger| trigger.receipt()));
         }
         Ok(Page { items, next_cursor: page.next_cursor })
+    }
+
+    /// Returns the definition that a test trigger was accepted with.
+    pub async fn tested_definition(&self, owner: &Owner, id: TriggerId) -> Result<Option<Definition>> {
+        let Some(trigger) = self.trigger_records.load_trigger(owner, id).await? else { return Ok(None) };
+        let Program::Test(definition) = &trigger.content.program else { return Ok(None) };
+        Ok(Some(Definition::clone(definition)))
     }
 }

@@ -2,14 +2,20 @@
 //! the request nor a retry reaches a later trigger. It is then added to each trigger's step data for the recipient.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::policy::PolicySource;
+use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::{Due, WorkQueue};
-use belfry_core::records::{Change, Index, JsonRecord, MAX_WRITE_ATTEMPTS, Record, Result, Tracked, contention_error};
+use belfry_core::records::{
+    Change, Index, JsonRecord, MAX_WRITE_ATTEMPTS, Record, Records, Result, Tracked, contention_error,
+};
 use belfry_core::store_deadline;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{ReceivedEvent, RunId, Step, TriggerId, Workflow, parse_event_name};
+use belfry_service::accept::Intake;
 use belfry_service::accept::canonical::fingerprint;
 use belfry_service::accept::submission::MAX_NAME_CHARS;
 use belfry_service::request::caller::Caller;
@@ -20,11 +26,12 @@ use belfry_service::request::schema::Kind;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 
-use crate::WorkflowService;
-use crate::lists::{List, MAX_PAGE_SIZE};
+use super::wakes::RunWaker;
+use crate::definitions::Definitions;
+use crate::lists::{List, MAX_PAGE_SIZE, list_keys};
 use crate::runs::record::Run;
-use crate::step_data::StoredStepData;
-use crate::triggers::record::{Phase, Trigger, TriggerState};
+use crate::step_data::{StoredStepData, read_step_data};
+use crate::triggers::record::{Phase, Trigger, TriggerRecords, TriggerState};
 use crate::triggers::request::read_data;
 
 const MAX_DATA_BYTES: usize = 16 * 1024;
@@ -115,7 +122,19 @@ impl EventReceipt {
     }
 }
 
-impl WorkflowService {
+/// Accepts the events that runs wait for.
+pub struct Waits {
+    pub(crate) trigger_records: Arc<TriggerRecords>,
+    pub(crate) waker: Arc<RunWaker>,
+    pub(crate) intake: Arc<Intake>,
+    pub(crate) definitions: Arc<Definitions>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) rng: Arc<dyn Rng>,
+    pub(crate) policy: PolicySource,
+}
+
+impl Waits {
     /// Stores an event under the idempotency key `key`. On return it is durable, and the runs are woken.
     ///
     /// # Errors
@@ -123,7 +142,7 @@ impl WorkflowService {
     pub async fn send_event(&self, caller: &Caller, key: &str, request: &EventRequest<'_>) -> Result<EventOutcome> {
         let owner = caller.owner();
         let key = owner.document_key("workflow event", &[&caller.namespace, key]);
-        let request_hash = fingerprint(self.deps.intake.secret(), request.body, None).request_hash;
+        let request_hash = fingerprint(self.intake.secret(), request.body, None).request_hash;
         let stored = self.records.get::<EventReceipt>(key).await?;
         let mut is_duplicate = stored.is_some();
         let mut receipt = match stored {
@@ -162,15 +181,18 @@ impl WorkflowService {
 
     /// Returns the refusal of an unknown workflow, or of an event that none of its versions waits for.
     async fn check_names(&self, owner: &Owner, request: &EventRequest<'_>) -> Result<Option<EventOutcome>> {
-        let definitions = &self.deps.definitions;
+        let definitions = &self.definitions;
         let awaits_event = |workflow: &Workflow| workflow.awaits_event(&request.event);
         let mut latest = definitions.for_trigger(owner, request.workflow).await?;
         // A deleted workflow or a test has only triggers.
         if latest.is_none()
-            && let Some(key) =
-                self.list_keys(List::triggers_of_workflow(owner, request.workflow), None, 1).await?.items.pop()
+            && let Some(key) = list_keys(&self.records, List::triggers_of_workflow(owner, request.workflow), None, 1)
+                .await?
+                .items
+                .pop()
         {
-            latest = self.load_trigger(owner, TriggerId(key)).await?.map(|trigger| trigger.workflow.clone());
+            latest =
+                self.trigger_records.load_trigger(owner, TriggerId(key)).await?.map(|trigger| trigger.workflow.clone());
         }
         let Some(latest) = latest else { return Ok(Some(EventOutcome::UnknownWorkflow)) };
         if awaits_event(&latest) {
@@ -208,7 +230,7 @@ impl WorkflowService {
                 (may_reach && request.selects(&record.value)).then_some((TriggerId(record.key), 0))
             })
             .await?;
-        let recently = self.now().minus(RECENT_MERGE);
+        let recently = self.clock.now().minus(RECENT_MERGE);
         let trigger_if_open = |Tracked { value: run, .. }: Tracked<Run>| {
             // The successor of a run that has only just been merged may be missing from the list.
             let may_continue =
@@ -219,15 +241,14 @@ impl WorkflowService {
         triggers.extend(
             self.find_triggers(List::runs_of_recipient(owner, &request.recipient), request, trigger_if_open).await?,
         );
-        let deps = self.deps.intake.deps();
-        let window = (deps.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
+        let window = (self.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
         Ok(EventReceipt {
             workflow: request.workflow.to_owned(),
             request_hash,
-            nonce: deps.rng.next_u64(),
+            nonce: self.rng.next_u64(),
             trigger_count: triggers.len(),
             pending: triggers.into_iter().collect(),
-            expires_at: self.now().plus(window),
+            expires_at: self.clock.now().plus(window),
         })
     }
 
@@ -242,11 +263,11 @@ impl WorkflowService {
         let mut found = BTreeSet::new();
         let mut after = None;
         loop {
-            let page = self.list_keys(list, after, MAX_PAGE_SIZE).await?;
+            let page = list_keys(&self.records, list, after, MAX_PAGE_SIZE).await?;
             let positions: Vec<(TriggerId, u8)> =
                 self.records.get_all(page.items).await?.into_iter().flat_map(&candidates).collect();
             for positions in positions.chunks(MAX_PAGE_SIZE.into()) {
-                let triggers = self.load_triggers(positions.iter().map(|(id, _)| *id).collect()).await;
+                let triggers = self.trigger_records.load_triggers(positions.iter().map(|(id, _)| *id).collect()).await;
                 for (id, next_step) in positions {
                     let trigger = triggers.get(id).cloned().unwrap_or(Ok(None))?;
                     found.extend(trigger.filter(|trigger| request.counts_for(trigger, *next_step)).map(|_| *id));
@@ -271,15 +292,15 @@ impl WorkflowService {
     async fn add_event(&self, owner: &Owner, trigger: TriggerId, request: &EventRequest<'_>) -> Result<()> {
         let first_run = RunId::new(trigger, &request.recipient);
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let mut record = self.read_step_data(owner, trigger, &request.recipient).await?;
+            let mut record = read_step_data(&self.records, owner, trigger, &request.recipient).await?;
             let mut change = Change::default();
             if self.may_have_run(trigger, first_run).await? {
-                let event = ReceivedEvent { at: self.now(), data: request.data.clone() };
+                let event = ReceivedEvent { at: self.clock.now(), data: request.data.clone() };
                 record.value.data.events.entry(request.event.clone()).or_insert(event);
                 self.records.put(&mut change, &mut record, None, StoredStepData::index);
                 // An erasure or a reset may have finished before this write. The next pass then undoes it.
                 if self.records.commit_all(vec![change]).await? && self.may_have_run(trigger, first_run).await? {
-                    return self.wake(&[self.latest_run(first_run, trigger).await?]).await;
+                    return self.waker.wake(&[self.latest_run(first_run, trigger).await?]).await;
                 }
             } else if record.saved.is_some() {
                 change.delete(&record, StoredStepData::index);

@@ -6,42 +6,51 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::{CommitResult, Due};
-use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
+use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Records, Result, Tracked, contention_error};
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::workflow::RunId;
+use belfry_service::accept::Intake;
 
+use crate::WORK_LEASE;
 use crate::runs::record::{Run, run_queue};
-use crate::{WORK_LEASE, WorkflowService};
 
 /// How long after a wake a condition is checked again, for a change that was about to be written.
 pub(crate) const SECOND_CHECK_DELAY: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-pub(crate) async fn run_waker(service: Arc<WorkflowService>, context: WorkerContext) {
+pub(crate) async fn run_waker(waker: Arc<RunWaker>, context: WorkerContext) {
     loop {
-        match service.wake_queued().await {
+        match waker.wake_queued().await {
             Ok(true) => context.report_progress(),
-            Ok(false) => context.idle(service.deps.intake.wake_queue().wait_for_runs()).await,
+            Ok(false) => context.idle(waker.intake.wake_queue().wait_for_runs()).await,
             Err(error) => {
-                service.records.report(error);
+                waker.records.report(error);
                 context.sleep(RETRY_DELAY).await;
             }
         }
     }
 }
 
-impl WorkflowService {
+/// Makes waiting runs due.
+pub(crate) struct RunWaker {
+    pub intake: Arc<Intake>,
+    pub records: Arc<Records>,
+    pub clock: Arc<dyn Clock>,
+}
+
+impl RunWaker {
     /// Wakes some of the queued runs, and returns whether there were any.
     pub(crate) async fn wake_queued(&self) -> Result<bool> {
-        let queue = self.deps.intake.wake_queue();
+        let queue = self.intake.wake_queue();
         let mut pending = BTreeSet::from_iter(queue.take().into_iter().map(|run| run.0));
         if pending.is_empty() {
             return Ok(false);
         }
-        let result = with_store_timeout(&*self.records.clock, WORK_LEASE, self.wake_pending(&mut pending)).await;
+        let result = with_store_timeout(&*self.clock, WORK_LEASE, self.wake_pending(&mut pending)).await;
         queue.add(pending.into_iter().map(RunId));
         result.map(|()| true)
     }
@@ -82,7 +91,7 @@ impl WorkflowService {
     }
 
     fn plan_wake(&self, mut run: Tracked<Run>) -> Change {
-        let now = self.now();
+        let now = self.clock.now();
         // Always later than the last write, so that the record changes whatever the clocks say.
         let last_write = run.value.woken_at.map_or(run.value.updated_at, |at| at.max(run.value.updated_at));
         run.value.woken_at = Some(now.max(last_write.plus(Duration::from_millis(1))));

@@ -60,7 +60,7 @@ async fn attachments_are_erased_with_the_last_recipient() {
         harness.start("k", &with_file(to(people), &"Q".repeat(LARGE_BYTES))).await;
         for person in people {
             assert_eq!(stored_copies(&harness).await, 1);
-            assert_eq!(harness.service.erase_runs(&owner(), person, &*harness.store).await, Ok(true));
+            assert_eq!(harness.service.erasure.erase_runs(&owner(), person, &*harness.store).await, Ok(true));
         }
         assert_eq!(stored_copies(&harness).await, 0);
     }

@@ -38,7 +38,7 @@ async fn unread_items_with_the_same_key_are_sent_in_one_email() {
         ["dropped"; 2]
     );
     let batch_run = harness.run(first_trigger, "ann").await.merged_into.unwrap();
-    let batch_run = harness.service.get_run(&owner(), batch_run).await.unwrap().unwrap();
+    let batch_run = harness.service.runs.get_run(&owner(), batch_run).await.unwrap().unwrap();
     assert_eq!(batch_run.items, [RunId::new(first_trigger, "ann"), RunId::new(last_trigger, "ann")]);
     assert_eq!((batch_run.state_name, harness.status(first_trigger).await.state_name), ("completed", "done"));
 }

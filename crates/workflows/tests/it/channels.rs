@@ -96,7 +96,7 @@ async fn a_channel_that_does_not_render_is_left_out_and_fails_the_step_only_if_i
 
     let (harness, _) = open_batch(&[send("tell", "inbox", "list")], body).await;
     harness.advance_time(MINUTE).await;
-    let failed_runs = harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
+    let failed_runs = harness.service.runs.list_failed_runs(&owner(), None, 10).await.unwrap().items;
     assert_eq!(failed_runs[0].state.end(), Some(RunEnd::Failed(RunError::RenderFailed)));
 }
 
@@ -143,7 +143,7 @@ async fn a_batch_is_split_although_its_message_reads_a_later_result() {
     let body = ["{{ belfry.steps.pay.data.sum }}", TITLES].concat();
     let (harness, _) = open_batch(&[wait_for_event("pay"), send("tell", "inbox", "list")], &body).await;
     harness.advance_time(MINUTE).await;
-    assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["pay"].waiting, 2);
+    assert_eq!(harness.service.runs.step_counts(&owner(), WORKFLOW).await.unwrap()["pay"].waiting, 2);
 }
 
 #[tokio::test(start_paused = true)]

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::pause_cache::PauseCache;
 use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::RecordStore as _;
@@ -17,9 +16,7 @@ use belfry_inbox::{Group, InboxDeps, Inboxes, Message, NewMessage};
 use belfry_service::accept::Intake;
 use belfry_templates::inputs::INBOX_SLOT;
 use belfry_test_support::policy::DAY;
-use belfry_workflows::definitions::{Definitions, WorkflowFolder};
 use belfry_workflows::triggers::{TriggerOutcome, TriggerTarget};
-use belfry_workflows::{WorkflowDeps, WorkflowService};
 use serde_json::json;
 
 use crate::batches::{comment, comment_steps};
@@ -31,7 +28,7 @@ async fn erase_ann(harness: &Harness) {
 
 pub async fn erase(harness: &Harness, person: &str) {
     harness.store.erase_recipient_topics(&owner(), person).await.unwrap();
-    while !harness.service.erase_runs(&owner(), person, &*harness.store).await.unwrap() {}
+    while !harness.service.erasure.erase_runs(&owner(), person, &*harness.store).await.unwrap() {}
 }
 
 /// Whether the trigger's stored content has the word "private".
@@ -95,7 +92,7 @@ async fn a_batch_that_closes_during_an_erasure_leaves_no_run() {
         {
             break;
         }
-        let runs = harness.service.export_runs(&owner(), "ann", None).await.unwrap().items;
+        let runs = harness.service.exports.export_runs(&owner(), "ann", None).await.unwrap().items;
         assert!(runs.is_empty(), "closed after call {call_number}");
         interruption_count += 1;
     }
@@ -135,10 +132,10 @@ async fn an_erased_subscriber_gets_no_run_however_many_runs_are_cancelled() {
         harness.cancel(&json!({"cancel_key": "all", "recipients": people})).await;
     }
     // The subscription stays, as it does for a worker that read its page before the erasure.
-    assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
+    assert!(harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
     harness.advance_time(MINUTE).await;
     assert_eq!(harness.accepted_ids(), [RunId::new(id, "bob").notification_id("in_app")]);
-    assert!(harness.service.get_run(&owner(), RunId::new(id, "ann")).await.unwrap().is_none());
+    assert!(harness.service.runs.get_run(&owner(), RunId::new(id, "ann")).await.unwrap().is_none());
 
     harness.advance_time(60 * MINUTE).await;
     assert_eq!(harness.store.get_records(vec![RunId::new(id, "ann").0]).await, [Ok(Vec::new())]);
@@ -162,7 +159,8 @@ async fn an_actors_unsent_batches_are_reported_on_every_page_and_after_a_long_de
     let mut retained_ids = Vec::new();
     let mut after: Option<String> = None;
     loop {
-        let page = harness.service.erase_actor(&owner(), "ann", after.as_deref(), &*harness.store).await.unwrap();
+        let page =
+            harness.service.erasure.erase_actor(&owner(), "ann", after.as_deref(), &*harness.store).await.unwrap();
         retained_ids.extend(page.retained_ids);
         after = page.next_cursor;
         if after.is_none() {
@@ -184,16 +182,8 @@ fn attach_inboxes(harness: &mut Harness) -> Arc<Inboxes> {
         clock: deps.clock.clone(),
         telemetry: deps.telemetry.clone(),
     });
-    harness.service = WorkflowService::new(WorkflowDeps {
-        intake: Arc::new(Intake::new(deps.clone(), &[7; 32]).with_inboxes(inboxes.clone())),
-        definitions: Arc::new(Definitions::new(deps.vault.clone(), deps.clock.clone(), WorkflowFolder::default())),
-        workflows: store.clone(),
-        topics: store.clone(),
-        caps: store.clone(),
-        holds: store.clone(),
-        pauses: Arc::new(PauseCache::new(store.clone())),
-        throttle_after_urgent: Duration::ZERO,
-    });
+    let intake = Arc::new(Intake::new(deps.clone(), &[7; 32]).with_inboxes(inboxes.clone()));
+    harness.rebuild_service(|deps| deps.intake = intake);
     inboxes
 }
 
@@ -229,8 +219,8 @@ async fn an_actor_is_erased_from_an_inbox_message_for_as_long_as_it_is_retained(
     for _ in 0..8 {
         harness.advance_time(10 * DAY).await;
     }
-    assert!(harness.service.trigger_status(&owner(), not_shown).await.unwrap().is_none());
+    assert!(harness.service.triggers.trigger_status(&owner(), not_shown).await.unwrap().is_none());
     erase(&harness, "cy").await;
-    harness.service.erase_actor(&owner(), "cy", None, &*harness.store).await.unwrap();
+    harness.service.erasure.erase_actor(&owner(), "cy", None, &*harness.store).await.unwrap();
     assert_eq!(inboxes.export(&ann, None).await.unwrap().messages, []);
 }

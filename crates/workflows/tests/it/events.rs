@@ -92,9 +92,10 @@ async fn an_event_for_an_unknown_workflow_is_a_dead_letter() {
 
 #[tokio::test(start_paused = true)]
 async fn a_run_ended_event_is_queued_for_each_of_its_owners_sinks_and_published_by_one_node() {
-    let harness = new_harness().await;
+    let mut harness = new_harness().await;
     let other_owner = Owner { tenant: "other".into(), environment: "live".into() };
-    harness.service.set_run_event_sinks(vec![("a".into(), owner()), ("b".into(), owner()), ("c".into(), other_owner)]);
+    let sinks = vec![("a".into(), owner()), ("b".into(), owner()), ("c".into(), other_owner)];
+    harness.rebuild_service(|deps| deps.run_event_sinks = sinks);
     let trigger = harness.start("k", &to(&["ann"])).await;
     assert_eq!(harness.service.fetch_run_events("c", "one").await.unwrap().lag, 0);
     let (key, event) = harness.service.fetch_run_events("a", "one").await.unwrap().events.remove(0);
@@ -112,7 +113,7 @@ async fn a_run_ended_event_is_queued_for_each_of_its_owners_sinks_and_published_
     harness.service.remove_run_events(vec![key]).await.unwrap();
     assert_eq!(harness.service.fetch_run_events("a", "two").await.unwrap().lag, 0);
 
-    assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
+    assert!(harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
     let after_erasure = harness.service.fetch_run_events("b", "one").await.unwrap().events.remove(0).1;
     assert!(after_erasure.id == event.id && !after_erasure.body.contains("ann"));
     harness.advance_time(400 * DAY).await;

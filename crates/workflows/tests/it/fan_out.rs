@@ -61,7 +61,11 @@ async fn two_workers_send_each_notification_once() {
     let (harness, id) = trigger_for_topic().await;
     for wait in [Duration::ZERO, 10 * MINUTE] {
         tokio::time::advance(wait).await;
-        tokio::try_join!(worker::run_until_idle(&harness.service), worker::run_until_idle(&harness.service)).unwrap();
+        tokio::try_join!(
+            worker::run_until_idle(&harness.service.worker),
+            worker::run_until_idle(&harness.service.worker)
+        )
+        .unwrap();
     }
     assert_eq!(harness.status(id).await.runs, counts(&[("completed", SUBSCRIBER_COUNT)]));
     assert_eq!(harness.accepted_ids().len() as u64, SUBSCRIBER_COUNT);

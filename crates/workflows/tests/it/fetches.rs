@@ -69,7 +69,7 @@ async fn attempts_share_their_key_and_then_the_step_fails_or_continues() {
             assert_eq!(requests.lock().unwrap().len(), count);
         }
         assert_eq!(harness.outcomes(id).await, expected);
-        harness.service.redrive_run(&owner(), RunId::new(id, "ann")).await.unwrap();
+        harness.service.runs.redrive_run(&owner(), RunId::new(id, "ann")).await.unwrap();
         run_workers_for(SECOND).await;
         assert_eq!(harness.accepted_ids().len(), 1);
         assert_eq!(BTreeSet::from_iter(requests.lock().unwrap().iter().map(|request| request.id.clone())).len(), 1);
@@ -130,7 +130,7 @@ async fn a_response_is_not_stored_after_a_cancellation_or_an_erasure() {
         run_workers_for(SECOND).await;
         match interruption {
             "cancellation" => assert_eq!(harness.cancel(&json!({"cancel_key": "all"})).await.runs_cancelled, 1),
-            "erasure" => while !harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap() {},
+            "erasure" => while !harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await.unwrap() {},
             _ => {}
         }
         run_workers_for(MINUTE).await;
@@ -196,7 +196,7 @@ async fn a_shutdown_waits_for_the_response() {
     let id = harness.trigger("k", &to(&["ann"])).await;
     run_workers_for(SECOND).await;
     workers.stop();
-    harness.service.drain_fetches().await;
+    harness.service.fetches.drain_fetches().await;
     assert_eq!(harness.outcomes(id).await[0], "fetched");
 }
 
@@ -222,8 +222,8 @@ async fn erasing_an_actor_deletes_the_responses_about_them_even_during_the_reque
         let (harness, _, _workers) = start(&steps, |_| Ok("{}".into())).await;
         harness.trigger("k", &json!({"to": {"recipients": ["ann"]}, "actor": "zoe"})).await;
         run_workers_for(erased_after).await;
-        while !harness.service.erase_runs(&owner(), "zoe", &*harness.store).await.unwrap() {}
-        harness.service.erase_actor(&owner(), "zoe", None, &*harness.store).await.unwrap();
+        while !harness.service.erasure.erase_runs(&owner(), "zoe", &*harness.store).await.unwrap() {}
+        harness.service.erasure.erase_actor(&owner(), "zoe", None, &*harness.store).await.unwrap();
         run_workers_for(MINUTE).await;
         assert_eq!(harness.exported_step_data().await[0]["responses"], json!({"plan": "{}"}));
     }

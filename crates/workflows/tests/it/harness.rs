@@ -182,6 +182,7 @@ impl RecordStore for FailingStore {
 
 pub struct Harness {
     pub service: Arc<WorkflowService>,
+    deps: WorkflowDeps,
     pub intake: Arc<Intake>,
     pub store: Arc<SqliteStore>,
     pub records: Arc<FailingStore>,
@@ -269,9 +270,9 @@ impl Harness {
             stall: Stall::default(),
             stall_before_commit: Stall::default(),
         });
-        let intake = Arc::new(Intake::new(intake_deps, &[7; 32]));
+        let intake = Arc::new(Intake::new(intake_deps.clone(), &[7; 32]));
         let pauses = Arc::new(PauseCache::new(store.clone()));
-        let service = WorkflowService::new(WorkflowDeps {
+        let deps = WorkflowDeps {
             intake: intake.clone(),
             definitions: Arc::new(Definitions::new(vault, clock.clone(), WorkflowFolder::default())),
             workflows: records.clone(),
@@ -279,17 +280,34 @@ impl Harness {
             caps: store.clone(),
             holds: store.clone(),
             pauses: pauses.clone(),
+            deliveries: intake_deps.deliveries,
+            recipients: intake_deps.recipients,
+            content_check: intake_deps.content_check,
+            vault: intake_deps.vault,
+            clock: intake_deps.clock,
+            rng: intake_deps.rng,
+            telemetry: intake_deps.telemetry,
+            policy: intake_deps.policy,
             throttle_after_urgent: Duration::from_secs(10),
-        });
-        let harness = Self { service, intake, store, records, clock, telemetry_spy, policy, pauses };
+            run_event_sinks: Vec::new(),
+            separate_live_store: None,
+        };
+        let service = WorkflowService::new(deps.clone());
+        let harness = Self { service, deps, intake, store, records, clock, telemetry_spy, policy, pauses };
         harness.define(steps).await;
         harness.put_profile("ann", &[]).await;
         harness
     }
 
+    /// Replaces the service with one that has other dependencies. Events and schedules no longer reach it.
+    pub fn rebuild_service(&mut self, edit: impl FnOnce(&mut WorkflowDeps)) {
+        edit(&mut self.deps);
+        self.service = WorkflowService::new(self.deps.clone());
+    }
+
     pub async fn define(&self, steps: &[Value]) {
         let workflow = parse_workflow(WORKFLOW, &json!({"class": "transactional", "steps": steps})).unwrap();
-        self.service.definitions().save(&owner(), workflow, "key_1").await.unwrap();
+        self.service.definitions.save(&owner(), workflow, "key_1").await.unwrap();
     }
 
     pub async fn put_profile(&self, recipient: &str, attributes: &[(&str, &str)]) {
@@ -309,7 +327,7 @@ impl Harness {
     pub async fn submit(&self, key: &str, target: TriggerTarget<'_>, body: &Value) -> TriggerOutcome {
         let id = TriggerId::from_idempotency_key("acme", "live", "main", key);
         let (arrival, text) = (TriggerArrival { id, target, traceparent: None }, body.to_string());
-        self.service.trigger(&caller(), &arrival, &parse(text.as_bytes()).unwrap()).await.unwrap()
+        self.service.triggers.trigger(&caller(), &arrival, &parse(text.as_bytes()).unwrap()).await.unwrap()
     }
 
     /// Triggers the workflow a millisecond from now, so that triggers have an order, without running the worker.
@@ -331,23 +349,23 @@ impl Harness {
     /// Advances the time and does the work that is due.
     pub async fn advance_time(&self, duration: Duration) {
         tokio::time::advance(duration).await;
-        worker::run_until_idle(&self.service).await.unwrap();
+        worker::run_until_idle(&self.service.worker).await.unwrap();
     }
 
     pub async fn cancel(&self, body: &Value) -> CancelCounts {
         let request = CancelRequest::parse(&parse(body.to_string().as_bytes()).unwrap()).unwrap();
-        match self.service.cancel(&owner(), WORKFLOW, &request).await.unwrap() {
+        match self.service.cancellations.cancel(&owner(), WORKFLOW, &request).await.unwrap() {
             CancelOutcome::Cancelled(counts) => counts,
             outcome @ CancelOutcome::Refused(_) => panic!("{outcome:?}"),
         }
     }
 
     pub async fn status(&self, id: TriggerId) -> TriggerStatus {
-        self.service.trigger_status(&owner(), id).await.unwrap().unwrap()
+        self.service.triggers.trigger_status(&owner(), id).await.unwrap().unwrap()
     }
 
     pub async fn run(&self, trigger: TriggerId, recipient: &str) -> RunView {
-        self.service.get_run(&owner(), RunId::new(trigger, recipient)).await.unwrap().unwrap()
+        self.service.runs.get_run(&owner(), RunId::new(trigger, recipient)).await.unwrap().unwrap()
     }
 
     /// Returns the outcome of each step of Ann's run.

@@ -16,11 +16,11 @@ async fn a_trigger_is_deleted_completely_one_dedup_window_after_its_last_run() {
     assert_eq!(harness.status(id).await.runs, counts(&[("completed", 2)]));
 
     harness.advance_time(DAY).await;
-    assert_eq!(harness.service.trigger_status(&owner(), id).await.unwrap(), None);
+    assert_eq!(harness.service.triggers.trigger_status(&owner(), id).await.unwrap(), None);
     assert!(harness.store.get_counters(id.0).await.unwrap().is_empty());
-    assert!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap().is_empty());
-    assert!(harness.service.list_triggers(&owner(), WORKFLOW, None, 10).await.unwrap().items.is_empty());
-    assert!(harness.service.list_recipient_runs(&owner(), "ann", None, 10).await.unwrap().items.is_empty());
+    assert!(harness.service.runs.step_counts(&owner(), WORKFLOW).await.unwrap().is_empty());
+    assert!(harness.service.triggers.list_triggers(&owner(), WORKFLOW, None, 10).await.unwrap().items.is_empty());
+    assert!(harness.service.runs.list_recipient_runs(&owner(), "ann", None, 10).await.unwrap().items.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -46,12 +46,12 @@ async fn erasure_removes_the_exported_data_and_does_not_affect_other_recipients(
     harness.advance_time(MINUTE).await;
     harness.start("own", &comment("own", "7")).await;
     let unstarted_trigger = harness.trigger("not started", &comment("not started", "7")).await;
-    let exported = harness.service.export_runs(&owner(), "ann", None).await.unwrap().items;
+    let exported = harness.service.exports.export_runs(&owner(), "ann", None).await.unwrap().items;
     assert!(exported.len() == 2 && exported[0].data.contains("own") && exported[1].data.contains("shared"));
 
-    assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
+    assert!(harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
     harness.advance_time(10 * MINUTE).await;
-    assert!(harness.service.export_runs(&owner(), "ann", None).await.unwrap().items.is_empty());
+    assert!(harness.service.exports.export_runs(&owner(), "ann", None).await.unwrap().items.is_empty());
     assert_eq!(harness.batch_titles().await, [["shared"]]);
     assert_eq!(
         (harness.status(shared).await.runs, harness.status(unstarted_trigger).await.runs),
@@ -68,19 +68,19 @@ async fn an_erased_person_gets_nothing_from_a_waiting_run_or_an_unfinished_fan_o
     by_ann["actor"] = json!("ann");
     let by_ann = harness.trigger("by ann", &by_ann).await;
     let start = belfry_workflows::ExportPosition::Runs(None);
-    let export = harness.service.export_person(&owner(), "ann", start).await.unwrap();
+    let export = harness.service.exports.export_person(&owner(), "ann", start).await.unwrap();
     assert_eq!((export.runs.len(), export.triggers.len(), export.next), (1, 1, None));
     assert!(
         export.runs[0].run.trigger == waiting_trigger && export.triggers[0].id == by_ann && export.triggers[0].is_actor
     );
 
-    assert!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
+    assert!(harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await.unwrap());
     for _ in 0..2 {
         harness.advance_time(2 * MINUTE).await;
     }
     assert_eq!(harness.accepted_ids().len(), 3, "two for bob and one for cat");
     assert_eq!(harness.status(pending_trigger).await.runs, counts(&[("completed", 1)]));
-    let export = harness.service.export_person(&owner(), "ann", start).await.unwrap();
+    let export = harness.service.exports.export_person(&owner(), "ann", start).await.unwrap();
     assert!(export.runs.is_empty() && export.triggers.is_empty());
 }
 

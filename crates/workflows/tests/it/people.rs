@@ -67,10 +67,10 @@ async fn a_worker_completes_the_profiles_after_a_crash_and_yields_to_later_chang
         let id = TriggerId::from_idempotency_key("acme", "live", "main", "1");
         let arrival = TriggerArrival { id, target: TARGET, traceparent: None };
         let body = comment_for(&[bob("sv"), json!({"id": "cy", "email": "cy@example.com"})]).to_string();
-        assert!(harness.service.trigger(&caller(), &arrival, &parse(body.as_bytes()).unwrap()).await.is_err());
+        assert!(harness.service.triggers.trigger(&caller(), &arrival, &parse(body.as_bytes()).unwrap()).await.is_err());
 
         harness.trigger("2", &comment_for(&[json!({"id": "bob", "locale": "de"})])).await;
-        assert!(harness.service.erase_runs(&owner(), "cy", &*harness.store).await.unwrap());
+        assert!(harness.service.erasure.erase_runs(&owner(), "cy", &*harness.store).await.unwrap());
         harness.store.remove_recipient(&owner(), "cy").await.unwrap();
         harness.advance_time(MINUTE).await;
         assert_eq!(profile(&harness, "bob").await.unwrap().locale.unwrap(), "de");
@@ -135,7 +135,7 @@ async fn a_resumed_trigger_yields_to_a_later_one_that_repeated_the_stored_value(
     let id = TriggerId::from_idempotency_key("acme", "live", "main", "1");
     let arrival = TriggerArrival { id, target: TARGET, traceparent: None };
     let body = comment_for(&[bob("sv")]).to_string();
-    assert!(harness.service.trigger(&caller(), &arrival, &parse(body.as_bytes()).unwrap()).await.is_err());
+    assert!(harness.service.triggers.trigger(&caller(), &arrival, &parse(body.as_bytes()).unwrap()).await.is_err());
     harness.trigger("2", &comment_for(&[bob("de")])).await;
     harness.advance_time(MINUTE).await;
     assert_eq!(harness.accepted_ids().len(), 3);
@@ -155,8 +155,8 @@ async fn erasure_finds_the_actor_in_a_run_that_skipped_its_batch() {
     let batch = json!({"name": "gather", "if": "data.title == 'other'", "batch": {"window": "1m"}});
     let harness = Harness::new(&[batch, send("mail", "email", "digest")]).await;
     harness.start("1", &comment_for(&[bob("en")])).await;
-    harness.service.erase_runs(&owner(), "zoe", &*harness.store).await.unwrap();
-    let page = harness.service.erase_actor(&owner(), "zoe", None, &*harness.store).await.unwrap();
+    harness.service.erasure.erase_runs(&owner(), "zoe", &*harness.store).await.unwrap();
+    let page = harness.service.erasure.erase_actor(&owner(), "zoe", None, &*harness.store).await.unwrap();
     assert_eq!(page.retained_ids, [harness.accepted_ids()[0].to_string()], "the email is not sent yet");
 }
 
@@ -190,7 +190,7 @@ async fn a_request_that_stalls_during_an_erasure_undoes_its_profile_write() {
     };
     let erasure = async {
         assert_eq!(profile(&harness, "zoe").await, None);
-        while !harness.service.erase_runs(&owner(), "zoe", &*harness.store).await.unwrap() {}
+        while !harness.service.erasure.erase_runs(&owner(), "zoe", &*harness.store).await.unwrap() {}
         let deps = harness.intake.deps();
         let key = owner().document_key("erased", &["zoe"]);
         deps.vault.replace(key.into(), |marker| *marker = Some(ErasedAt(deps.clock.now()))).await.unwrap();

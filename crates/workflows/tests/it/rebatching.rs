@@ -51,7 +51,7 @@ async fn the_second_batch_applies_its_own_rules_to_each_original_item() {
         assert_eq!(harness.status(ids[3]).await.state_name, "running");
         assert_eq!(all_messages(&harness).await, expected, "{batch}");
         assert_eq!(harness.status(ids[0]).await.state_name, "done");
-        let counts = harness.service.step_counts(&owner(), "comment").await.unwrap();
+        let counts = harness.service.runs.step_counts(&owner(), "comment").await.unwrap();
         assert_eq!(counts["in_app"].outcomes["accepted"], 2);
         assert_eq!(counts["hour"].outcomes, [("batched".to_owned(), 4)].into());
     }
@@ -64,8 +64,8 @@ async fn items_that_were_seen_or_cancelled_in_between_are_left_out() {
     assert_eq!(harness.cancel(&json!({"cancel_key": "d", "recipients": ["ann"]})).await.batch_items_removed, 1);
     assert_eq!(all_messages(&harness).await, ["ab", "c", "cd"]);
     let merged = harness.run(ids[0], "ann").await.merged_into.unwrap();
-    let item = harness.service.get_run(&owner(), merged).await.unwrap().unwrap().continued_in[0];
-    let item = harness.service.get_run(&owner(), item).await.unwrap().unwrap();
+    let item = harness.service.runs.get_run(&owner(), merged).await.unwrap().unwrap().continued_in[0];
+    let item = harness.service.runs.get_run(&owner(), item).await.unwrap().unwrap();
     assert_eq!(item.notifications(), [(1, harness.accepted_ids()[0])]);
     assert_eq!(item.explain(&|_| "9:00".into())[1].sentence, "hour dropped from the batch: seen in the app at 9:00");
 }
@@ -73,13 +73,13 @@ async fn items_that_were_seen_or_cancelled_in_between_are_left_out() {
 #[tokio::test(start_paused = true)]
 async fn erasure_reaches_the_second_batch() {
     let (harness, _) = send_inbox_messages(&steps(&json!({"window": "1h"}))).await;
-    assert_eq!(harness.service.erase_runs(&owner(), "ann", &*harness.store).await, Ok(true));
+    assert_eq!(harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await, Ok(true));
     assert_eq!(all_messages(&harness).await, ["ab", "cd"]);
 
     let (harness, _) = send_inbox_messages(&steps(&json!({"window": "1h"}))).await;
     all_messages(&harness).await;
-    harness.service.erase_runs(&owner(), "author-a", &*harness.store).await.unwrap();
-    let page = harness.service.erase_actor(&owner(), "author-a", None, &*harness.store).await.unwrap();
+    harness.service.erasure.erase_runs(&owner(), "author-a", &*harness.store).await.unwrap();
+    let page = harness.service.erasure.erase_actor(&owner(), "author-a", None, &*harness.store).await.unwrap();
     assert!(page.retained_ids.contains(&harness.accepted_ids()[2].to_string()), "the email is not sent yet");
 }
 

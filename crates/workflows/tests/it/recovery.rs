@@ -20,7 +20,7 @@ use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, NotificationId, State,
 use belfry_service::request::instant::rfc3339;
 use belfry_templates::inputs::RenderInputs;
 use belfry_test_support::policy::DAY;
-use belfry_workflows::recovery::LossDetector;
+use belfry_workflows::recovery::{LiveStore, LossDetector};
 use belfry_workflows::triggers::{TriggerOutcome, TriggerTarget};
 use belfry_workflows::worker;
 use serde_json::{Value, json};
@@ -69,14 +69,15 @@ fn steps() -> [Value; 1] {
 
 impl Harness {
     async fn recoverable() -> Self {
-        let harness = Self::new(&steps()).await;
+        let mut harness = Self::new(&steps()).await;
         harness.detect_losses(DetectorState::default());
         harness
     }
 
-    fn detect_losses(&self, state: DetectorState) -> Arc<Detector> {
+    fn detect_losses(&mut self, state: DetectorState) -> Arc<Detector> {
         let detector = Arc::new(Detector(Mutex::new(state)));
-        self.service.enable_recovery(detector.clone(), self.store.clone());
+        let live_store = LiveStore { detector: detector.clone(), retention: self.store.clone() };
+        self.rebuild_service(|deps| deps.separate_live_store = Some(live_store));
         detector
     }
 
@@ -87,7 +88,7 @@ impl Harness {
     pub fn start_workers(&self) -> Supervisor {
         let tasks = Arc::new(SystemTasks::default());
         let supervisor = Supervisor::new(tasks, self.clock.clone(), self.telemetry_spy.clone());
-        worker::start(self.service.clone(), &supervisor);
+        worker::start(self.service.worker.clone(), &supervisor);
         supervisor
     }
 
@@ -101,13 +102,13 @@ impl Harness {
 
     async fn lose_store_after(&self, age: Duration) -> Self {
         advance(age).await;
-        let harness = self.with_new_live_store(&steps()).await;
+        let mut harness = self.with_new_live_store(&steps()).await;
         harness.detect_losses(DetectorState::default());
         harness
     }
 
     async fn recover(&self) -> Vec<NotificationRecord> {
-        self.service.recover_after_restore().await.unwrap();
+        self.service.recovery.as_ref().unwrap().recover_after_restore().await.unwrap();
         let mut records = Vec::new();
         for id in self.accepted_ids() {
             records.extend(self.store.read(&owner(), id).await.unwrap());
@@ -230,7 +231,7 @@ async fn a_replacement_waits_an_hour_for_its_class() {
 
 #[tokio::test(start_paused = true)]
 async fn a_scan_skips_old_steps_retries_its_page_and_is_not_repeated_after_resharding() {
-    let harness = Harness::new(&steps()).await;
+    let mut harness = Harness::new(&steps()).await;
     let detector = harness.detect_losses(DetectorState { failing_check: Some(1), ..DetectorState::default() });
     for key in ["old", "recent"] {
         harness.start(key, &to(&["ann"])).await;
@@ -245,7 +246,7 @@ async fn a_scan_skips_old_steps_retries_its_page_and_is_not_repeated_after_resha
 
 #[tokio::test(start_paused = true)]
 async fn a_loss_during_the_last_pass_repeats_both_passes() {
-    let harness = Harness::new(&steps()).await;
+    let mut harness = Harness::new(&steps()).await;
     let detector = harness.detect_losses(DetectorState { failover_check: Some(2), ..DetectorState::default() });
     harness.start("k", &to(&["ann"])).await;
     advance(10 * MINUTE).await;
@@ -265,7 +266,7 @@ async fn a_replacement_after_a_second_batch_has_its_items_and_attachments() {
     }
     harness.advance_time(MINUTE).await;
     harness.advance_time(MINUTE).await;
-    let restored = harness.with_new_live_store(&steps).await;
+    let mut restored = harness.with_new_live_store(&steps).await;
     restored.detect_losses(DetectorState::default());
     restored.recover().await;
     assert_eq!(restored.accepted_ids(), harness.accepted_ids());

@@ -52,6 +52,6 @@ async fn an_erasure_gets_past_more_than_a_page_of_deleted_records() {
         store.rewrite(Collection::Records, entry, Vec::new().into()).await.unwrap();
     }
     for is_complete in [false, false, true] {
-        assert_eq!(harness.service.erase_runs(&owner(), "ann", &**store).await, Ok(is_complete));
+        assert_eq!(harness.service.erasure.erase_runs(&owner(), "ann", &**store).await, Ok(is_complete));
     }
 }

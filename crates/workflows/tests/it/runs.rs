@@ -26,12 +26,12 @@ async fn a_run_waits_and_keeps_the_version_that_it_started_with() {
     harness.define(&[delay("1m"), send("other", "inbox", "welcome")]).await;
     harness.advance_time(9 * MINUTE).await;
     assert_eq!((harness.accepted_ids().len(), harness.status(id).await.runs), (1, counts(&[("waiting", 1)])));
-    assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["wait"].waiting, 1);
+    assert_eq!(harness.service.runs.step_counts(&owner(), WORKFLOW).await.unwrap()["wait"].waiting, 1);
 
     harness.advance_time(MINUTE).await;
     let sent_ids: Vec<_> = harness.run(id, "ann").await.notifications().into_iter().map(|(_, id)| id).collect();
     assert_eq!((sent_ids.len(), sent_ids), (2, harness.accepted_ids()));
-    let steps = harness.service.step_counts(&owner(), WORKFLOW).await.unwrap();
+    let steps = harness.service.runs.step_counts(&owner(), WORKFLOW).await.unwrap();
     assert_eq!((steps["wait"].waiting, &steps["mail"].outcomes), (0, &counts(&[("accepted", 1)])));
 }
 
@@ -120,19 +120,19 @@ async fn a_failed_run_is_listed_and_a_redrive_repeats_only_its_failed_step() {
     harness.put_profile("bob", &[("seats", "1")]).await;
     let id = harness.start("k", &to(&["ann", "bob"])).await;
     assert_eq!(harness.status(id).await.runs, counts(&[("completed", 1), ("failed", 1)]));
-    let failed_runs = harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items;
+    let failed_runs = harness.service.runs.list_failed_runs(&owner(), None, 10).await.unwrap().items;
     assert_eq!(Vec::from_iter(failed_runs.iter().map(|run| run.id)), [RunId::new(id, "ann")]);
-    assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["mail"].failed, 1);
+    assert_eq!(harness.service.runs.step_counts(&owner(), WORKFLOW).await.unwrap()["mail"].failed, 1);
 
     harness.put_profile("ann", &[("seats", "5")]).await;
-    assert_eq!(harness.service.redrive_run(&owner(), failed_runs[0].id).await.unwrap(), FailedRunOutcome::Done);
+    assert_eq!(harness.service.runs.redrive_run(&owner(), failed_runs[0].id).await.unwrap(), FailedRunOutcome::Done);
     harness.advance_time(Duration::ZERO).await;
     assert_eq!(
-        harness.service.redrive_run(&owner(), failed_runs[0].id).await.unwrap(),
+        harness.service.runs.redrive_run(&owner(), failed_runs[0].id).await.unwrap(),
         FailedRunOutcome::NotFailed("completed")
     );
     assert_eq!((harness.accepted_ids().len(), harness.status(id).await.runs), (4, counts(&[("completed", 2)])));
-    assert!(harness.service.list_failed_runs(&owner(), None, 10).await.unwrap().items.is_empty());
+    assert!(harness.service.runs.list_failed_runs(&owner(), None, 10).await.unwrap().items.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
@@ -150,8 +150,8 @@ async fn work_that_was_due_before_a_restore_waits_for_a_redrive() {
         assert_eq!(harness.run(id, "ann").await.state.end(), Some(RunEnd::Failed(RunError::Restored)));
     }
     assert_eq!(harness.accepted_ids(), [RunId::new(later_trigger, "ann").notification_id("in_app")]);
-    harness.service.redrive_run(&owner(), RunId::new(overdue_trigger, "ann")).await.unwrap();
-    harness.service.discard_run(&owner(), RunId::new(unstarted_trigger, "ann")).await.unwrap();
+    harness.service.runs.redrive_run(&owner(), RunId::new(overdue_trigger, "ann")).await.unwrap();
+    harness.service.runs.discard_run(&owner(), RunId::new(unstarted_trigger, "ann")).await.unwrap();
     harness.advance_time(DAY).await;
     assert_eq!(
         (harness.accepted_ids().len(), harness.status(unstarted_trigger).await.runs),

@@ -41,8 +41,8 @@ async fn each_recipient_gets_one_run_and_skipped_recipients_are_counted() {
     assert_eq!((origin.name.as_str(), origin.run, origin.step.as_str()), (WORKFLOW, RunId::new(id, "ann"), "in_app"));
 
     let other_owner = Owner { environment: "test".into(), ..owner() };
-    assert_eq!(harness.service.trigger_status(&other_owner, id).await.unwrap(), None);
-    assert_eq!(harness.service.get_run(&other_owner, origin.run).await.unwrap(), None);
+    assert_eq!(harness.service.triggers.trigger_status(&other_owner, id).await.unwrap(), None);
+    assert_eq!(harness.service.runs.get_run(&other_owner, origin.run).await.unwrap(), None);
 }
 
 #[tokio::test(start_paused = true)]
@@ -56,9 +56,9 @@ async fn a_large_audience_takes_one_write_to_accept_and_is_paged_once() {
 
     harness.advance_time(Duration::ZERO).await;
     assert_eq!((harness.status(id).await.runs, harness.accepted_ids().len()), (counts(&[("completed", 200)]), 200));
-    let first_page = harness.service.list_trigger_runs(&owner(), id, None, 128).await.unwrap().unwrap();
+    let first_page = harness.service.runs.list_trigger_runs(&owner(), id, None, 128).await.unwrap().unwrap();
     let cursor = first_page.next_cursor.unwrap().to_string().parse().unwrap();
-    let second_page = harness.service.list_trigger_runs(&owner(), id, Some(cursor), 128).await.unwrap().unwrap();
+    let second_page = harness.service.runs.list_trigger_runs(&owner(), id, Some(cursor), 128).await.unwrap().unwrap();
     assert_eq!((first_page.items.len(), second_page.items.len(), second_page.next_cursor), (128, 72, None));
 }
 
@@ -71,7 +71,7 @@ async fn a_repeat_is_a_duplicate_even_after_its_workflow_is_deleted() {
     let key_reused = TriggerOutcome::KeyReused { id, pointers: vec!["/to/recipients".into()] };
     assert_eq!(harness.submit("k", target, &to(&["bob"])).await, key_reused);
 
-    harness.service.definitions().delete(&owner(), WORKFLOW).await.unwrap();
+    harness.service.definitions.delete(&owner(), WORKFLOW).await.unwrap();
     assert_eq!(harness.submit("k", target, &to(&["ann"])).await, duplicate);
     assert_eq!(harness.submit("new", target, &to(&["ann"])).await, TriggerOutcome::UnknownWorkflow);
     harness.advance_time(Duration::ZERO).await;
@@ -155,7 +155,7 @@ async fn a_trigger_wakes_the_worker_without_a_poll() {
     let harness = in_app_harness().await;
     let supervisor =
         Supervisor::new(Arc::new(SystemTasks::default()), harness.clock.clone(), harness.telemetry_spy.clone());
-    worker::start(harness.service.clone(), &supervisor);
+    worker::start(harness.service.worker.clone(), &supervisor);
     // Let the first poll find nothing.
     tokio::task::yield_now().await;
     let id = harness.trigger("k", &to(&["ann"])).await;

@@ -19,8 +19,8 @@ use belfry_inbox::SeenRecorder as _;
 use belfry_service::inbox::InboxService;
 use belfry_service::request::json::parse;
 use belfry_test_support::policy::DAY;
-use belfry_workflows::ExportPosition;
 use belfry_workflows::waits::{EventOutcome, EventRequest};
+use belfry_workflows::{ExportPosition, step_warnings};
 use serde_json::{Value, json};
 
 use crate::branches::branch;
@@ -62,7 +62,7 @@ impl Harness {
     async fn event(&self, key: &str, body: &Value) -> Result<EventOutcome> {
         let text = body.to_string();
         let body = parse(text.as_bytes()).unwrap();
-        self.service.send_event(&caller(), key, &EventRequest::parse(WORKFLOW, &body).unwrap()).await
+        self.service.waits.send_event(&caller(), key, &EventRequest::parse(WORKFLOW, &body).unwrap()).await
     }
 
     async fn read_in_inbox(&self) {
@@ -76,7 +76,7 @@ impl Harness {
     }
 
     pub async fn exported_step_data(&self) -> Vec<Value> {
-        let export = self.service.export_person(&owner(), "ann", ExportPosition::Runs(None)).await.unwrap();
+        let export = self.service.exports.export_person(&owner(), "ann", ExportPosition::Runs(None)).await.unwrap();
         export.step_data.iter().map(|entry| json!(entry.data)).collect()
     }
 }
@@ -95,7 +95,7 @@ async fn the_first_event_counts_even_before_the_fan_out_and_never_for_a_later_tr
     let later = harness.start("later", &to(&["ann"])).await;
     assert_eq!(harness.event("1", &paid(1)).await, stored(2, true));
     assert_eq!([harness.outcomes(waiting).await, harness.outcomes(unstarted).await], [THANKED; 2]);
-    assert_eq!(harness.service.step_counts(&owner(), WORKFLOW).await.unwrap()["pay"].waiting, 2);
+    assert_eq!(harness.service.runs.step_counts(&owner(), WORKFLOW).await.unwrap()["pay"].waiting, 2);
     harness.advance_time(DAY).await;
     assert_eq!(harness.outcomes(later).await, REMINDED);
 }
@@ -163,7 +163,7 @@ async fn an_event_needs_a_definition_or_a_trigger() {
         if has_trigger {
             harness.start("k", &to(&["ann"])).await;
         }
-        harness.service.definitions().delete(&owner(), WORKFLOW).await.unwrap();
+        harness.service.definitions.delete(&owner(), WORKFLOW).await.unwrap();
         assert_eq!(harness.event("early", &paid(1)).await, stored(0, true));
         assert_eq!(harness.event("1", &paid(1)).await, expected);
     }
@@ -222,7 +222,7 @@ async fn a_run_that_was_woken_before_a_restore_waits_for_a_redrive() {
     harness.store.place_hold(harness.clock.now()).await.unwrap();
     harness.advance_time(MINUTE).await;
     assert_eq!(harness.outcomes(id).await[..2], ["failed", "not_reached"]);
-    harness.service.redrive_run(&owner(), RunId::new(id, "ann")).await.unwrap();
+    harness.service.runs.redrive_run(&owner(), RunId::new(id, "ann")).await.unwrap();
     harness.advance_time(NOW).await;
     assert_eq!(harness.outcomes(id).await, THANKED);
     assert_eq!(harness.cancel(&json!({"cancel_key": "all"})).await.runs_cancelled, 1);
@@ -237,8 +237,8 @@ async fn events_are_reencrypted_and_exported_until_an_erasure_a_reset_or_their_e
         reencrypt(&harness, "old\nnew").await;
         assert_eq!(harness.exported_step_data().await[0]["events"]["paid"]["data"], r#"{"sum":1}"#);
         match end {
-            "erasure" => while !harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap() {},
-            "reset" => harness.service.delete_generation(&owner()).await.unwrap(),
+            "erasure" => while !harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await.unwrap() {},
+            "reset" => harness.service.retention.delete_generation(&owner()).await.unwrap(),
             _ => {}
         }
         harness.event("1", &paid(1)).await.unwrap();
@@ -261,9 +261,9 @@ async fn an_event_that_races_an_erasure_or_a_reset_leaves_no_data() {
         harness.start("k", &to(&["ann", "bob"])).await;
         let removal = async {
             if is_reset {
-                return harness.service.delete_generation(&owner()).await.unwrap();
+                return harness.service.retention.delete_generation(&owner()).await.unwrap();
             }
-            while !harness.service.erase_runs(&owner(), "ann", &*harness.store).await.unwrap() {}
+            while !harness.service.erasure.erase_runs(&owner(), "ann", &*harness.store).await.unwrap() {}
         };
         let event = async { drop(harness.event("1", &paid(1)).await.unwrap()) };
         // The first commit stores the receipt.
@@ -312,9 +312,9 @@ async fn a_wait_for_what_is_not_tracked_gets_a_warning() {
         harness
             .policy
             .send_modify(|policy| Arc::make_mut(policy).links.pages = [("transactional".into(), page)].into());
-        let current = harness.service.definitions().get(&owner(), WORKFLOW).await.unwrap().unwrap();
+        let current = harness.service.definitions.get(&owner(), WORKFLOW).await.unwrap().unwrap();
         let catalog = harness.intake.catalog(&owner()).await.unwrap();
-        let warnings = harness.service.step_warnings(&owner(), &catalog, &current.workflow).await.unwrap();
+        let warnings = step_warnings(&harness.service.fetches, &owner(), &catalog, &current.workflow).await.unwrap();
         let pointers = Vec::from_iter(warnings.iter().map(|warning| warning.pointer.as_str()));
         assert_eq!(pointers, vec!["/steps/1/wait_for/condition"; warning_count], "{channel} {fact}");
     }

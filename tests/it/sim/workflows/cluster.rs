@@ -14,12 +14,13 @@ use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::topics::{SubscriberChanges, TopicStore};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
-use belfry_service::accept::Intake;
+use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::request::address::parse_stored_mailbox;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json::parse;
 use belfry_store_sqlite::SqliteStore;
 use belfry_workflows::definitions::{Definitions, WorkflowFolder};
+use belfry_workflows::recovery::LiveStore;
 use belfry_workflows::runs::RunView;
 use belfry_workflows::triggers::{
     CancelOutcome, CancelRequest, TriggerArrival, TriggerOutcome, TriggerReceipt, TriggerTarget,
@@ -116,6 +117,7 @@ fn new_service<S>(
     store: Arc<S>,
     records: Arc<dyn RecordStore>,
     holds: &Arc<SqliteStore>,
+    separate_live_store: Option<LiveStore>,
 ) -> NodeServices
 where
     S: DeliveryStore + TopicStore + CapStore,
@@ -123,6 +125,8 @@ where
     let definitions =
         Definitions::new(accept_path.vault.clone(), accept_path.runtime.clone(), WorkflowFolder::default());
     let intake = Arc::new(AcceptPath { store: store.clone(), ..accept_path }.intake());
+    let IntakeDeps { deliveries, recipients, content_check, vault, clock, rng, telemetry, policy, .. } =
+        intake.deps().clone();
     let main = WorkflowService::new(WorkflowDeps {
         intake: intake.clone(),
         definitions: Arc::new(definitions),
@@ -131,7 +135,17 @@ where
         caps: store,
         holds: holds.clone(),
         pauses: Arc::new(PauseCache::new(holds.clone())),
+        deliveries,
+        recipients,
+        content_check,
+        vault,
+        clock,
+        rng,
+        telemetry,
+        policy,
         throttle_after_urgent: Duration::from_secs(10),
+        run_event_sinks: Vec::new(),
+        separate_live_store,
     });
     NodeServices { intake, for_cancellations: main.clone(), main }
 }
@@ -148,7 +162,7 @@ impl WorkflowCluster {
         let time_limit = if two_stores.is_some() { 2 * TIME_LIMIT } else { TIME_LIMIT };
         let cluster = Arc::new(Self {
             faults: Arc::new(WorkflowFaults::new(run.world.clone(), plan.interruption, two_stores)),
-            reader: new_service(run.node_accept_path(WORLD), run.store.clone(), records, &run.store).main,
+            reader: new_service(run.node_accept_path(WORLD), run.store.clone(), records, &run.store, None).main,
             world: run.world.clone(),
             store: run.store.clone(),
             deadline: run.world.sim.now() + time_limit + MAX_CLOCK_DELAY * u32::from(plan.run.inject_clock_jumps),
@@ -171,7 +185,7 @@ impl WorkflowCluster {
 
     fn save_definitions(&self, version: u8) {
         for kind in WorkflowKind::ALL {
-            expect_ready(self.reader.definitions().save(&owner(), self.plan.workflow(kind, version), "key_1"));
+            expect_ready(self.reader.definitions.save(&owner(), self.plan.workflow(kind, version), "key_1"));
         }
     }
 
@@ -195,17 +209,15 @@ impl WorkflowCluster {
             let store = Arc::new(FaultyStore { node, inner, world, bug, workflow_faults });
             let mut accept_path = run.node_accept_path(node);
             self.fetch_target.add_to(Arc::make_mut(&mut accept_path.policy), self.world.clone(), bug);
-            let service = new_service(accept_path, store.clone(), store, &self.store);
-            if let Some(stores) = &self.faults.two_stores {
-                service.main.enable_recovery(stores.clone(), self.store.clone());
-            }
-            service
+            let two_stores = self.faults.two_stores.clone();
+            let live_store = two_stores.map(|detector| LiveStore { detector, retention: self.store.clone() });
+            new_service(accept_path, store.clone(), store, &self.store, live_store)
         };
         let bug = self.plan.run.bug;
         let NodeServices { intake, main, .. } = service_with_bug(bug.filter(|bug| *bug != Bug::CancellationNotStored));
         let for_cancellations =
             if bug == Some(Bug::CancellationNotStored) { service_with_bug(bug).main } else { main.clone() };
-        worker::start(main.clone(), &self.world.supervisor(node));
+        worker::start(main.worker.clone(), &self.world.supervisor(node));
         self.nodes.lock().unwrap().insert(node, NodeServices { intake, main, for_cancellations });
     }
 
@@ -286,7 +298,7 @@ impl WorkflowCluster {
         let request = |_, services: NodeServices| {
             let (workflow, body) = (cancel.kind.name(), cancel.body().to_string());
             let request = CancelRequest::parse(&parse(body.as_bytes()).unwrap()).unwrap();
-            async move { services.for_cancellations.cancel(&owner(), workflow, &request).await.ok() }
+            async move { services.for_cancellations.cancellations.cancel(&owner(), workflow, &request).await.ok() }
         };
         let outcome = self.retry_on_random_nodes(request).await;
         assert!(matches!(outcome, CancelOutcome::Cancelled(_)), "{outcome:?}");
@@ -304,7 +316,7 @@ impl WorkflowCluster {
 
     /// Returns a trigger's runs, including those that continue a batch whose last item came from this trigger.
     pub fn runs_of(&self, trigger: TriggerId) -> Vec<RunView> {
-        let page = expect_ready(self.reader.list_trigger_runs(&owner(), trigger, None, MAX_PAGE_SIZE));
+        let page = expect_ready(self.reader.runs.list_trigger_runs(&owner(), trigger, None, MAX_PAGE_SIZE));
         page.map(|page| page.items).unwrap_or_default()
     }
 
@@ -326,7 +338,7 @@ impl WorkflowCluster {
             return false;
         }
         let is_trigger_finished = |id| {
-            let status = expect_ready(self.reader.trigger_status(&owner(), id));
+            let status = expect_ready(self.reader.triggers.trigger_status(&owner(), id));
             status.is_none_or(|status| status.state_name != "fanning_out")
                 && self.runs_of(id).iter().all(|run| run.ended_at.is_some())
         };
@@ -347,7 +359,7 @@ async fn submit_trigger(
     let caller = Caller { tenant: "acme".into(), environment: "live".into(), namespace, key_id: "key_1".into() };
     let arrival = TriggerArrival { id, target: TriggerTarget::Workflow(trigger.kind.name()), traceparent: None };
     let body = trigger.body().to_string();
-    match service.trigger(&caller, &arrival, &parse(body.as_bytes()).unwrap()).await.ok()? {
+    match service.triggers.trigger(&caller, &arrival, &parse(body.as_bytes()).unwrap()).await.ok()? {
         TriggerOutcome::Created(receipt) | TriggerOutcome::Duplicate(receipt) => Some(receipt),
         TriggerOutcome::Refused(problems) if problems.iter().any(|problem| problem.is_retryable()) => None,
         outcome => panic!("the simulation sends only valid triggers: {outcome:?}"),

@@ -34,7 +34,7 @@ const STAGES: [&str; 9] = [
 /// Returns the index in [`STAGES`] of the stage that the store is in.
 fn current_stage(run: &SimRun, cluster: &WorkflowCluster) -> usize {
     let id = TriggerId::from_idempotency_key("acme", "live", "main", TRIGGER_KEY);
-    let Some(status) = expect_ready(cluster.reader.trigger_status(&owner(), id)) else { return 0 };
+    let Some(status) = expect_ready(cluster.reader.triggers.trigger_status(&owner(), id)) else { return 0 };
     let oracle = Oracle::read(run, cluster, [id]);
     let Some(recipient_run) = oracle.runs.get(&RunId::new(id, "ann")) else { return 1 };
     match recipient_run.state.status {

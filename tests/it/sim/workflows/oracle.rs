@@ -148,7 +148,7 @@ impl<'a> Oracle<'a> {
         let (cluster, key) = (self.cluster, &trigger.key);
         let acknowledgements = cluster.caller_log().triggers.get(key).cloned().unwrap_or_default();
         let stored_trigger = acknowledgements.first().and_then(|(receipt, timing)| {
-            Some((expect_ready(cluster.reader.trigger_status(&owner(), receipt.id))?, *timing))
+            Some((expect_ready(cluster.reader.triggers.trigger_status(&owner(), receipt.id))?, *timing))
         });
         let Some((status, timing)) = stored_trigger else {
             self.violations.push((Rule::OneTrigger, format!("{key} is not stored")));

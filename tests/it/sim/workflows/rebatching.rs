@@ -41,7 +41,7 @@ fn define(run: &SimRun, cluster: &WorkflowCluster) {
         {"name": "digest", "send": {"channels": ["email"], "template": "digest_v1"}},
     ]);
     let workflow = parse_workflow("comment", &json!({"category": "comments", "steps": steps})).unwrap();
-    expect_ready(cluster.reader.definitions().save(&owner(), workflow, "key_1"));
+    expect_ready(cluster.reader.definitions.save(&owner(), workflow, "key_1"));
 }
 
 /// Runs and checks a plan. Returns its runs, and the number of its interruption points.

@@ -100,7 +100,7 @@ impl Script {
                 key_id: "key_1".into(),
             };
             let body = parse(body.as_bytes()).unwrap();
-            services.main.send_event(&caller, &key, &EventRequest::parse("comment", &body).unwrap()).await.ok()
+            services.main.waits.send_event(&caller, &key, &EventRequest::parse("comment", &body).unwrap()).await.ok()
         };
         self.cluster.retry_on_random_nodes(|_, services| send(services, key.clone(), body.to_string())).await;
     }

@@ -74,7 +74,7 @@ fn define(run: &SimRun, cluster: &WorkflowCluster) {
         ]},
     ]);
     let workflow = parse_workflow("comment", &json!({"class": cluster.plan.class, "steps": steps})).unwrap();
-    expect_ready(cluster.reader.definitions().save(&owner(), workflow, "key_1"));
+    expect_ready(cluster.reader.definitions.save(&owner(), workflow, "key_1"));
     register_host(&run.node_accept_path(WORLD).vault, &owner(), "app.example").now_or_never().unwrap();
 }
 

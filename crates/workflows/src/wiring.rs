@@ -1,0 +1,336 @@
+//! Builds the components in layers. Each depends only on components that are built before it.
+
+use std::sync::{Arc, Mutex};
+
+use belfry_core::records::Records;
+use tokio::sync::{Notify, Semaphore};
+
+use crate::batches::Batches;
+use crate::batches::actors::ActorErasure;
+use crate::fetches::{Attempts, Fetches};
+use crate::pacing::BulkThrottle;
+use crate::privacy::Exports;
+use crate::recovery::Recovery;
+use crate::recovery::versions::VersionCopies;
+use crate::runs::decisions::Conditions;
+use crate::runs::erasure::Erasure;
+use crate::runs::events::RunEvents;
+use crate::runs::progress::ProgressReader;
+use crate::runs::record::RunRecords;
+use crate::runs::runner::StepRunner;
+use crate::runs::sends::Sends;
+use crate::runs::views::Runs;
+use crate::triggers::accept::Triggers;
+use crate::triggers::attachments::{MAX_BYTES_IN_PROGRESS, TriggerAttachments};
+use crate::triggers::cancellation::Cancellations;
+use crate::triggers::erasure::TriggerErasure;
+use crate::triggers::expiry::TriggerRetention;
+use crate::triggers::fan_out::FanOuts;
+use crate::triggers::people::TriggerPeople;
+use crate::triggers::record::TriggerRecords;
+use crate::waits::events::Waits;
+use crate::waits::wakes::RunWaker;
+use crate::worker::Worker;
+use crate::{WorkflowDeps, WorkflowService};
+
+pub(crate) fn build(deps: &WorkflowDeps) -> WorkflowService {
+    let storage = storage(deps);
+    let steps = steps(deps, &storage);
+    let cleanup = cleanup(deps, &storage);
+    let worker = worker(deps, &storage, &steps, &cleanup);
+    let waker = worker.waker.clone();
+    WorkflowService {
+        definitions: deps.definitions.clone(),
+        triggers: triggers(deps, &storage, &steps),
+        runs: Arc::new(Runs {
+            trigger_records: storage.trigger_records.clone(),
+            run_records: storage.run_records.clone(),
+            progress: steps.progress.clone(),
+            sends: steps.sends.clone(),
+            records: storage.records.clone(),
+            deliveries: deps.deliveries.clone(),
+            clock: deps.clock.clone(),
+        }),
+        waits: Arc::new(Waits {
+            trigger_records: storage.trigger_records.clone(),
+            waker: waker.clone(),
+            intake: deps.intake.clone(),
+            definitions: deps.definitions.clone(),
+            records: storage.records.clone(),
+            clock: deps.clock.clone(),
+            rng: deps.rng.clone(),
+            policy: deps.policy.clone(),
+        }),
+        exports: Arc::new(Exports {
+            trigger_records: storage.trigger_records.clone(),
+            run_records: storage.run_records.clone(),
+            records: storage.records.clone(),
+        }),
+        cancellations: cleanup.cancellations,
+        retention: cleanup.retention,
+        erasure: cleanup.erasure,
+        fetches: steps.fetches,
+        recovery: worker.recovery.clone(),
+        worker,
+        waker,
+        run_events: storage.run_events,
+    }
+}
+
+/// Reads and writes records.
+struct Storage {
+    records: Arc<Records>,
+    versions: Arc<VersionCopies>,
+    trigger_records: Arc<TriggerRecords>,
+    run_events: Arc<RunEvents>,
+    run_records: Arc<RunRecords>,
+    attachments: Arc<TriggerAttachments>,
+    people: Arc<TriggerPeople>,
+}
+
+fn storage(deps: &WorkflowDeps) -> Storage {
+    let records = Arc::new(Records {
+        store: deps.workflows.clone(),
+        vault: deps.vault.clone(),
+        clock: deps.clock.clone(),
+        telemetry: deps.telemetry.clone(),
+        urgent_work: Notify::new(),
+        bulk_work: Notify::new(),
+    });
+    let versions = Arc::new(VersionCopies {
+        definitions: deps.definitions.clone(),
+        records: records.clone(),
+        has_separate_store: deps.separate_live_store.is_some(),
+        copied: Mutex::default(),
+    });
+    let trigger_records =
+        Arc::new(TriggerRecords { versions: versions.clone(), records: records.clone(), clock: deps.clock.clone() });
+    let run_events = Arc::new(RunEvents {
+        records: records.clone(),
+        clock: deps.clock.clone(),
+        telemetry: deps.telemetry.clone(),
+        policy: deps.policy.clone(),
+        sinks: deps.run_event_sinks.clone(),
+    });
+    let run_records = Arc::new(RunRecords {
+        trigger_records: trigger_records.clone(),
+        run_events: run_events.clone(),
+        records: records.clone(),
+        clock: deps.clock.clone(),
+        has_separate_store: deps.separate_live_store.is_some(),
+    });
+    let attachments = Arc::new(TriggerAttachments {
+        intake: deps.intake.clone(),
+        records: records.clone(),
+        policy: deps.policy.clone(),
+        memory: Semaphore::new(MAX_BYTES_IN_PROGRESS),
+    });
+    let people = Arc::new(TriggerPeople {
+        trigger_records: trigger_records.clone(),
+        intake: deps.intake.clone(),
+        content_check: deps.content_check.clone(),
+        vault: deps.vault.clone(),
+        clock: deps.clock.clone(),
+        policy: deps.policy.clone(),
+    });
+    Storage { records, versions, trigger_records, run_events, run_records, attachments, people }
+}
+
+/// Carries out each kind of step.
+struct Steps {
+    progress: Arc<ProgressReader>,
+    conditions: Arc<Conditions>,
+    sends: Arc<Sends>,
+    fetches: Arc<Fetches>,
+    batches: Arc<Batches>,
+}
+
+fn steps(deps: &WorkflowDeps, storage: &Storage) -> Steps {
+    let progress = Arc::new(ProgressReader {
+        intake: deps.intake.clone(),
+        deliveries: deps.deliveries.clone(),
+        clock: deps.clock.clone(),
+        policy: deps.policy.clone(),
+    });
+    let conditions = Arc::new(Conditions {
+        progress: progress.clone(),
+        intake: deps.intake.clone(),
+        definitions: deps.definitions.clone(),
+        records: storage.records.clone(),
+        recipients: deps.recipients.clone(),
+        clock: deps.clock.clone(),
+    });
+    let sends = Arc::new(Sends {
+        attachments: storage.attachments.clone(),
+        progress: progress.clone(),
+        intake: deps.intake.clone(),
+        records: storage.records.clone(),
+        deliveries: deps.deliveries.clone(),
+        clock: deps.clock.clone(),
+    });
+    let fetches = Arc::new(Fetches {
+        trigger_records: storage.trigger_records.clone(),
+        run_records: storage.run_records.clone(),
+        intake: deps.intake.clone(),
+        records: storage.records.clone(),
+        pauses: deps.pauses.clone(),
+        clock: deps.clock.clone(),
+        policy: deps.policy.clone(),
+        attempts: Attempts::default(),
+    });
+    let batches = Arc::new(Batches {
+        run_records: storage.run_records.clone(),
+        conditions: conditions.clone(),
+        sends: sends.clone(),
+        intake: deps.intake.clone(),
+        records: storage.records.clone(),
+        topics: deps.topics.clone(),
+        vault: deps.vault.clone(),
+        clock: deps.clock.clone(),
+    });
+    Steps { progress, conditions, sends, fetches, batches }
+}
+
+/// Ends, erases and deletes triggers and runs.
+struct Cleanup {
+    cancellations: Arc<Cancellations>,
+    trigger_erasure: Arc<TriggerErasure>,
+    erasure: Arc<Erasure>,
+    retention: Arc<TriggerRetention>,
+}
+
+fn cleanup(deps: &WorkflowDeps, storage: &Storage) -> Cleanup {
+    let cancellations = Arc::new(Cancellations {
+        trigger_records: storage.trigger_records.clone(),
+        run_records: storage.run_records.clone(),
+        records: storage.records.clone(),
+        clock: deps.clock.clone(),
+    });
+    let actor_erasure = Arc::new(ActorErasure {
+        trigger_records: storage.trigger_records.clone(),
+        intake: deps.intake.clone(),
+        records: storage.records.clone(),
+        deliveries: deps.deliveries.clone(),
+        clock: deps.clock.clone(),
+        policy: deps.policy.clone(),
+    });
+    let trigger_erasure = Arc::new(TriggerErasure {
+        trigger_records: storage.trigger_records.clone(),
+        attachments: storage.attachments.clone(),
+        records: storage.records.clone(),
+        clock: deps.clock.clone(),
+    });
+    let erasure = Arc::new(Erasure {
+        run_records: storage.run_records.clone(),
+        actor_erasure: actor_erasure.clone(),
+        trigger_erasure: trigger_erasure.clone(),
+        records: storage.records.clone(),
+        clock: deps.clock.clone(),
+        has_separate_store: deps.separate_live_store.is_some(),
+    });
+    let retention = Arc::new(TriggerRetention {
+        trigger_records: storage.trigger_records.clone(),
+        run_records: storage.run_records.clone(),
+        attachments: storage.attachments.clone(),
+        cancellations: cancellations.clone(),
+        actor_erasure: actor_erasure.clone(),
+        definitions: deps.definitions.clone(),
+        records: storage.records.clone(),
+        clock: deps.clock.clone(),
+    });
+    Cleanup { cancellations, trigger_erasure, erasure, retention }
+}
+
+fn triggers(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Arc<Triggers> {
+    Arc::new(Triggers {
+        versions: storage.versions.clone(),
+        trigger_records: storage.trigger_records.clone(),
+        attachments: storage.attachments.clone(),
+        people: storage.people.clone(),
+        conditions: steps.conditions.clone(),
+        intake: deps.intake.clone(),
+        definitions: deps.definitions.clone(),
+        records: storage.records.clone(),
+        deliveries: deps.deliveries.clone(),
+        vault: deps.vault.clone(),
+        clock: deps.clock.clone(),
+        rng: deps.rng.clone(),
+        telemetry: deps.telemetry.clone(),
+        policy: deps.policy.clone(),
+        has_separate_store: deps.separate_live_store.is_some(),
+    })
+}
+
+fn runner(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Arc<StepRunner> {
+    Arc::new(StepRunner {
+        run_records: storage.run_records.clone(),
+        attachments: storage.attachments.clone(),
+        progress: steps.progress.clone(),
+        conditions: steps.conditions.clone(),
+        sends: steps.sends.clone(),
+        fetches: steps.fetches.clone(),
+        batches: steps.batches.clone(),
+        intake: deps.intake.clone(),
+        records: storage.records.clone(),
+        caps: deps.caps.clone(),
+        clock: deps.clock.clone(),
+    })
+}
+
+fn recovery(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Option<Arc<Recovery>> {
+    Some(Arc::new(Recovery {
+        run_records: storage.run_records.clone(),
+        attachments: storage.attachments.clone(),
+        conditions: steps.conditions.clone(),
+        sends: steps.sends.clone(),
+        intake: deps.intake.clone(),
+        records: storage.records.clone(),
+        holds: deps.holds.clone(),
+        vault: deps.vault.clone(),
+        clock: deps.clock.clone(),
+        telemetry: deps.telemetry.clone(),
+        policy: deps.policy.clone(),
+        live_store: deps.separate_live_store.clone()?,
+    }))
+}
+
+fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Cleanup) -> Arc<Worker> {
+    let runner = runner(deps, storage, steps);
+    let waker =
+        Arc::new(RunWaker { intake: deps.intake.clone(), records: storage.records.clone(), clock: deps.clock.clone() });
+    let throttle = Arc::new(BulkThrottle {
+        intake: deps.intake.clone(),
+        clock: deps.clock.clone(),
+        throttle_after_urgent: deps.throttle_after_urgent,
+    });
+    let fan_outs = Arc::new(FanOuts {
+        trigger_records: storage.trigger_records.clone(),
+        run_records: storage.run_records.clone(),
+        people: storage.people.clone(),
+        runner: runner.clone(),
+        trigger_erasure: cleanup.trigger_erasure.clone(),
+        throttle: throttle.clone(),
+        records: storage.records.clone(),
+        topics: deps.topics.clone(),
+        clock: deps.clock.clone(),
+        policy: deps.policy.clone(),
+    });
+    Arc::new(Worker {
+        run_events: storage.run_events.clone(),
+        run_records: storage.run_records.clone(),
+        fetches: steps.fetches.clone(),
+        batches: steps.batches.clone(),
+        runner,
+        retention: cleanup.retention.clone(),
+        throttle,
+        fan_outs,
+        waker,
+        recovery: recovery(deps, storage, steps),
+        intake: deps.intake.clone(),
+        records: storage.records.clone(),
+        deliveries: deps.deliveries.clone(),
+        holds: deps.holds.clone(),
+        clock: deps.clock.clone(),
+        telemetry: deps.telemetry.clone(),
+    })
+}
