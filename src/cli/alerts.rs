@@ -1,12 +1,12 @@
 //! The `alerts` command: tests whether the alert targets can be reached.
 
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::terminal::{Format, format_wrapping_table, print, print_json};
 use belfry_core::system::SystemClock;
 use clap::Subcommand;
 use serde_json::json;
 
-use super::CommandContext;
-use super::exit::{CommandError, Exit};
-use super::terminal::{Format, format_wrapping_table, print, print_json};
+use super::ServerContext;
 use crate::app::monitoring;
 
 #[derive(Subcommand)]
@@ -15,7 +15,7 @@ pub enum AlertsCommand {
     Test,
 }
 
-pub async fn run(context: &CommandContext, AlertsCommand::Test: &AlertsCommand) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, AlertsCommand::Test: &AlertsCommand) -> anyhow::Result<Exit> {
     let results = monitoring::build_alert_plan(&context.load_config()?)?.send_test(&SystemClock).await;
     if results.is_empty() {
         return Err(CommandError::new(

@@ -1,17 +1,17 @@
 //! The `check-config` command: prints the effective settings and their origins, or every problem. A configuration that
 //! passes is also accepted by `serve`.
 
+use belfry_cli::exit::Exit;
+use belfry_cli::terminal::{Colour, Format, format_table, print, print_json};
 use serde_json::json;
 
-use super::CommandContext;
-use super::exit::Exit;
-use super::terminal::{Colour, Format, format_table, print, print_json};
+use super::ServerContext;
 use crate::app;
 use crate::config::{
     ClassRoute, Config, ConfigErrors, ConfigProblem, ConfigWarning, EffectiveSetting, Origin, legacy_key, legacy_value,
 };
 
-pub fn run(context: &CommandContext) -> anyhow::Result<Exit> {
+pub fn run(context: &ServerContext) -> anyhow::Result<Exit> {
     let check_result = context.load_config().and_then(|config| {
         let template_warnings = app::check_config(&config)?;
         let warnings = [config.warnings(), template_warnings, Vec::from_iter(context.unused_config_warning())].concat();
@@ -40,7 +40,7 @@ pub fn run(context: &CommandContext) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-fn format_settings(context: &CommandContext, settings: &[EffectiveSetting]) -> String {
+fn format_settings(context: &ServerContext, settings: &[EffectiveSetting]) -> String {
     let format_origin = |setting: &EffectiveSetting| match &setting.origin {
         Origin::Default => context.output.paint(Colour::Faint, "default"),
         origin => context.output.paint(Colour::Green, &origin.to_string()),
@@ -59,7 +59,7 @@ fn format_settings(context: &CommandContext, settings: &[EffectiveSetting]) -> S
     format_table(&context.output, &["KEY", "VALUE", "SOURCE"], &rows)
 }
 
-fn format_routes(context: &CommandContext, routes: Vec<ClassRoute>) -> String {
+fn format_routes(context: &ServerContext, routes: Vec<ClassRoute>) -> String {
     let format_selector = |names: Vec<String>| if names.is_empty() { "*".to_owned() } else { names.join(", ") };
     let to_row = |ClassRoute { channel, class, tenants, brands, route, providers }: ClassRoute| {
         vec![channel.to_string(), class, format_selector(tenants), format_selector(brands), route, providers.join(", ")]

@@ -6,6 +6,9 @@ use belfry_api::api_keys::secret::{
     TEST_ENVIRONMENT, environment_error, extract_random_bytes, name_error,
 };
 use belfry_api::api_keys::{ApiKeyList, CreatedKey, KeyView};
+use belfry_cli::client::{Client, ServerArgs};
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::terminal::{Colour, Format, format_table, print, print_json};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::system::{SystemClock, SystemRng};
@@ -13,11 +16,8 @@ use belfry_core::text::file;
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
-use super::CommandContext;
-use super::client::{Client, ServerArgs};
-use super::exit::{CommandError, Exit};
+use super::ServerContext;
 use super::store_access::{StoreAccess, map_store_error};
-use super::terminal::{Colour, Format, format_table, print, print_json};
 use crate::app::Stores;
 use crate::config::{Config, closest_match};
 
@@ -102,7 +102,7 @@ impl KeysCommand {
     }
 }
 
-pub async fn run(context: &CommandContext, command: KeysCommand) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, command: KeysCommand) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     if let KeysCommand::Create(args) = &command {
         args.validate()?;
@@ -118,7 +118,7 @@ pub async fn run(context: &CommandContext, command: KeysCommand) -> anyhow::Resu
     }
 }
 
-async fn run_via_api(context: &CommandContext, command: &KeysCommand, client: &Client) -> anyhow::Result<Exit> {
+async fn run_via_api(context: &ServerContext, command: &KeysCommand, client: &Client) -> anyhow::Result<Exit> {
     match command {
         KeysCommand::Create(args) => {
             let response = client.post("/v1/keys", None, args.to_body()?.to_string()).await?;
@@ -139,7 +139,7 @@ async fn run_via_api(context: &CommandContext, command: &KeysCommand, client: &C
 }
 
 async fn run_via_store(
-    context: &CommandContext,
+    context: &ServerContext,
     command: &KeysCommand,
     config: &Config,
     stores: &Stores,
@@ -286,7 +286,7 @@ impl CreateKeyArgs {
 
 /// Prints a newly created key. `config` is the installation's configuration, if known.
 fn print_created_key(
-    context: &CommandContext,
+    context: &ServerContext,
     created_key: &CreatedKey,
     config: Option<&Config>,
 ) -> anyhow::Result<Exit> {
@@ -337,7 +337,7 @@ fn describe_destination(environment: &str, config: Option<&Config>) -> String {
     }
 }
 
-fn print_revoked_key(context: &CommandContext, key: &KeyView, already_revoked: bool) -> anyhow::Result<Exit> {
+fn print_revoked_key(context: &ServerContext, key: &KeyView, already_revoked: bool) -> anyhow::Result<Exit> {
     let revoked_at = key.revoked_at.clone().unwrap_or_default();
     match context.output.format {
         Format::Json => {
@@ -349,7 +349,7 @@ fn print_revoked_key(context: &CommandContext, key: &KeyView, already_revoked: b
     Ok(Exit::Ok)
 }
 
-fn print_key_list(context: &CommandContext, key_list: &ApiKeyList) -> anyhow::Result<Exit> {
+fn print_key_list(context: &ServerContext, key_list: &ApiKeyList) -> anyhow::Result<Exit> {
     if context.output.format == Format::Json {
         print_json(key_list)?;
         return Ok(Exit::Ok);

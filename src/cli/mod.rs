@@ -1,69 +1,39 @@
 //! The command-line interface: parses arguments, runs one command, prints its result and maps the outcome to an exit
-//! code. The actual work is done by the server, through its API, or by the wiring in [`crate::app`].
+//! code. The commands here need the whole configuration or the wiring in [`crate::app`]; the others are in
+//! [`belfry_cli`].
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use belfry_cli::exit::Exit;
+use belfry_cli::terminal::{Format, OutputStyle};
+use belfry_cli::{
+    broadcast, build_runtime, cancel, categories, dead_letters, delivery_actions, explain, find, health, pauses,
+    preferences, privacy, promote, recipients, schedules, send, shadow, sources, status, suppressions, templates,
+    terminal, topics, workflows,
+};
 use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::config::{Config, ConfigErrors, ConfigSources, ConfigWarning};
 
 mod alerts;
-mod broadcast;
-mod cancel;
-mod categories;
 mod check_config;
-mod client;
-mod csv;
-mod dead_letters;
-mod delivery_actions;
+mod client_config;
 mod demo;
 mod doctor;
 mod drill;
-mod exit;
-mod explain;
-mod export;
-mod filters;
-mod find;
-mod health;
-mod import;
+mod errors;
 mod init;
 mod keys;
-mod local;
-mod paging;
-mod pauses;
-mod preferences;
-mod privacy;
-mod progress;
-mod promote;
-mod recipients;
 mod reconcile;
-mod redrives;
 mod restored;
 mod routes;
-mod schedules;
-mod send;
 mod serve;
-mod shadow;
-mod slack_connections;
-mod sources;
-mod status;
 mod store;
 mod store_access;
-mod suppressions;
 mod systemd;
-mod table_file;
-mod templates;
-mod terminal;
-mod time_format;
-mod topics;
 mod vapid;
 mod version;
-mod view;
-mod workflows;
-
-use exit::{Exit, exit_code_for};
-use terminal::{Format, OutputStyle};
 
 /// Notification delivery: one intent, one effect, however often a request is duplicated
 #[derive(Parser)]
@@ -196,13 +166,13 @@ enum Command {
     },
 }
 
-/// Configuration sources and output settings passed to every command.
-struct CommandContext {
+/// Configuration sources and output settings for the commands that need the whole configuration.
+struct ServerContext {
     sources: ConfigSources,
     output: OutputStyle,
 }
 
-impl CommandContext {
+impl ServerContext {
     /// Loads the configuration.
     ///
     /// # Errors
@@ -227,10 +197,11 @@ impl CommandContext {
         })
     }
 
-    /// Returns the `--config` flag to append to a suggested follow-up command, or an empty string.
-    fn config_flag(&self) -> String {
-        let file = self.sources.file.as_ref();
-        file.map(|path| format!(" --config {}", client::shell_quote(&path.to_string_lossy()))).unwrap_or_default()
+    /// Returns the context for the commands of [`belfry_cli`].
+    fn client_context(&self) -> belfry_cli::CommandContext {
+        let sources = self.sources.clone();
+        let load_config = move || Ok(Config::load(&sources)?.to_cli_config());
+        belfry_cli::CommandContext::new(self.output, self.sources.file.clone(), Box::new(load_config))
     }
 }
 
@@ -239,22 +210,23 @@ impl CommandContext {
 pub fn main() -> ExitCode {
     let cli = Cli::parse();
     let context =
-        CommandContext { sources: ConfigSources::from_environment(cli.config), output: OutputStyle::new(cli.output) };
+        ServerContext { sources: ConfigSources::from_environment(cli.config), output: OutputStyle::new(cli.output) };
     match run(&context, cli.command) {
         Ok(exit) => exit.into(),
         Err(error) => {
             if context.output.format == Format::Json
-                && let Err(print_error) = terminal::print_json(&exit::to_problem_json(&error))
+                && let Err(print_error) = terminal::print_json(&errors::to_problem_json(&error))
             {
                 eprintln!("belfry: {print_error}");
             }
             eprintln!("belfry: {error:#}");
-            exit_code_for(&error).into()
+            errors::exit_code_for(&error).into()
         }
     }
 }
 
-fn run(context: &CommandContext, command: Command) -> anyhow::Result<Exit> {
+fn run(context: &ServerContext, command: Command) -> anyhow::Result<Exit> {
+    let client = &context.client_context();
     match command {
         Command::Completion { shell: shell_kind } => {
             let mut script = Vec::new();
@@ -266,47 +238,43 @@ fn run(context: &CommandContext, command: Command) -> anyhow::Result<Exit> {
         Command::Sandbox { memory_mib } => Ok(crate::app::sandbox::run_child(memory_mib).map(|()| Exit::Ok)?),
         Command::Init(args) => init::run(context, &args),
         Command::CheckConfig => check_config::run(context),
-        Command::Templates(command) => templates::run(context, &command),
+        Command::Templates(command) => templates::run(client, &command),
         Command::Vapid(command) => vapid::run(context, &command),
         Command::Serve(args) => build_runtime()?.block_on(serve::run(context, &args)),
-        Command::Send(args) => build_runtime()?.block_on(send::run(context, &args)),
-        Command::Find(args) => build_runtime()?.block_on(find::run(context, &args)),
-        Command::Cancel(args) => build_runtime()?.block_on(cancel::run(context, &args)),
-        Command::Broadcast(command) => build_runtime()?.block_on(broadcast::run(context, &command)),
-        Command::Redrive(args) => build_runtime()?.block_on(delivery_actions::redrive(context, &args)),
-        Command::SendAgain(args) => build_runtime()?.block_on(delivery_actions::send_again(context, &args)),
-        Command::Resolve(args) => build_runtime()?.block_on(delivery_actions::resolve(context, &args)),
-        Command::Status(args) => build_runtime()?.block_on(status::run(context, &args)),
-        Command::Explain(args) => build_runtime()?.block_on(explain::run(context, &args)),
+        Command::Send(args) => build_runtime()?.block_on(send::run(client, &args)),
+        Command::Find(args) => build_runtime()?.block_on(find::run(client, &args)),
+        Command::Cancel(args) => build_runtime()?.block_on(cancel::run(client, &args)),
+        Command::Broadcast(command) => build_runtime()?.block_on(broadcast::run(client, &command)),
+        Command::Redrive(args) => build_runtime()?.block_on(delivery_actions::redrive(client, &args)),
+        Command::SendAgain(args) => build_runtime()?.block_on(delivery_actions::send_again(client, &args)),
+        Command::Resolve(args) => build_runtime()?.block_on(delivery_actions::resolve(client, &args)),
+        Command::Status(args) => build_runtime()?.block_on(status::run(client, &args)),
+        Command::Explain(args) => build_runtime()?.block_on(explain::run(client, &args)),
         Command::Doctor => build_runtime()?.block_on(doctor::run(context)),
-        Command::Health(args) => build_runtime()?.block_on(health::run(context, &args)),
+        Command::Health(args) => build_runtime()?.block_on(health::run(client, &args)),
         Command::Alerts(command) => build_runtime()?.block_on(alerts::run(context, &command)),
         Command::Keys(command) => build_runtime()?.block_on(keys::run(context, command)),
         Command::Restored(args) => build_runtime()?.block_on(restored::run(context, &args)),
         Command::Store(command) => build_runtime()?.block_on(store::run(context, &command)),
         Command::Reconcile(args) => build_runtime()?.block_on(reconcile::run(context, &args)),
-        Command::Erase(args) => build_runtime()?.block_on(privacy::erase(context, &args)),
-        Command::Export(args) => build_runtime()?.block_on(privacy::export(context, &args)),
-        Command::Schedules(command) => build_runtime()?.block_on(schedules::run(context, &command)),
-        Command::Recipients(command) => build_runtime()?.block_on(recipients::run(context, &command)),
-        Command::Topics(command) => build_runtime()?.block_on(topics::run(context, &command)),
-        Command::Workflows(command) => build_runtime()?.block_on(workflows::run(context, &command)),
-        Command::Promote(args) => build_runtime()?.block_on(promote::run(context, &args)),
-        Command::Categories(command) => build_runtime()?.block_on(categories::run(context, &command)),
-        Command::Preferences(command) => build_runtime()?.block_on(preferences::run(context, &command)),
-        Command::Pauses(command) => build_runtime()?.block_on(pauses::run(context, &command)),
-        Command::Suppressions(command) => build_runtime()?.block_on(suppressions::run(context, &command)),
-        Command::Sources(command) => build_runtime()?.block_on(sources::run(context, &command)),
-        Command::DeadLetters(command) => build_runtime()?.block_on(dead_letters::run(context, &command)),
-        Command::Shadow(command) => build_runtime()?.block_on(shadow::run(context, &command)),
+        Command::Erase(args) => build_runtime()?.block_on(privacy::erase(client, &args)),
+        Command::Export(args) => build_runtime()?.block_on(privacy::export(client, &args)),
+        Command::Schedules(command) => build_runtime()?.block_on(schedules::run(client, &command)),
+        Command::Recipients(command) => build_runtime()?.block_on(recipients::run(client, &command)),
+        Command::Topics(command) => build_runtime()?.block_on(topics::run(client, &command)),
+        Command::Workflows(command) => build_runtime()?.block_on(workflows::run(client, &command)),
+        Command::Promote(args) => build_runtime()?.block_on(promote::run(client, &args)),
+        Command::Categories(command) => build_runtime()?.block_on(categories::run(client, &command)),
+        Command::Preferences(command) => build_runtime()?.block_on(preferences::run(client, &command)),
+        Command::Pauses(command) => build_runtime()?.block_on(pauses::run(client, &command)),
+        Command::Suppressions(command) => build_runtime()?.block_on(suppressions::run(client, &command)),
+        Command::Sources(command) => build_runtime()?.block_on(sources::run(client, &command)),
+        Command::DeadLetters(command) => build_runtime()?.block_on(dead_letters::run(client, &command)),
+        Command::Shadow(command) => build_runtime()?.block_on(shadow::run(client, &command)),
         Command::Routes(command) => build_runtime()?.block_on(routes::run(context, &command)),
         Command::Drill(args) => build_runtime()?.block_on(drill::run(context, &args)),
         Command::Demo(args) => build_runtime()?.block_on(demo::run(context, &args)),
     }
-}
-
-fn build_runtime() -> std::io::Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_multi_thread().enable_all().build()
 }
 
 #[cfg(test)]

@@ -6,6 +6,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_cli::client::{Client, ServerArgs};
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::progress::Progress;
+use belfry_cli::terminal::{Format, OutputStyle, format_wrapping_table, print, print_json};
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::{UnixMs, plural};
 use belfry_maintenance::reconcile::compare::{Comparison, IntentPage, IntentPageRequest, IntentSource, ReconcileScope};
@@ -14,11 +18,7 @@ use belfry_maintenance::reconcile::{ReconcileReport, TimeRange, to_timestamp};
 use clap::Args;
 use jiff::Timestamp;
 
-use super::CommandContext;
-use super::client::{Client, ServerArgs};
-use super::exit::{CommandError, Exit};
-use super::progress::Progress;
-use super::terminal::{Format, OutputStyle, format_wrapping_table, print, print_json};
+use super::ServerContext;
 use crate::config::Config;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
@@ -87,19 +87,21 @@ fn parse_log_arg(text: &str) -> Result<(String, PathBuf), &'static str> {
         .ok_or("must name the provider and the file, as in main=mail.log")
 }
 
+struct ServerIntents<'a>(&'a Client);
+
 #[async_trait]
-impl IntentSource for Client {
+impl IntentSource for ServerIntents<'_> {
     type Error = CommandError;
 
     async fn fetch_page(&self, request: &IntentPageRequest) -> Result<IntentPage, CommandError> {
         let body = serde_json::json!(request).to_string();
-        self.retrying().post("/admin/reconcile/intents", None, body).await?.error_for_status()?.parse("intents")
+        self.0.retrying().post("/admin/reconcile/intents", None, body).await?.error_for_status()?.parse("intents")
     }
 }
 
-pub async fn run(context: &CommandContext, args: &ReconcileArgs) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, args: &ReconcileArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
-    let client = Client::discover(&args.server, &config)?;
+    let client = Client::discover(&args.server, &config.to_cli_config())?;
     if args.reports {
         return show_saved_reports(&context.output, &client).await;
     }
@@ -127,7 +129,8 @@ pub async fn run(context: &CommandContext, args: &ReconcileArgs) -> anyhow::Resu
         ReconcileReport::empty(TimeRange::new(from, until), to_timestamp(now), "command"),
         logged_messages,
     );
-    let result = comparison.run(&client, &scope, look_back, &mut |done| progress.update(done, None)).await;
+    let result =
+        comparison.run(&ServerIntents(&client), &scope, look_back, &mut |done| progress.update(done, None)).await;
     progress.finish();
     let mut report = result?;
     if !args.no_keep {

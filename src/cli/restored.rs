@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use belfry_api::paging::NextPage;
 use belfry_api::problem::Problem;
 use belfry_api::restore::{CancelledView, HeldCount, HeldView, ReleasedView};
+use belfry_cli::client::{Client, ServerArgs};
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::terminal::{Colour, Format, OutputStyle, format_table, print, print_json};
 use belfry_domain::plural;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use super::CommandContext;
-use super::client::{Client, ServerArgs};
-use super::exit::{CommandError, Exit};
+use super::ServerContext;
 use super::store_access::{StoreAccess, map_store_error};
-use super::terminal::{Colour, Format, OutputStyle, format_table, print, print_json};
 use crate::app::restore_hold::{HoldRequest, SAMPLE_SIZE};
 use crate::config::Config;
 
@@ -59,7 +59,7 @@ struct CancelHeldArgs {
     server: ServerArgs,
 }
 
-pub async fn run(context: &CommandContext, args: &RestoredArgs) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, args: &RestoredArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     let server = match &args.command {
         None => &args.server,
@@ -67,7 +67,7 @@ pub async fn run(context: &CommandContext, args: &RestoredArgs) -> anyhow::Resul
         Some(RestoredCommand::Cancel(cancel_args)) => &cancel_args.server,
     };
     let store_access = StoreAccess::open(&config, server, "this command must run").await?;
-    let common_flags = format!("{}{}", context.config_flag(), server.to_flags());
+    let common_flags = format!("{}{}", context.client_context().config_flag(), server.to_flags());
     let result =
         RestoreHoldRunner { context, config: &config, store_access: &store_access, common_flags }.execute(args).await;
     if let StoreAccess::Store(stores) = store_access {
@@ -82,7 +82,7 @@ changes to dashboard users and webhook endpoints since the backup. Repeat them b
 ";
 
 struct RestoreHoldRunner<'a> {
-    context: &'a CommandContext,
+    context: &'a ServerContext,
     config: &'a Config,
     store_access: &'a StoreAccess,
     /// Flags that a follow-up command needs to reach the same server or store.
@@ -199,7 +199,7 @@ impl RestoreHoldRunner<'_> {
 }
 
 /// Reports that nothing is held. This is a success: an earlier run of the same command may have done the work.
-fn print_nothing_held(context: &CommandContext, held_view: &HeldView) -> anyhow::Result<Exit> {
+fn print_nothing_held(context: &ServerContext, held_view: &HeldView) -> anyhow::Result<Exit> {
     match context.output.format {
         Format::Json => print_json(held_view)?,
         Format::Table => {
@@ -334,7 +334,7 @@ const fn plain_output() -> OutputStyle {
 }
 
 async fn cancel_held(
-    context: &CommandContext,
+    context: &ServerContext,
     args: &CancelHeldArgs,
     store_access: &StoreAccess,
     restored_at: &str,

@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::terminal::{Format, print, print_json_text};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::events::ReceivedMessage;
 use belfry_core::system::SystemClock;
@@ -10,9 +12,7 @@ use clap::Subcommand;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use super::CommandContext;
-use super::exit::{CommandError, Exit};
-use super::terminal::{Format, print, print_json_text};
+use super::ServerContext;
 use crate::app::events::{EventOutcome, RoutedEvent, dry_run, route_event};
 
 #[derive(Subcommand)]
@@ -42,7 +42,7 @@ struct RoutedNotification {
 }
 
 pub async fn run(
-    context: &CommandContext,
+    context: &ServerContext,
     RoutesCommand::Test { file, source }: &RoutesCommand,
 ) -> anyhow::Result<Exit> {
     let config = context.load_config()?;

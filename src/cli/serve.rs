@@ -5,16 +5,16 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::Context;
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::local::LocalDir;
+use belfry_cli::terminal::{Colour, Format, OutputStyle, print, print_json, should_colour_stderr};
 use belfry_telemetry::start_logging;
 use clap::Args;
 use serde_json::json;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
 
-use super::exit::{CommandError, Exit};
-use super::local::LocalDir;
-use super::terminal::{Colour, Format, OutputStyle, print, print_json, should_colour_stderr};
-use super::{CommandContext, systemd};
+use super::{ServerContext, systemd};
 use crate::app::{AllRolesRequiredError, Role, Roles, RunningApp, StartOptions, start_with_callback};
 use crate::config::{BOOTSTRAP_KEY_ENV_VAR, Config, LogFormat, StoreKind};
 
@@ -35,7 +35,7 @@ pub struct ServeArgs {
     after_restore: bool,
 }
 
-pub async fn run(context: &CommandContext, args: &ServeArgs) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, args: &ServeArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     start_logging(&config.log, should_colour_stderr())?;
     // Install the handlers before announcing anything, so that an early signal is not missed.
@@ -51,7 +51,7 @@ pub async fn run(context: &CommandContext, args: &ServeArgs) -> anyhow::Result<E
     let address_file = AddressFileGuard::default();
     // An ephemeral server writes nothing to disk, and commands can only use a node with the API role.
     let saves_local_files = !args.ephemeral && args.roles.has(Role::Api);
-    let local_dir = Some(LocalDir::from_config(&config)).filter(|_| saves_local_files);
+    let local_dir = Some(LocalDir::of_store(&config.store.sqlite.path)).filter(|_| saves_local_files);
     let on_listening = |address: SocketAddr| match &local_dir {
         // Redis is shared, so the address is saved as soon as the server listens. With SQLite it is saved only after
         // startup succeeds, because another server may own the file.
@@ -118,7 +118,7 @@ fn map_roles_error(error: anyhow::Error) -> anyhow::Error {
 
 /// Handles reloads until shutdown is requested, and returns the signal's name. Shutdown is honoured even during a slow
 /// reload. A reload that is requested while another is in progress runs afterwards.
-async fn run_until_shutdown(context: &CommandContext, app: &RunningApp, signals: &mut Signals) -> &'static str {
+async fn run_until_shutdown(context: &ServerContext, app: &RunningApp, signals: &mut Signals) -> &'static str {
     let mut request = signals.next().await;
     loop {
         if let ControlRequest::Shutdown(signal) = request {
@@ -186,7 +186,7 @@ impl Signals {
 
 /// Prints how to reach the server.
 async fn print_startup_info(
-    context: &CommandContext,
+    context: &ServerContext,
     config: &Config,
     app: &RunningApp,
     local_dir: Option<&LocalDir>,

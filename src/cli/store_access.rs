@@ -1,9 +1,9 @@
 //! How administrative commands reach the store: through the API while a server has it locked, otherwise directly.
 
+use belfry_cli::client::{Client, ServerArgs, TimeoutProfile};
+use belfry_cli::exit::{CommandError, Exit};
 use belfry_core::ports::StoreError;
 
-use super::client::{Client, ServerArgs, TimeoutProfile};
-use super::exit::{CommandError, Exit};
 use crate::app::Stores;
 use crate::app::probe::{OpenStoreError, open_store};
 use crate::config::Config;
@@ -21,7 +21,7 @@ impl StoreAccess {
     /// There is no store, or there is no API key for the server that holds it.
     pub async fn open(config: &Config, server: &ServerArgs, operation: &str) -> Result<Self, CommandError> {
         if server.is_explicit() {
-            return Ok(Self::Api(Client::discover(server, config)?));
+            return Ok(Self::Api(Client::discover(server, &config.to_cli_config())?));
         }
         match open_store(config).await {
             Ok(stores) => Ok(Self::Store(Box::new(stores))),
@@ -30,7 +30,8 @@ impl StoreAccess {
             }
             Err(missing_error @ OpenStoreError::Missing(_)) => {
                 // A server with a different configuration may have recorded its address here.
-                let local_client = Client::discover_with_timeouts(server, config, TimeoutProfile::Short)?;
+                let local_client =
+                    Client::discover_with_timeouts(server, &config.to_cli_config(), TimeoutProfile::Short)?;
                 if local_client.get("/livez").await.is_ok_and(|response| response.status.is_success()) {
                     return Self::via_api(
                         config,
@@ -50,7 +51,7 @@ impl StoreAccess {
     }
 
     fn via_api(config: &Config, server: &ServerArgs, reason: &str, operation: &str) -> Result<Self, CommandError> {
-        let client = Client::discover(server, config)?;
+        let client = Client::discover(server, &config.to_cli_config())?;
         if client.has_key() {
             return Ok(Self::Api(client));
         }

@@ -5,15 +5,15 @@ use std::io::{ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::terminal::{Format, print, print_json};
 use belfry_core::text::file;
 use clap::Subcommand;
 use secrecy::ExposeSecret as _;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::CommandContext;
-use super::exit::{CommandError, Exit};
-use super::terminal::{Format, print, print_json};
+use super::ServerContext;
 use crate::app::vapid;
 use crate::app::vapid::GeneratedKey;
 
@@ -41,7 +41,7 @@ pub enum VapidCommand {
     },
 }
 
-pub fn run(context: &CommandContext, command: &VapidCommand) -> anyhow::Result<Exit> {
+pub fn run(context: &ServerContext, command: &VapidCommand) -> anyhow::Result<Exit> {
     match command {
         VapidCommand::Generate { out } => write_key(context, &vapid::generate(), out),
         VapidCommand::Import { from, out } => write_key(context, &import_key(from)?, out),
@@ -71,7 +71,7 @@ fn import_key(json_path: &Path) -> anyhow::Result<GeneratedKey> {
         .map_err(|_| usage_error(invalid_key_message.to_owned()))?)
 }
 
-fn write_key(context: &CommandContext, key: &GeneratedKey, out_path: &Path) -> anyhow::Result<Exit> {
+fn write_key(context: &ServerContext, key: &GeneratedKey, out_path: &Path) -> anyhow::Result<Exit> {
     // Never overwrite a file: losing a key loses every subscription created with it.
     let open_result = OpenOptions::new().write(true).create_new(true).mode(0o600).open(out_path);
     let result = open_result.and_then(|mut file| {
@@ -103,7 +103,7 @@ fn write_key(context: &CommandContext, key: &GeneratedKey, out_path: &Path) -> a
     Ok(Exit::Ok)
 }
 
-fn print_public_key(context: &CommandContext, file: &Path) -> anyhow::Result<Exit> {
+fn print_public_key(context: &ServerContext, file: &Path) -> anyhow::Result<Exit> {
     let usage_error = |reason: String| CommandError::new(Exit::Usage, format!("{} {reason}", file.display()));
     let pem = file::read(file, file::MAX_SMALL_FILE_BYTES)
         .map_err(|error| usage_error(format!("cannot be read: {error}")))?;

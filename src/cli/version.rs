@@ -1,11 +1,11 @@
 //! The `version` command.
 
+use belfry_cli::exit::Exit;
+use belfry_cli::terminal::{Format, print, print_json};
 use clap::Args;
 use serde_json::json;
 
-use super::CommandContext;
-use super::exit::Exit;
-use super::terminal::{Format, print, print_json};
+use super::ServerContext;
 
 #[derive(Args)]
 pub struct VersionArgs {
@@ -14,7 +14,7 @@ pub struct VersionArgs {
     json: bool,
 }
 
-pub fn run(context: &CommandContext, args: VersionArgs) -> anyhow::Result<Exit> {
+pub fn run(context: &ServerContext, args: VersionArgs) -> anyhow::Result<Exit> {
     let version = env!("CARGO_PKG_VERSION");
     if args.json || context.output.format == Format::Json {
         let build = if cfg!(debug_assertions) { "debug" } else { "release" };

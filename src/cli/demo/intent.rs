@@ -1,6 +1,6 @@
 //! One notification that the demo intends to send (an intent), and the request bodies for it.
 
-use super::super::send::generate_idempotency_key;
+use belfry_cli::send::generate_idempotency_key;
 
 /// One template, sent to its own unique address.
 pub struct DemoIntent {

@@ -4,15 +4,15 @@
 use std::io::Write;
 
 use anyhow::Context;
+use belfry_cli::client::Client;
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::terminal::{Colour, Format, OutputStyle, print, print_json, should_colour_stderr};
 use belfry_telemetry::start_logging;
 use belfry_templates::{TemplateCatalog, TemplateError, TemplateOrigin};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::CommandContext;
-use super::client::Client;
-use super::exit::{CommandError, Exit};
-use super::terminal::{Colour, Format, OutputStyle, print, print_json, should_colour_stderr};
+use super::ServerContext;
 use crate::app::{StartOptions, start};
 use crate::config::{Config, ConfigSources, LogConfig, LogFormat};
 use intent::DemoIntent;
@@ -35,7 +35,7 @@ pub struct DemoArgs {
     port: u16,
 }
 
-pub async fn run(context: &CommandContext, args: &DemoArgs) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, args: &DemoArgs) -> anyhow::Result<Exit> {
     let templates_config = context.load_config()?.templates;
     // Use only the embedded defaults: the demo must never reach a real mail server.
     let mut config = Config::load(&ConfigSources::default())?;
@@ -65,7 +65,7 @@ fn template_error(problems: &[TemplateError]) -> anyhow::Error {
     anyhow::anyhow!("the templates do not compile:\n  {}", lines.join("\n  "))
 }
 
-async fn serve_until_interrupted(context: &CommandContext, url: &str, api_key: &str) -> anyhow::Result<()> {
+async fn serve_until_interrupted(context: &ServerContext, url: &str, api_key: &str) -> anyhow::Result<()> {
     if context.output.format == Format::Table {
         print(&format!(
             "\nThe server is running; press Ctrl-C to stop.\n\n  Dashboard  {url}/admin\n  Outbox     \

@@ -4,15 +4,15 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context;
+use belfry_cli::client::{ApiResponse, Client};
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::send::generate_idempotency_key;
 use futures::future::try_join_all;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use super::IntentOutcome;
 use super::intent::DemoIntent;
-use crate::cli::client::{ApiResponse, Client};
-use crate::cli::exit::{CommandError, Exit};
-use crate::cli::send::generate_idempotency_key;
 
 /// How long the demo waits for a message to be sent before giving up.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);

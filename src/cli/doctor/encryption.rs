@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use belfry_admin::reencryption::Options;
+use belfry_cli::client::{Client, ServerArgs, TimeoutProfile};
+use belfry_cli::exit::CommandError;
 
 use super::{CheckResult, CheckVerdict};
 use crate::app::Stores;
 use crate::app::probe::OpenStoreError;
-use crate::cli::client::{Client, ServerArgs, TimeoutProfile};
-use crate::cli::exit::CommandError;
 use crate::cli::store::key_usage::{KeyUsage, Scanner, configured_key_ids};
 use crate::cli::store_access::map_store_error;
 use crate::config::Config;
@@ -45,7 +45,11 @@ pub(super) async fn check_keys(config: &Config, store: &Result<Stores, OpenStore
 async fn count_records(config: &Config, stores: Option<&Stores>) -> Result<KeyUsage, CommandError> {
     let scanner = match stores {
         Some(stores) => Scanner::Store(stores.reencryptor(config).await.map_err(map_store_error)?),
-        None => Scanner::Api(Client::discover_with_timeouts(&ServerArgs::default(), config, TimeoutProfile::Short)?),
+        None => Scanner::Api(Client::discover_with_timeouts(
+            &ServerArgs::default(),
+            &config.to_cli_config(),
+            TimeoutProfile::Short,
+        )?),
     };
     let mut usage = scanner.run_pass(Options { dry_run: true, ..Options::default() }, drop).await?;
     usage.apply_keys_file(&configured_key_ids(config));

@@ -1,13 +1,13 @@
 //! The `doctor` command: runs every check that is possible from this machine and suggests a fix for each finding.
 
+use belfry_cli::exit::Exit;
+use belfry_cli::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print, print_json};
 use belfry_domain::ChannelKind;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::lint::lint;
 use serde_json::json;
 
-use super::CommandContext;
-use super::exit::Exit;
-use super::terminal::{Colour, Format, OutputStyle, format_wrapping_table, print, print_json};
+use super::ServerContext;
 use crate::app::probe::{self, OpenStoreError, open_store};
 use crate::config::{Config, StoreKind};
 
@@ -63,7 +63,7 @@ impl CheckResult {
     }
 }
 
-pub async fn run(context: &CommandContext) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     let mut checks = vec![check_configuration(context, &config)];
     if !config.unknown_env_vars.is_empty() {
@@ -143,7 +143,7 @@ fn print_checks(output: &OutputStyle, checks: &[CheckResult]) -> anyhow::Result<
     Ok(())
 }
 
-fn check_configuration(context: &CommandContext, config: &Config) -> CheckResult {
+fn check_configuration(context: &ServerContext, config: &Config) -> CheckResult {
     let source = context.sources.file.as_ref().map_or_else(
         || "the embedded defaults".to_owned(),
         |path| format!("{} merged over the embedded defaults", path.display()),
@@ -175,7 +175,7 @@ fn check_templates(config: &Config) -> CheckResult {
         return CheckResult::new("templates", CheckVerdict::Note, message);
     }
     let findings = lint(path, &config.unsubscribe_by_class());
-    if super::templates::has_warnings_or_errors(&findings) {
+    if belfry_cli::templates::has_warnings_or_errors(&findings) {
         let finding_count = findings.len();
         let noun = if finding_count == 1 { "finding" } else { "findings" };
         let message = format!("{finding_count} {noun} in {}; see `belfry templates lint`", path.display());

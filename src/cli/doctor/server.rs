@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use belfry_api::health::{Check, Readiness};
+use belfry_cli::client::{ApiResponse, Client, ServerArgs, TimeoutProfile};
+use belfry_cli::exit::CommandError;
+use belfry_cli::local::LocalDir;
 
-use super::super::client::{ApiResponse, Client, ServerArgs, TimeoutProfile};
-use super::super::exit::CommandError;
-use super::super::local::LocalDir;
 use super::{CheckResult, CheckVerdict, RESTORE_HOLD_MESSAGE, sqlite_path};
 use crate::config::Config;
 
@@ -14,7 +14,8 @@ use crate::config::Config;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 async fn request_readiness(config: &Config) -> Result<(Client, ApiResponse), CommandError> {
-    let client = Client::discover_with_timeouts(&ServerArgs::default(), config, TimeoutProfile::Short)?;
+    let client =
+        Client::discover_with_timeouts(&ServerArgs::default(), &config.to_cli_config(), TimeoutProfile::Short)?;
     let response = client.get("/readyz?verbose").await?;
     Ok((client, response))
 }
@@ -104,7 +105,7 @@ fn has_restore_hold(response: &ApiResponse) -> bool {
 /// Checks the listen address when no server has this store open: another program, or a server on a different store, may
 /// be using it.
 pub(super) async fn check_listen_address_without_server(config: &Config) -> CheckResult {
-    if LocalDir::from_config(config).read_server_url().is_some()
+    if LocalDir::of_store(&config.store.sqlite.path).read_server_url().is_some()
         && let Ok((client, response)) = request_readiness(config).await
         && let Some(readiness) = parse_readiness(&response)
     {

@@ -2,20 +2,22 @@
 
 use std::time::Duration;
 
+use belfry_cli::client::{Client, ServerArgs, TimeoutProfile};
+use belfry_cli::slack_connections::describe_revoked;
+
 use super::{CheckResult, CheckVerdict};
-use crate::cli::client::{Client, ServerArgs, TimeoutProfile};
-use crate::cli::slack_connections::{describe_revoked, has_slack_app};
 use crate::config::Config;
 
 const SCAN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns `None` without a Slack app. A revoked token is only a note, because the customer has to act.
 pub(super) async fn check_connections(config: &Config) -> Option<CheckResult> {
-    if !has_slack_app(config) {
+    if !config.has_slack_app() {
         return None;
     }
     let scan = async {
-        let client = Client::discover_with_timeouts(&ServerArgs::default(), config, TimeoutProfile::Short)?;
+        let client =
+            Client::discover_with_timeouts(&ServerArgs::default(), &config.to_cli_config(), TimeoutProfile::Short)?;
         describe_revoked(&client, SCAN_TIMEOUT).await
     };
     let (verdict, message) = match scan.await {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use belfry_api::workflows::definition_view::WorkflowView;
+use belfry_cli::client::{Client, ServerArgs, TimeoutProfile};
 use belfry_client::Page;
 use belfry_core::ports::deliveries::Owner;
 use belfry_workflows::definitions::{CurrentWorkflow, expression_problems};
@@ -11,7 +12,6 @@ use tokio::time::timeout;
 use super::{CheckResult, CheckVerdict};
 use crate::app::Stores;
 use crate::app::probe::OpenStoreError;
-use crate::cli::client::{Client, ServerArgs, TimeoutProfile};
 use crate::config::Config;
 
 const SCAN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -54,7 +54,8 @@ async fn scan_store(config: &Config, stores: &Stores) -> anyhow::Result<Vec<Stri
 }
 
 async fn ask_server(config: &Config) -> anyhow::Result<Vec<String>> {
-    let client = Client::discover_with_timeouts(&ServerArgs::default(), config, TimeoutProfile::Short)?;
+    let client =
+        Client::discover_with_timeouts(&ServerArgs::default(), &config.to_cli_config(), TimeoutProfile::Short)?;
     let page: Page<WorkflowView> =
         client.get("/v1/workflows").await?.error_for_status()?.parse("a list of workflows")?;
     let describe =

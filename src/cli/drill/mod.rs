@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::terminal::{Format, print_json, should_colour_stderr};
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::system::{SystemClock, SystemRng};
 use belfry_drill::{Class, Drill, DrillScenario, Guard, Hop, SCENARIOS, ScenarioReport};
@@ -14,9 +16,7 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::CommandContext;
-use super::exit::{CommandError, Exit};
-use super::terminal::{Format, print_json, should_colour_stderr};
+use super::ServerContext;
 use crate::app::Stores;
 use crate::config::{Config, ConfigSources, LogConfig, LogFormat, StoreKind};
 use environment::TempDrillEnvironment;
@@ -59,7 +59,7 @@ enum DrillStoreKind {
     Sqlite,
 }
 
-pub async fn run(context: &CommandContext, args: &DrillArgs) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, args: &DrillArgs) -> anyhow::Result<Exit> {
     start_logging(&LogConfig { format: LogFormat::Pretty, level: "error".into() }, should_colour_stderr())?;
     let seed = args.seed.unwrap_or_else(|| SystemRng.next_u64() >> 32);
     // Install the handler before creating anything, so that an early signal is not missed.
@@ -121,7 +121,7 @@ pub async fn run(context: &CommandContext, args: &DrillArgs) -> anyhow::Result<E
 
 /// Builds the drill's configuration from the embedded defaults. The user's configuration supplies only the connection
 /// settings for a `--redis` server.
-fn drill_config(context: &CommandContext, args: &DrillArgs) -> anyhow::Result<Config> {
+fn drill_config(context: &ServerContext, args: &DrillArgs) -> anyhow::Result<Config> {
     let mut config = Config::load(&ConfigSources::default())?;
     if let Some(url) = &args.redis {
         config.store.redis = context.load_config()?.store.redis;

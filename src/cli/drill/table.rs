@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use belfry_cli::terminal::{Colour, Format, OutputStyle, print, wrap_text};
 use belfry_drill::{DrillScenario, Guard, Hop, ScenarioReport};
 
 use super::guards_without_effect;
-use crate::cli::terminal::{Colour, Format, OutputStyle, print, wrap_text};
 
 const FAULT_WIDTH: usize = 49;
 const GUARANTEE_WIDTH: usize = 18;

@@ -7,8 +7,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::Context;
-
-use crate::cli::exit::{CommandError, Exit};
+use belfry_cli::exit::{CommandError, Exit};
 
 /// Server programs to try; the first one found is used.
 const SERVER_PROGRAMS: [&str; 2] = ["redis-server", "valkey-server"];

@@ -7,6 +7,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use belfry_cli::client::shell_quote;
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::terminal::{Format, print, print_json};
 use belfry_domain::ChannelKind;
 use belfry_templates::scaffold::{ScaffoldError, create_template};
 use clap::Args;
@@ -14,10 +17,7 @@ use clap::builder::PossibleValuesParser;
 use serde_json::json;
 
 use self::provider::{KEY_PREFIX, ProviderSection};
-use super::client::shell_quote;
-use super::exit::{CommandError, Exit};
-use super::terminal::{Format, print, print_json};
-use super::{CONVENTIONAL_CONFIG_FILE, CommandContext};
+use super::{CONVENTIONAL_CONFIG_FILE, ServerContext};
 use crate::config::{Config, ConfigErrors, ConfigSources, Origin};
 
 /// The configuration, with `{provider}` in place of the provider's sections.
@@ -51,7 +51,7 @@ pub struct InitArgs {
     history: Option<String>,
 }
 
-pub fn run(context: &CommandContext, args: &InitArgs) -> anyhow::Result<Exit> {
+pub fn run(context: &ServerContext, args: &InitArgs) -> anyhow::Result<Exit> {
     let section = ProviderSection::from_args(args)?;
     let path = context.sources.file.clone().unwrap_or_else(|| PathBuf::from(CONVENTIONAL_CONFIG_FILE));
     fs::File::create_new(&path).map_err(|error| {
@@ -75,7 +75,7 @@ pub fn run(context: &CommandContext, args: &InitArgs) -> anyhow::Result<Exit> {
 /// Writes and validates the configuration. The provider's section is commented out unless `is_provider_enabled`.
 /// Returns the path of the templates folder.
 fn write_config(
-    context: &CommandContext,
+    context: &ServerContext,
     path: &Path,
     section: &ProviderSection,
     is_provider_enabled: bool,
@@ -137,7 +137,7 @@ fn create_starter_template(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 fn print_result(
-    context: &CommandContext,
+    context: &ServerContext,
     args: &InitArgs,
     config_path: &Path,
     template_files: &[PathBuf],

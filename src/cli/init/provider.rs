@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
+use belfry_cli::exit::{CommandError, Exit};
 use belfry_domain::ChannelKind;
 use belfry_provider_kit::kind::Starter;
 
 use super::{EXAMPLE_SENDER, InitArgs};
-use crate::cli::exit::{CommandError, Exit};
 use crate::config::PROVIDER_KINDS;
 
 /// The prefix of the provider's configuration keys.

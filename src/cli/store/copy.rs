@@ -4,15 +4,15 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context as _;
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::progress::Progress;
+use belfry_cli::terminal::{Format, format_table, print, print_json};
 use belfry_core::ports::StoreError;
 use clap::Args;
 use serde_json::json;
 
 use crate::app::copy::{self, Abandoned, Event, InUseError, Phase, Report};
-use crate::cli::CommandContext;
-use crate::cli::exit::{CommandError, Exit};
-use crate::cli::progress::Progress;
-use crate::cli::terminal::{Format, format_table, print, print_json};
+use crate::cli::ServerContext;
 use crate::config::{Config, ConfigSources};
 
 #[derive(Args)]
@@ -31,7 +31,7 @@ pub struct CopyArgs {
     yes: bool,
 }
 
-pub async fn run(context: &CommandContext, args: &CopyArgs) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, args: &CopyArgs) -> anyhow::Result<Exit> {
     let from = load_config(context, &args.from).context("--from")?;
     let to = load_config(context, &args.to).context("--to")?;
     if args.abandon {
@@ -78,7 +78,7 @@ pub async fn run(context: &CommandContext, args: &CopyArgs) -> anyhow::Result<Ex
 }
 
 /// The environment applies to both files, so it must not override what tells their stores apart.
-fn load_config(context: &CommandContext, file: &Path) -> anyhow::Result<Config> {
+fn load_config(context: &ServerContext, file: &Path) -> anyhow::Result<Config> {
     let sources = ConfigSources { file: Some(file.to_owned()), env: context.sources.env.clone() };
     if let Some(key) =
         sources.overridden_keys().iter().find(|key| key.starts_with("store.") || key.starts_with("history."))

@@ -2,13 +2,13 @@
 
 use belfry_admin::reencryption::{Options, Reencryptor};
 use belfry_api::store::{EncryptionKey, Reencrypted};
+use belfry_cli::client::Client;
+use belfry_cli::exit::{CommandError, Exit};
 use belfry_core::crypto::vault::Vault;
 use belfry_domain::plural;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::cli::client::Client;
-use crate::cli::exit::{CommandError, Exit};
 use crate::cli::store_access::map_store_error;
 use crate::config::Config;
 

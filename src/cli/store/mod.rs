@@ -4,16 +4,16 @@ mod copy;
 pub(super) mod key_usage;
 
 use belfry_admin::reencryption::Options;
+use belfry_cli::client::ServerArgs;
+use belfry_cli::exit::{CommandError, Exit};
+use belfry_cli::progress::Progress;
+use belfry_cli::terminal::{Format, print, print_json};
 use belfry_core::crypto::links::KeyId;
 use belfry_domain::plural;
 use clap::{Args, Subcommand};
 
-use super::CommandContext;
-use super::client::ServerArgs;
-use super::exit::{CommandError, Exit};
-use super::progress::Progress;
+use super::ServerContext;
 use super::store_access::{StoreAccess, map_store_error};
-use super::terminal::{Format, print, print_json};
 use key_usage::{KeyUsage, Scanner};
 
 /// Maximum number of passes that write. The second normally finds nothing left.
@@ -49,14 +49,14 @@ pub struct ReencryptArgs {
     server: ServerArgs,
 }
 
-pub async fn run(context: &CommandContext, command: &StoreCommand) -> anyhow::Result<Exit> {
+pub async fn run(context: &ServerContext, command: &StoreCommand) -> anyhow::Result<Exit> {
     match command {
         StoreCommand::Copy(args) => copy::run(context, args).await,
         StoreCommand::Reencrypt(args) => run_reencrypt(context, args).await,
     }
 }
 
-async fn run_reencrypt(context: &CommandContext, args: &ReencryptArgs) -> anyhow::Result<Exit> {
+async fn run_reencrypt(context: &ServerContext, args: &ReencryptArgs) -> anyhow::Result<Exit> {
     let config = context.load_config()?;
     let options = Options {
         dry_run: args.dry_run,

@@ -32,6 +32,7 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
     ("workflows", &["core", "domain", "sandbox", "service", "templates"]),
     ("api", &["admin", "core", "domain", "inbox", "service", "tables", "templates", "workflows"]),
     ("dashboard", &["admin", "api", "core", "domain", "maintenance", "service", "templates"]),
+    ("cli", &["api", "client", "core", "domain", "service", "tables", "templates", "workflows"]),
     ("drill", &["core", "domain", "engine", "service", "workflows"]),
     (
         "belfry",
@@ -39,6 +40,7 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
             "admin",
             "api",
             "brokers",
+            "cli",
             "client",
             "core",
             "dashboard",
@@ -74,14 +76,14 @@ const TEST_CRATES: &[(&str, &[&str])] = &[
 
 /// Libraries that only the listed product crates may use, so that each can be replaced in one place.
 const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
-    ("anyhow", &["belfry"]),
+    ("anyhow", &["belfry", "cli"]),
     ("async-imap", &["email"]),
     ("async-nats", &["brokers"]),
     ("aws-config", &["aws"]),
     ("aws-sigv4", &["aws"]),
     ("axum", &["api", "dashboard"]),
     ("calamine", &["tables"]),
-    ("clap", &["belfry"]),
+    ("clap", &["belfry", "cli"]),
     ("csv-core", &["tables"]),
     ("figment", &["belfry"]),
     ("lapin", &["brokers"]),

@@ -37,7 +37,7 @@ pub(super) const EXCEPTIONS: &[Exception] = &[
     Exception::new(Rule::SystemAccess, "clients/rust/src/system.rs", "the client runs outside the simulation"),
     Exception::new(Rule::SystemAccess, "crates/dashboard/build.rs", "a build script reads `OUT_DIR`"),
     Exception::new(Rule::SystemAccess, "crates/core/src/system.rs", "the real `Clock`, `Rng` and task spawner"),
-    Exception::new(Rule::SystemAccess, "src/cli/", "commands generate idempotency keys and read `NO_COLOR`"),
+    Exception::new(Rule::SystemAccess, "crates/cli/src/", "commands generate idempotency keys and read `NO_COLOR`"),
 ];
 
 #[test]

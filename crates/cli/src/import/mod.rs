@@ -1,0 +1,307 @@
+//! Imports a file with one recipient per row. Reads it once to check that it is readable, then again to send its rows
+//! in chunks. An invalid row does not affect the other rows.
+
+pub mod ids;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::BuildHasher as _;
+use std::path::{Path, PathBuf};
+
+use belfry_domain::plural;
+use belfry_tables::{Header, Item, JOINED_ROWS_MESSAGE, Options, Row, Schema};
+use clap::Args;
+use reqwest::StatusCode;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use self::ids::IdParser;
+use crate::CommandContext;
+use crate::client::Client;
+use crate::exit::{CommandError, Exit};
+use crate::progress::Progress;
+use crate::table_file::{TableArgs, file_error, read_table};
+use crate::terminal::{Format, print, print_json};
+
+/// Maximum number of invalid rows and of warnings that the report lists. All invalid rows are counted.
+const MAX_LISTED_PROBLEMS: usize = 100;
+
+const MAX_CHUNK_ROWS: usize = 1_000;
+/// With one more row, still below the API's limit for a body.
+const MAX_CHUNK_BYTES: usize = 512 * 1024;
+
+/// What the rows become.
+pub trait Target {
+    const SCHEMA: &'static Schema;
+    /// The request's field for the list of items.
+    const LIST_FIELD: &'static str;
+    /// The counts in the response. One more, which it need not have, takes the remaining rows.
+    const COUNTS: &'static [&'static str];
+    const REMAINDER: &'static str;
+    const OPT_OUT_HINT: &'static str;
+    /// Whether to refuse a row that repeats an id with other values, which would mix two people.
+    const REFUSES_CONFLICTS: bool = false;
+
+    fn path(&self) -> String;
+
+    /// See [`Options::json_paths`].
+    fn json_paths(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    fn header_warning(&self, _header: &Header) -> Option<String> {
+        None
+    }
+
+    fn item(&self, id: &str, header: &Header, row: &Row, warn: impl FnMut(String)) -> Value;
+}
+
+#[derive(Args)]
+pub struct FileArgs {
+    /// A table with a column of recipient ids, named recipient, user_id or id; CSV, .xlsx or JSON, and may be gzipped
+    file: PathBuf,
+    #[command(flatten)]
+    pub table: TableArgs,
+}
+
+#[derive(Serialize)]
+struct LineMessage {
+    line: u64,
+    detail: String,
+}
+
+#[derive(Default, Serialize)]
+struct Report {
+    rows: usize,
+    #[serde(flatten)]
+    counts: BTreeMap<&'static str, usize>,
+    invalid: usize,
+    errors: Vec<LineMessage>,
+    warnings: Vec<LineMessage>,
+    unlisted_warnings: usize,
+    /// Whether the file's encoding or quoting is damaged, so that rows may have been missed.
+    damaged: bool,
+}
+
+struct Import<'a, T> {
+    client: &'a Client,
+    target: &'a T,
+    /// The line and the item of each row that has not been sent yet.
+    chunk: Vec<(u64, Value)>,
+    chunk_bytes: usize,
+    /// The line and the item's hash of each id's first row.
+    first_rows: HashMap<String, (u64, u64)>,
+    report: Report,
+    progress: Progress,
+}
+
+pub async fn run<T: Target>(
+    context: &CommandContext,
+    client: &Client,
+    args: &FileArgs,
+    target: &T,
+) -> anyhow::Result<Exit> {
+    let mut options = args.table.to_options()?;
+    options.json_paths = target.json_paths();
+    let row_count = check_file(&args.file, T::SCHEMA, &options)?;
+    let count_names = [T::COUNTS, &[T::REMAINDER]].concat();
+    let mut import = Import {
+        client,
+        target,
+        chunk: Vec::new(),
+        chunk_bytes: 0,
+        first_rows: HashMap::new(),
+        report: Report { counts: count_names.iter().map(|name| (*name, 0)).collect(), ..Report::default() },
+        progress: Progress::new("rows", Some(row_count)),
+    };
+    let result = import.send_file(args, &options).await;
+    import.progress.finish();
+    let mut report = import.report;
+    if let Err(error) = result {
+        let message =
+            format!("{error}\n{} so far. Run the same command again to finish.", report.describe_counts(T::COUNTS));
+        return Err(CommandError { message, ..error }.into());
+    }
+    report.errors.sort_by_key(|error| error.line);
+    match context.output.format {
+        Format::Json => print_json(&report)?,
+        Format::Table => print(&report.to_text(&count_names))?,
+    }
+    Ok(if report.invalid > 0 || report.damaged { Exit::Findings } else { Exit::Ok })
+}
+
+/// Checks that the file is readable and its id column is unambiguous, and returns the number of rows.
+fn check_file(path: &Path, schema: &'static Schema, options: &Options) -> Result<usize, CommandError> {
+    let mut row_count = 0;
+    let mut parser = None;
+    for item in read_table(path, schema, options)? {
+        let item = item?;
+        row_count += usize::from(matches!(item, Item::Row(_) | Item::BadRow(_)));
+        if let Item::Header(header) = item {
+            parser = IdParser::new(header, options);
+        } else if let Item::Row(row) = item
+            && let Some(parser) = &parser
+        {
+            parser.check_unambiguous(&row).map_err(|reason| file_error(path, reason))?;
+        }
+    }
+    Ok(row_count)
+}
+
+impl<T: Target> Import<'_, T> {
+    async fn send_file(&mut self, args: &FileArgs, options: &Options) -> Result<(), CommandError> {
+        let mut parser = None;
+        for item in read_table(&args.file, T::SCHEMA, options)? {
+            match item? {
+                Item::Header(header) => {
+                    let line = header.line;
+                    // Each record of a JSON file has a header of its own.
+                    if let Some(warning) = self.target.header_warning(&header)
+                        && self.report.warnings.iter().all(|known| known.detail != warning)
+                    {
+                        self.report.warn(line, warning, false);
+                    }
+                    parser = IdParser::new(header, options);
+                    if let Some(warning) = parser.as_ref().and_then(IdParser::column_warning) {
+                        self.report.warn(line, warning, false);
+                    }
+                }
+                Item::Row(row) => self.add_row(&row, parser.as_ref()),
+                Item::BadRow(problem) => {
+                    self.report.rows += 1;
+                    self.report.add_invalid_row(problem.line, problem.message);
+                }
+                Item::Note(note) => self.report.warn(note.line, note.message, note.is_corruption),
+                Item::Json { .. } => {}
+            }
+            if self.chunk.len() == MAX_CHUNK_ROWS || self.chunk_bytes >= MAX_CHUNK_BYTES {
+                self.send_chunk().await?;
+            }
+        }
+        self.send_chunk().await
+    }
+
+    fn add_row(&mut self, row: &Row, parser: Option<&IdParser>) {
+        if row.has_joined_rows {
+            self.report.warn(row.line, JOINED_ROWS_MESSAGE.into(), true);
+        }
+        let mut warn = |warning| self.report.warn(row.line, warning, false);
+        let item = parser.ok_or_else(|| "has no recipient".to_owned()).and_then(|parser| {
+            let Some(id) = parser.parse(row, T::OPT_OUT_HINT, &mut warn)? else { return Ok(None) };
+            let item = self.target.item(id, &parser.header, row, warn);
+            if T::REFUSES_CONFLICTS {
+                let hash = self.first_rows.hasher().hash_one(&item);
+                let (line, first_hash) = *self.first_rows.entry(id.to_owned()).or_insert((row.line, hash));
+                if hash != first_hash {
+                    return Err(format!("repeats the id of line {line} with other values"));
+                }
+            }
+            Ok(Some(item))
+        });
+        match item {
+            Ok(Some(item)) => {
+                self.chunk_bytes += item.to_string().len();
+                self.chunk.push((row.line, item));
+            }
+            Ok(None) => return,
+            Err(detail) => self.report.add_invalid_row(row.line, detail),
+        }
+        self.report.rows += 1;
+    }
+
+    /// Sends the current chunk. If the server rejects some rows (for example, recipients of another region), the
+    /// whole request fails, so it is retried without them.
+    async fn send_chunk(&mut self) -> Result<(), CommandError> {
+        let mut rows = std::mem::take(&mut self.chunk);
+        self.chunk_bytes = 0;
+        while !rows.is_empty() {
+            let body = json!({T::LIST_FIELD: rows.iter().map(|(_, item)| item).collect::<Vec<_>>()}).to_string();
+            let response = self.client.retrying().post(&self.target.path(), None, body).await?;
+            if response.status == StatusCode::UNPROCESSABLE_ENTITY
+                && self.remove_rejected_rows(&mut rows, &response.body)
+            {
+                continue;
+            }
+            let counts = response.error_for_status()?.body;
+            let mut remainder = rows.len();
+            for name in T::COUNTS {
+                let count = counts[*name].as_u64().and_then(|count| usize::try_from(count).ok()).unwrap_or(0);
+                *self.report.counts.entry(name).or_default() += count;
+                remainder = remainder.saturating_sub(count);
+            }
+            *self.report.counts.entry(T::REMAINDER).or_default() += remainder;
+            break;
+        }
+        self.progress.update(self.report.rows, None);
+        Ok(())
+    }
+
+    /// Reports and removes the rows that the server's error refers to, and returns whether there were any.
+    fn remove_rejected_rows(&mut self, rows: &mut Vec<(u64, Value)>, problem: &Value) -> bool {
+        let mut rejected_indexes = BTreeSet::new();
+        for error in problem["errors"].as_array().into_iter().flatten() {
+            let mut segments = error["pointer"].as_str().unwrap_or_default().splitn(4, '/');
+            let index = segments.nth(2).and_then(|index| index.parse().ok());
+            if let Some(index) = index.filter(|index: &usize| *index < rows.len())
+                && rejected_indexes.insert(index)
+            {
+                self.report.add_invalid_row(
+                    rows[index].0,
+                    format!(
+                        "{} {}",
+                        segments.next().unwrap_or("recipient"),
+                        error["detail"].as_str().unwrap_or_default()
+                    ),
+                );
+            }
+        }
+        for index in rejected_indexes.iter().rev() {
+            rows.remove(*index);
+        }
+        !rejected_indexes.is_empty()
+    }
+}
+
+impl Report {
+    fn add_invalid_row(&mut self, line: u64, detail: String) {
+        self.invalid += 1;
+        if self.errors.len() < MAX_LISTED_PROBLEMS {
+            self.errors.push(LineMessage { line, detail });
+        }
+    }
+
+    fn warn(&mut self, line: u64, detail: String, is_file_damaged: bool) {
+        self.damaged |= is_file_damaged;
+        // The first warning of each kind has extra room, so that a frequent kind does not hide the others.
+        let is_repeat = self.warnings.iter().any(|warning| warning.detail == detail);
+        let limit = if is_repeat { MAX_LISTED_PROBLEMS } else { 2 * MAX_LISTED_PROBLEMS };
+        if self.warnings.len() < limit {
+            self.warnings.push(LineMessage { line, detail });
+        } else {
+            self.unlisted_warnings += 1;
+        }
+    }
+
+    fn describe_counts(&self, names: &[&str]) -> String {
+        Vec::from_iter(names.iter().map(|name| format!("{} {}", self.counts[*name], name.replace('_', " ")))).join(", ")
+    }
+
+    fn to_text(&self, count_names: &[&str]) -> String {
+        let mut text = String::new();
+        for (prefix, messages) in [("warning: ", &self.warnings), ("", &self.errors)] {
+            for LineMessage { line, detail } in messages {
+                text.push_str(&format!("{prefix}line {line}: {detail}\n"));
+            }
+        }
+        if self.unlisted_warnings > 0 {
+            text.push_str(&format!(
+                "{} not listed.\n",
+                plural(self.unlisted_warnings, "more warning is", "more warnings are")
+            ));
+        }
+        if self.invalid > self.errors.len() {
+            text.push_str(&format!("Only {MAX_LISTED_PROBLEMS} of the invalid rows are listed.\n"));
+        }
+        let rows = plural(self.rows, "row", "rows");
+        text + &format!("{rows}: {}, {} invalid.\n", self.describe_counts(count_names), self.invalid)
+    }
+}

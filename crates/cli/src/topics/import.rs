@@ -1,0 +1,39 @@
+//! `topics import`: subscribes the recipients in a file.
+
+use belfry_tables::{Header, Row, Schema};
+use clap::Args;
+use serde_json::Value;
+
+use super::TopicArgs;
+use crate::import::ids::RECIPIENT;
+use crate::import::{FileArgs, Target};
+
+#[derive(Args)]
+pub struct ImportArgs {
+    #[command(flatten)]
+    pub(super) target: TopicArgs,
+    #[command(flatten)]
+    pub(super) file: FileArgs,
+}
+
+impl Target for TopicArgs {
+    const SCHEMA: &'static Schema = &Schema {
+        fields: &[RECIPIENT],
+        bare_list_field: None,
+        keeps_other_columns: false,
+        json_envelopes: &["subscribers", "recipients", "items", "data"],
+        max_row_bytes: 1024 * 1024,
+    };
+    const LIST_FIELD: &'static str = "add";
+    const COUNTS: &'static [&'static str] = &["added"];
+    const REMAINDER: &'static str = "already_subscribed";
+    const OPT_OUT_HINT: &'static str = "undo it with `belfry topics remove`";
+
+    fn path(&self) -> String {
+        self.subscribers_path()
+    }
+
+    fn item(&self, id: &str, _: &Header, _: &Row, _: impl FnMut(String)) -> Value {
+        id.into()
+    }
+}
