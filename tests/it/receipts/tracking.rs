@@ -52,7 +52,7 @@ fn an_upgraded_store_counts_a_providers_events_unless_rollback_is_kept() {
     let store = format!("store.sqlite.path = '{}'\n", dir.path().join("belfry.db").display());
     let start =
         |store: &str| ReceiptFixture::with_store(new_runtime(), Some(store), SIGNED_RECEIPTS_CONFIG, SIGNING_KEY);
-    let fixture = start(&format!("{store}store.keep_rollback = true\n"));
+    let mut fixture = start(&format!("{store}store.keep_rollback = true\n"));
     let (id, email) = fixture.submit_until_accepted(&email_request("receipt", "ann@example.com"));
     fixture.post_ok(&ReceiptRequest::event(&email, "opened"));
     assert!(delivery(&fixture.server, &id)["opened_at"].is_null());
