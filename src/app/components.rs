@@ -18,19 +18,14 @@ use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::{Engine, EngineRoles};
 use belfry_inbox::Inboxes;
-use belfry_service::accept::{Intake, IntakeDeps};
-use belfry_service::broadcasts::row_service::RowService;
+use belfry_service::accept::recent_renders;
 use belfry_service::broadcasts::{BroadcastService, fan_out};
-use belfry_service::deliveries::DeliveryService;
-use belfry_service::digests::{self, DigestService};
+use belfry_service::digests::{self};
 use belfry_service::pauses::PauseService;
-use belfry_service::preferences::PreferenceService;
+use belfry_service::receipts::mailbox_worker;
 use belfry_service::receipts::opt_outs::OptOutService;
-use belfry_service::receipts::{ReceiptService, mailbox_worker};
-use belfry_service::recipients::RecipientService;
-use belfry_service::schedules::{self, ScheduleService};
-use belfry_service::suppressions::SuppressionService;
-use belfry_service::webhook_endpoints::WebhookEndpointService;
+use belfry_service::schedules::{self};
+use belfry_service::{ServiceDeps, ServiceOptions, Services};
 use belfry_telemetry::Recorder;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::stored::StoredTemplates;
@@ -93,20 +88,19 @@ impl AppComponents {
         let policy = self.policy_manager.effective.subscribe();
         let policy: PolicySource = Arc::new(move || policy.borrow().clone());
         let [metrics_recorder, circuits_recorder, flows_recorder] = [(); 3].map(|()| self.recorder.clone());
-        let (clock, telemetry) = (self.clock.clone(), self.recorder.clone());
-        let suppression_service =
-            SuppressionService::new(self.stores.suppressions.clone(), self.clock.clone(), &secret);
-        let pause_service = PauseService::new(self.pauses.clone(), clock.clone(), telemetry.clone(), policy.clone());
-        let current_policy = self.policy_manager.effective.subscribe();
-        let intake = self.intake(&policy, &secret);
 
-        let preferences = PreferenceService::new(intake.clone()).with_workflows(self.workflow_definitions.clone());
-        let workflows = self.workflow_service(&intake, config);
+        let pause_service =
+            PauseService::new(self.pauses.clone(), self.clock.clone(), self.recorder.clone(), policy.clone());
+        let current_policy = self.policy_manager.effective.subscribe();
+        let services = self.services(&policy, &secret);
+
+        let preferences = services.directory.preferences.clone().with_workflows(self.workflow_definitions.clone());
+        let workflows = self.workflow_service(&services, config);
         let deps = Deps {
-            privacy: self.privacy_service(&intake, workflows.erasure.clone()),
-            broadcasts: self.broadcast_service(intake.clone()),
-            schedules: Arc::new(ScheduleService::new(self.stores.schedules.clone(), intake.clone(), clock, telemetry)),
-            intake,
+            privacy: self.privacy_service(&services, workflows.erasure.clone()),
+            broadcasts: self.broadcast_service(services.clone()),
+            schedules: Arc::new(services.schedules(self.stores.schedules.clone())),
+            services,
             inboxes: self.inboxes.clone(),
             workflow_definitions: self.workflow_definitions.clone(),
             workflows: workflows.clone(),
@@ -114,8 +108,7 @@ impl AppComponents {
             api_keys: self.stores.api_keys.clone(),
             reencryptor: Arc::new(self.stores.reencryptor(config).await?),
             restore_holds: Arc::new(self.stores.hold_service(self.clock.clone(), self.recorder.clone())),
-            recipients: Arc::new(RecipientService::new(self.stores.recipients.clone(), self.clock.clone(), &secret)),
-            suppressions: Arc::new(suppression_service),
+
             preferences: Arc::new(preferences),
             policy,
             pauses: Arc::new(pause_service),
@@ -142,16 +135,17 @@ impl AppComponents {
         Ok((deps, workflows))
     }
 
-    fn intake(&self, policy: &PolicySource, secret: &[u8; 32]) -> Arc<Intake> {
-        let intake = Intake::new(self.intake_deps(policy), secret)
-            .with_stored_templates(self.stored_templates.clone())
-            .with_inboxes(self.inboxes.clone())
-            .with_format(self.format.clone());
-        Arc::new(intake)
+    fn services(&self, policy: &PolicySource, secret: &[u8; 32]) -> Arc<Services> {
+        let options = ServiceOptions {
+            format: self.format.clone(),
+            stored_templates: Some(self.stored_templates.clone()),
+            inboxes: Some(self.inboxes.clone()),
+        };
+        Arc::new(Services::with_options(self.service_deps(policy), secret, options))
     }
 
-    fn intake_deps(&self, policy: &PolicySource) -> IntakeDeps {
-        IntakeDeps {
+    fn service_deps(&self, policy: &PolicySource) -> ServiceDeps {
+        ServiceDeps {
             vault: self.vault.clone(),
             deliveries: self.stores.deliveries.clone(),
             content_check: Arc::new(self.templates()),
@@ -171,29 +165,31 @@ impl AppComponents {
         &self,
         config: &Config,
         receipt_receiver: mpsc::Receiver<Receipt>,
-        intake: &Arc<Intake>,
+        services: &Arc<Services>,
     ) -> Result<Engine, StoreError> {
         self.register_sinks(config).await;
-        self.start_inbox_workers(intake);
+        self.start_inbox_workers(services);
         let has_history = self.stores.history.is_some();
-        self.supervisor.spawn("engagement", intake.clone(), move |intake, context| {
-            intake.engagement_queue().clone().run(DeliveryService::new(&intake), has_history, context)
+        self.supervisor.spawn("engagement", services.clone(), move |services, context| {
+            services.engagement_queue.clone().run(services.deliveries(), has_history, context)
         });
-        let engine = self.start_engine(config, receipt_receiver, intake).await?;
+        let engine = self.start_engine(config, receipt_receiver, services).await?;
         if self.roles.has(Role::Worker) {
-            intake.attach_worker(engine.local_worker());
-            self.supervisor.spawn("recent renders", intake.clone(), belfry_service::accept::recent_renders::run_expiry);
+            services.intake.attach_worker(engine.local_worker());
+            self.supervisor.spawn("recent renders", services.clone(), |services, context| {
+                recent_renders::run_expiry(services.recent_renders.clone(), services.platform.clock.clone(), context)
+            });
         }
         self.start_history(config);
-        self.supervisor.spawn("provider templates", intake.clone(), super::provider_templates::refresh);
+        self.supervisor.spawn("provider templates", services.platform.clone(), super::provider_templates::refresh);
         let policy_manager = self.policy_manager.clone();
         self.supervisor.spawn("provider overrides", engine.clone(), move |engine, context| {
             policy_manager.clone().poll_overrides(engine, context)
         });
         if self.roles.has(Role::Scheduler) {
             self.start_maintenance(config);
-            self.supervisor.spawn("mailboxes", Arc::new(ReceiptService::new(intake)), mailbox_worker::run);
-            let opt_outs = Arc::new(OptOutService::new(intake, self.stores.api_keys.clone()));
+            self.supervisor.spawn("mailboxes", Arc::new(services.receipts()), mailbox_worker::run);
+            let opt_outs = Arc::new(OptOutService::new(services.receipts(), self.stores.api_keys.clone()));
             self.supervisor.spawn("opt-outs", opt_outs, OptOutService::run);
         }
         if self.roles.has(Role::Worker) {
@@ -202,18 +198,18 @@ impl AppComponents {
             self.supervisor.spawn("sender refusals", engine.clone(), move |engine, context| {
                 super::sender_refusals::poll_sender_refusals(vault.clone(), engine, clock.clone(), context)
             });
-            self.start_queue_workers(config, intake)?;
-            self.start_digest_worker(intake);
-            self.start_schedule_worker(intake.clone());
-            self.start_fan_out(intake);
+            self.start_queue_workers(config, services)?;
+            self.start_digest_worker(services);
+            self.start_schedule_worker(services.clone());
+            self.start_fan_out(services);
         }
         Ok(engine)
     }
 
     /// Starts the digest worker.
-    fn start_digest_worker(&self, intake: &Arc<Intake>) {
+    fn start_digest_worker(&self, services: &Arc<Services>) {
         let worker = digests::worker::DigestWorker {
-            service: DigestService::new(intake),
+            service: services.digests(),
             digests: self.stores.digests.clone(),
             holds: self.stores.holds.clone(),
             clock: self.clock.clone(),
@@ -224,30 +220,24 @@ impl AppComponents {
     }
 
     /// Starts the worker that sends scheduled notifications.
-    fn start_schedule_worker(&self, intake: Arc<Intake>) {
-        let deps = schedules::worker::SchedulerDeps {
-            schedules: self.stores.schedules.clone(),
-            holds: self.stores.holds.clone(),
-            intake,
-            clock: self.clock.clone(),
-            telemetry: self.recorder.clone(),
-        };
+    fn start_schedule_worker(&self, services: Arc<Services>) {
+        let deps = services.scheduler(self.stores.schedules.clone(), self.stores.holds.clone());
         self.supervisor.spawn("schedules", deps, schedules::worker::run);
     }
 
-    fn broadcast_service(&self, intake: Arc<Intake>) -> Arc<BroadcastService> {
+    fn broadcast_service(&self, services: Arc<Services>) -> Arc<BroadcastService> {
         let Stores { broadcasts, caps, .. } = &self.stores;
-        Arc::new(BroadcastService::new(intake, broadcasts.clone(), caps.clone()))
+        Arc::new(services.broadcasts(broadcasts.clone(), caps.clone()))
     }
 
     /// Starts the broadcast fan-out worker.
-    fn start_fan_out(&self, intake: &Arc<Intake>) {
+    fn start_fan_out(&self, services: &Arc<Services>) {
         let policy = self.policy_manager.effective.subscribe();
         let deps = fan_out::FanOutDeps {
             broadcasts: self.stores.broadcasts.clone(),
             holds: self.stores.holds.clone(),
             deliveries: self.stores.deliveries.clone(),
-            rows: RowService::new(intake),
+            rows: services.broadcast_rows(),
             clock: self.clock.clone(),
             telemetry: self.recorder.clone(),
             policy: Arc::new(move || policy.borrow().clone()),
@@ -272,22 +262,22 @@ impl AppComponents {
         &self,
         config: &Config,
         receipt_receiver: mpsc::Receiver<Receipt>,
-        intake: &Arc<Intake>,
+        services: &Arc<Services>,
     ) -> Result<Engine, StoreError> {
         let secret = Secret::new(&self.stores.installation.get_or_init_secret(generate_secret()).await?);
         let deps = belfry_engine::EngineDeps {
             deliveries: self.stores.deliveries.clone(),
-            wake_queue: intake.wake_queue().clone(),
+            wake_queue: services.wake_queue.clone(),
             paces: self.stores.paces.clone(),
             caps: self.stores.caps.clone(),
-            renderer: Arc::new(self.templates().with_secret(secret.clone()).for_sending(intake)),
+            renderer: Arc::new(self.templates().with_secret(secret.clone()).for_sending(services)),
             recipients: self.stores.recipients.clone(),
             suppressions: self.stores.suppressions.clone(),
             preferences: self.stores.preferences.clone(),
-            defaults: Some(intake.defaults().clone()),
+            defaults: Some(services.directory.defaults.clone()),
             digests: self.stores.digests.clone(),
             pauses: self.pauses.clone(),
-            endpoints: Some(Arc::new(WebhookEndpointService::new(intake))),
+            endpoints: Some(Arc::new(services.webhook_endpoints())),
             create_seen_token: Arc::new(move |id| belfry_service::deliveries::seen::derive_seen_token(&secret, id)),
             clock: self.clock.clone(),
             rng: Arc::new(SystemRng),

@@ -17,12 +17,11 @@ use belfry_core::slack::connections::Connections;
 use belfry_core::store_format::FormatGate;
 use belfry_core::system::{SystemClock, SystemRng};
 use belfry_sandbox::Sandbox;
-use belfry_service::accept::{Intake, IntakeDeps};
-use belfry_service::dead_letters::DeadLetterService;
 use belfry_service::dead_letters::worker::RedriveWorker;
-use belfry_service::events::EventService;
 use belfry_service::events::consumer::Consumer;
 use belfry_service::events::publisher::Publisher;
+pub use belfry_service::events::{EventOutcome, RoutedEvent, route_event};
+use belfry_service::{ServiceDeps, ServiceOptions, Services};
 use belfry_telemetry::Recorder;
 use belfry_templates::expression;
 use belfry_templates::stored::StoredTemplates;
@@ -36,8 +35,6 @@ use super::render::Templates;
 use super::workflow_folder::load_workflows;
 use super::{StoreOptions, Stores, label_names, load_templates};
 use crate::config::{Config, ConfigProblem, SinkConfig};
-
-pub use belfry_service::events::{EventOutcome, RoutedEvent, route_event};
 
 /// A sink is deregistered after it has been absent from every node's configuration for this long.
 const SINK_TTL: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -106,14 +103,14 @@ impl AppComponents {
         });
     }
 
-    pub(super) fn start_queue_workers(&self, config: &Config, intake: &Arc<Intake>) -> Result<(), StoreError> {
+    pub(super) fn start_queue_workers(&self, config: &Config, services: &Arc<Services>) -> Result<(), StoreError> {
         let Self { stores: Stores { deliveries, caps, holds, .. }, node_name: node, clock, recorder, .. } = self;
         for (name, source) in &config.sources {
             let policy = self.policy_manager.effective.subscribe();
             let consumer = Arc::new(Consumer {
                 source_name: name.clone(),
-                event_service: EventService::new(intake),
-                dead_letters: DeadLetterService::new(intake),
+                event_service: services.events(),
+                dead_events: services.dead_events(),
                 deliveries: deliveries.clone(),
                 policy: Arc::new(move || policy.borrow().clone()),
                 clock: clock.clone(),
@@ -139,16 +136,16 @@ impl AppComponents {
             });
         }
         let redriver = RedriveWorker {
-            dead_letters: DeadLetterService::new(intake),
+            dead_letters: services.dead_letters(),
             caps: caps.clone(),
             holds: holds.clone(),
             telemetry: recorder.clone(),
         };
         self.supervisor.spawn("redrives", Arc::new(redriver), RedriveWorker::run);
-        self.start_publishers(config, intake)
+        self.start_publishers(config, services)
     }
 
-    fn start_publishers(&self, config: &Config, intake: &Intake) -> Result<(), StoreError> {
+    fn start_publishers(&self, config: &Config, services: &Services) -> Result<(), StoreError> {
         let Self { stores: Stores { deliveries, journal, .. }, node_name: node, clock, recorder, .. } = self;
         for (name, SinkConfig { transport, to, tenant, environment, states, events }) in config.sinks.clone() {
             let sink_connector =
@@ -162,8 +159,8 @@ impl AppComponents {
                 states,
                 sink,
                 journal: journal.clone(),
-                workflows: intake.workflows()?,
-                connections: Connections(intake.deps().vault.clone()),
+                workflows: services.workflows.get()?,
+                connections: Connections(services.platform.vault.clone()),
                 deliveries: deliveries.clone(),
                 clock: clock.clone(),
                 telemetry: recorder.clone(),
@@ -229,7 +226,7 @@ pub async fn dry_run(
         Sandbox::in_process(),
     );
     let templates = Arc::new(Templates::new(catalog, installation, deliveries.clone()));
-    let intake_deps = IntakeDeps {
+    let service_deps = ServiceDeps {
         deliveries,
         content_check: templates,
         recipients,
@@ -242,9 +239,13 @@ pub async fn dry_run(
         telemetry,
         policy: Arc::new(move || policy.clone()),
     };
-    let intake = Arc::new(Intake::new(intake_deps, &[0; 32]).with_stored_templates(stored_templates));
+    let services = Arc::new(Services::with_options(
+        service_deps,
+        &[0; 32],
+        ServiceOptions { stored_templates: Some(stored_templates), ..ServiceOptions::default() },
+    ));
     let pauses = Arc::new(PauseCache::new(stores.pauses.clone()));
-    // The intake holds only a weak reference to the workflow service, so keep the service alive here.
-    let _workflow_service = WorkflowService::new(stores.workflow_deps(&intake, definitions, pauses));
-    Ok(EventService::new(&intake).accept(source, rules, &[event]).await?.remove(0))
+    // The services hold only a weak reference to the workflow service, so keep the service alive here.
+    let _workflow_service = WorkflowService::new(stores.workflow_deps(&services, definitions, pauses));
+    Ok(services.events().accept(source, rules, &[event]).await?.remove(0))
 }

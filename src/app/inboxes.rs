@@ -7,8 +7,7 @@ use belfry_core::observe::TelemetrySink;
 use belfry_core::store_format::FormatGate;
 use belfry_core::system::SystemClock;
 use belfry_inbox::{InboxDeps, Inboxes};
-use belfry_service::accept::Intake;
-use belfry_service::inbox::InboxService;
+use belfry_service::Services;
 
 use super::components::AppComponents;
 use super::{Role, Stores};
@@ -31,10 +30,10 @@ impl Stores {
 }
 
 impl AppComponents {
-    pub(super) fn start_inbox_workers(&self, intake: &Intake) {
+    pub(super) fn start_inbox_workers(&self, services: &Services) {
         self.inboxes.start_watching(&self.supervisor, self.stores.announcer());
         if self.roles.has(Role::Worker) {
-            self.inboxes.start_worker(&self.supervisor, Arc::new(InboxService::new(intake)));
+            self.inboxes.start_worker(&self.supervisor, Arc::new(services.inbox()));
         }
     }
 }

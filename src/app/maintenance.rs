@@ -12,24 +12,21 @@ use belfry_maintenance::archive::{ArchiveFormat, Archiver};
 use belfry_maintenance::reconcile::logs::ProviderLogs;
 use belfry_maintenance::reconcile::runs::Reconciler;
 use belfry_maintenance::reconcile::store::ReconcileStore;
-use belfry_service::accept::Intake;
+use belfry_service::Services;
 use belfry_service::privacy::PrivacyService;
 
 use super::components::AppComponents;
 use crate::config::Config;
 
 impl AppComponents {
-    pub(super) fn privacy_service(&self, intake: &Arc<Intake>, run_eraser: Arc<dyn RunEraser>) -> Arc<PrivacyService> {
+    pub(super) fn privacy_service(
+        &self,
+        services: &Arc<Services>,
+        run_eraser: Arc<dyn RunEraser>,
+    ) -> Arc<PrivacyService> {
         let stores = &self.stores;
         let (retention, outbox) = (stores.retention.clone(), stores.outbox.clone());
-        PrivacyService::new(
-            intake.clone(),
-            retention,
-            outbox,
-            stores.schedules.clone(),
-            stores.topics.clone(),
-            Some(run_eraser),
-        )
+        Arc::new(services.privacy(retention, outbox, stores.schedules.clone(), stores.topics.clone(), Some(run_eraser)))
     }
 
     pub(super) fn start_maintenance(&self, config: &Config) {

@@ -224,9 +224,9 @@ pub async fn start_with_callback(
         workflows::recover_steps(&workflows, startup_monitor.as_ref()).await?;
         components.stores.installation.set_marker(Marker::Outdated, None).await?;
     }
-    let engine = components.start_workers(&config, receipt_receiver, &api_deps.intake).await?;
+    let engine = components.start_workers(&config, receipt_receiver, &api_deps.services).await?;
     components.start_workflow_worker(workflows.worker.clone());
-    let engagement_queue = api_deps.intake.engagement_queue().clone();
+    let engagement_queue = api_deps.services.engagement_queue.clone();
     frontend.start_serving(roles, api_deps, &admin);
     let AppComponents {
         supervisor,

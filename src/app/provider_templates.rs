@@ -4,24 +4,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::observe::{ProviderEvent, TelemetryEvent};
+use belfry_core::platform::Platform;
 use belfry_core::worker::WorkerContext;
-use belfry_service::accept::Intake;
 use futures::future::join_all;
 
 /// Short, because a reload builds providers with empty caches.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) async fn refresh(intake: Arc<Intake>, context: WorkerContext) {
-    let deps = intake.deps();
+pub(super) async fn refresh(platform: Arc<Platform>, context: WorkerContext) {
     loop {
-        let policy = (deps.policy)();
+        let policy = (platform.policy)();
         let refreshes: Vec<_> =
             policy.providers.values().map(|provider| provider.adapter.refresh_templates()).collect();
         let results = context.idle(join_all(refreshes)).await;
         for (provider, result) in policy.providers.keys().zip(results) {
             if let Err(reason) = result {
                 let event = ProviderEvent::TemplateRefreshFailed { reason };
-                deps.telemetry.record(&TelemetryEvent::Provider { provider: provider.clone(), event });
+                platform.telemetry.record(&TelemetryEvent::Provider { provider: provider.clone(), event });
             }
         }
         drop(policy);

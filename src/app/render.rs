@@ -16,7 +16,7 @@ use belfry_domain::notification::TemplateRef;
 use belfry_domain::{ChannelKind, Delivery, NotificationId, Priority};
 use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
 use belfry_sandbox::{Purpose, Requester};
-use belfry_service::accept::Intake;
+use belfry_service::Services;
 use belfry_service::accept::address_slot::AddressSlot;
 use belfry_service::accept::content_check::{ContentCheck, InspectMessage, person_pointer};
 use belfry_service::accept::links::LinkSealer;
@@ -77,10 +77,10 @@ impl Templates {
     }
 
     #[must_use]
-    pub fn for_sending(self, intake: &Intake) -> Self {
+    pub fn for_sending(self, services: &Services) -> Self {
         Self {
-            link_sealer: Some(intake.link_sealer().clone()),
-            recent_renders: Some(intake.recent_renders().clone()),
+            link_sealer: Some(services.link_sealer.clone()),
+            recent_renders: Some(services.recent_renders.clone()),
             ..self
         }
     }

@@ -11,7 +11,7 @@ use belfry_core::ports::journal::SinkEventKind;
 use belfry_core::system::SystemClock;
 use belfry_domain::NotificationId;
 use belfry_history::CombinedStore;
-use belfry_service::accept::{Intake, IntakeDeps};
+use belfry_service::Services;
 use belfry_workflows::definitions::{Definitions, WorkflowFolder};
 use belfry_workflows::recovery::{LiveStore, LossDetector};
 use belfry_workflows::{WorkflowDeps, WorkflowService, worker};
@@ -22,12 +22,12 @@ use super::{Role, Stores};
 use crate::config::Config;
 
 impl AppComponents {
-    pub(super) fn workflow_service(&self, intake: &Arc<Intake>, config: &Config) -> Arc<WorkflowService> {
+    pub(super) fn workflow_service(&self, services: &Arc<Services>, config: &Config) -> Arc<WorkflowService> {
         WorkflowService::new(WorkflowDeps {
             throttle_after_urgent: config.workflows.throttle_after_urgent.0,
             run_event_sinks: config.sinks_for(SinkEventKind::Run),
             separate_live_store: self.separate_live_store(config),
-            ..self.stores.workflow_deps(intake, self.workflow_definitions.clone(), self.pauses.clone())
+            ..self.stores.workflow_deps(services, self.workflow_definitions.clone(), self.pauses.clone())
         })
     }
 
@@ -50,28 +50,18 @@ impl Stores {
     /// Returns the dependencies for workflows without throttling, run events or recovery.
     pub(super) fn workflow_deps(
         &self,
-        intake: &Arc<Intake>,
+        services: &Arc<Services>,
         definitions: Arc<Definitions>,
         pauses: Arc<PauseCache>,
     ) -> WorkflowDeps {
-        let IntakeDeps { deliveries, recipients, content_check, vault, clock, rng, telemetry, policy, .. } =
-            intake.deps().clone();
         WorkflowDeps {
-            intake: intake.clone(),
+            services: services.clone(),
             definitions,
             workflows: self.records.clone(),
             topics: self.topics.clone(),
             caps: self.caps.clone(),
             holds: self.holds.clone(),
             pauses,
-            deliveries,
-            recipients,
-            content_check,
-            vault,
-            clock,
-            rng,
-            telemetry,
-            policy,
             throttle_after_urgent: Duration::ZERO,
             run_event_sinks: Vec::new(),
             separate_live_store: None,

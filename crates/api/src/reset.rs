@@ -52,7 +52,7 @@ async fn reset(
 /// Starts a generation, then deletes the earlier ones. The next reset repeats the last of those, to catch what was
 /// still being accepted or sent.
 async fn start_generation(api: &Api, caller: &Caller) -> Result<(), StoreError> {
-    let vault = &api.deps.intake.deps().vault;
+    let vault = &api.platform.vault;
     let key = Generations::key(&caller.owner());
     let advance = |stored: &mut Option<Generations>| {
         let generations = stored.get_or_insert_default();

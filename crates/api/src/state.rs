@@ -10,6 +10,7 @@ use belfry_core::observe::circuits::OpenCircuitsFn;
 use belfry_core::observe::flows::FlowStatusesFn;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::opaque::Opaque;
+use belfry_core::platform::Platform;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore};
@@ -23,16 +24,23 @@ use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_domain::{KeyKind, derive_key, plural};
 use belfry_inbox::Inboxes;
 use belfry_service::Services;
-use belfry_service::accept::Intake;
 use belfry_service::broadcasts::BroadcastService;
+use belfry_service::dead_letters::DeadLetterService;
+use belfry_service::deliveries::DeliveryService;
+use belfry_service::directory::Directory;
+use belfry_service::events::EventService;
+use belfry_service::events::dead_events::DeadEventStore;
+use belfry_service::inbox::InboxService;
+use belfry_service::integrations::IntegrationService;
+use belfry_service::otp::OtpService;
 use belfry_service::pauses::PauseService;
 use belfry_service::preferences::PreferenceService;
 use belfry_service::privacy::PrivacyService;
-use belfry_service::recipients::RecipientService;
+use belfry_service::receipts::ReceiptService;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::restore::RestoreHoldService;
 use belfry_service::schedules::ScheduleService;
-use belfry_service::suppressions::SuppressionService;
+use belfry_service::webhook_endpoints::WebhookEndpointService;
 use belfry_templates::stored::StoredTemplates;
 use belfry_workflows::WorkflowService;
 use belfry_workflows::definitions::Definitions;
@@ -57,20 +65,18 @@ pub type WorkerCounter = Arc<dyn Fn() -> BoxFuture<'static, Result<Option<usize>
 /// The API's dependencies.
 #[derive(Clone)]
 pub struct Deps {
-    pub intake: Arc<Intake>,
+    pub services: Arc<Services>,
     pub inboxes: Arc<Inboxes>,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub api_keys: Arc<dyn ApiKeyStore>,
     /// Manages deliveries that are on hold after a restore from backup.
     pub restore_holds: Arc<RestoreHoldService>,
     pub reencryptor: Arc<Reencryptor>,
-    /// Manages stored recipients.
-    pub recipients: Arc<RecipientService>,
+
     pub privacy: Arc<PrivacyService>,
-    pub suppressions: Arc<SuppressionService>,
+
     /// Manages recipients' preferences.
     pub preferences: Arc<PreferenceService>,
-    /// Handles recipients' actions on the unsubscribe and preferences pages.
     pub policy: PolicySource,
     pub pauses: Arc<PauseService>,
     /// Manages recurring notifications.
@@ -136,10 +142,41 @@ impl Default for ApiLimits {
     }
 }
 
+/// The features that need no store of their own.
+pub struct Features {
+    pub dead_events: DeadEventStore,
+    pub dead_letters: DeadLetterService,
+    pub deliveries: DeliveryService,
+    pub events: EventService,
+    pub inbox: InboxService,
+    pub integrations: IntegrationService,
+    pub otp: OtpService,
+    pub receipts: ReceiptService,
+    pub webhook_endpoints: WebhookEndpointService,
+}
+
+impl Features {
+    fn new(services: &Services) -> Self {
+        Self {
+            dead_events: services.dead_events(),
+            dead_letters: services.dead_letters(),
+            deliveries: services.deliveries(),
+            events: services.events(),
+            inbox: services.inbox(),
+            integrations: services.integrations(),
+            otp: services.otp(),
+            receipts: services.receipts(),
+            webhook_endpoints: services.webhook_endpoints(),
+        }
+    }
+}
+
 /// The state of the router.
 pub struct Api {
     pub deps: Deps,
-    pub services: Services,
+    pub platform: Arc<Platform>,
+    pub directory: Arc<Directory>,
+    pub features: Features,
     pub key_cache: KeyCache,
     pub(super) bootstrap_identity: Option<Identity>,
     pub(super) middleware: Option<Middleware>,
@@ -160,7 +197,9 @@ impl Api {
         let key_cache = KeyCache::new(deps.limits.key_cache_ttl);
         let limiter = ApiRateLimiter::new(deps.rate_limit.clone(), deps.clock.clone());
         Arc::new(Opaque::new(Self {
-            services: Services::new(&deps.intake),
+            platform: deps.services.platform.clone(),
+            directory: deps.services.directory.clone(),
+            features: Features::new(&deps.services),
             stream_budget: StreamBudget::new(deps.limits.max_streams, deps.telemetry.clone()),
             bootstrap_identity: deps.bootstrap_key.clone().map(Identity::new),
             middleware,
@@ -251,14 +290,14 @@ impl Api {
     /// Waits until this node runs no other request of this `kind` for the tenant, which lasts while the permit is held.
     pub(crate) async fn take_turn(&self, tenant: &str, kind: &str) -> Result<OwnedSemaphorePermit, Problem> {
         let key = derive_key(KeyKind::Document, &[kind.as_bytes(), tenant.as_bytes()]);
-        let turn = self.deps.intake.deps().vault.update_lock(key).acquire_owned();
+        let turn = self.platform.vault.update_lock(key).acquire_owned();
         let permit = tokio::time::timeout(TURN_TIMEOUT, turn).await.ok().and_then(Result::ok);
         permit.ok_or_else(|| Problem::new(Code::Busy, format!("Another {kind} of this tenant is in progress.")))
     }
 
     /// Raises the store's format for a request that uses `field`, or refuses the request with the cause.
     pub async fn require_format(&self, format: StoreFormat, field: &str) -> Result<(), Problem> {
-        let result = self.call_store("markers", self.deps.intake.format().raise(format)).await?;
+        let result = self.call_store("markers", self.platform.format.raise(format)).await?;
         result.map_err(|blocker| needs_upgrade_problem(field, blocker))
     }
 

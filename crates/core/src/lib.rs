@@ -15,6 +15,7 @@ pub mod observe;
 pub mod opaque;
 pub mod pause_cache;
 pub mod person;
+pub mod platform;
 pub mod policy;
 pub mod ports;
 pub mod records;

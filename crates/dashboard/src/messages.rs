@@ -163,21 +163,25 @@ pub(crate) async fn send_test_email(
         traceparent: None,
     };
     let locale = api.parse_fields(request, |TestSend { locale }, _| locale).await?;
-    let (catalog, intake) = (admin.deps.node_services.template_catalog(), &api.deps.intake);
+    let catalog = admin.deps.node_services.template_catalog();
     let sample = catalog.sample(&name, Some(&locale)).ok_or_else(Problem::not_found)?;
     let class = catalog.meta(&name).and_then(|meta| meta.class.as_deref()).unwrap_or("transactional");
     let fields = json!({"class": class, "template": name, "channels": ["email"], "to": {"email": session.name, "locale": locale}});
     let request_json = format!("{{\"data\":{sample},{}", &fields.to_string()[1..]);
-    let brands = &api.call_store("brand", intake.load_brands(&auth.caller, [].into())).await?;
+    let brands = &api.call_store("brand", api.deps.services.loader.load_brands(&auth.caller, [].into())).await?;
     let context = RequestContext {
         caller: &auth.caller,
         recipients: &StoredRecipients::default(),
         brands,
         templates: &LoadedTemplates::default(),
     };
-    let candidate =
-        intake.prepare(context, &arrival, &belfry_api::request::body::parse_json(request_json.as_bytes())?, None).await;
-    match api.call_store("accept", intake.accept(&auth.caller, vec![candidate])).await?.pop() {
+    let candidate = api
+        .deps
+        .services
+        .intake
+        .prepare(context, &arrival, &belfry_api::request::body::parse_json(request_json.as_bytes())?, None)
+        .await;
+    match api.call_store("accept", api.deps.services.intake.accept(&auth.caller, vec![candidate])).await?.pop() {
         Some(AcceptOutcome::Created(accepted) | AcceptOutcome::Replayed(accepted)) => {
             Ok(Json(json!({"id": accepted.id})))
         }

@@ -11,9 +11,9 @@ use belfry_api::state::SharedApi;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_domain::timeline::EntryPoint;
-use belfry_service::accept::channels::ALL_PUSH_CHANNELS;
 use belfry_service::accept::plan::Arrival;
 use belfry_service::otp::CodeHolder;
+use belfry_service::request::closed_sets::ALL_PUSH_CHANNELS;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::object::request;
 use serde_json::json;
@@ -35,7 +35,7 @@ pub(crate) async fn lift_cap(
     request: Request,
 ) -> Result<(), Problem> {
     let scope = api.parse_fields(request, |holder: CodeHolder, _| holder.into_scope()).await?;
-    api.call_store("code", api.services.otp.lift_cap(&auth.caller, &scope)).await
+    api.call_store("code", api.features.otp.lift_cap(&auth.caller, &scope)).await
 }
 
 /// Whether `channel` is routed to a provider. A real code must not go to the outbox, where anyone with read access
@@ -56,7 +56,7 @@ pub(crate) async fn resend_on_channel(
     let key = format!("code desk {}", idempotency_key(request.headers())?);
     let (scope, channel) =
         api.parse_fields(request, |Resend { holder, channel }, _| holder.into_scope().zip(channel)).await?;
-    let (otp, caller) = (&api.services.otp, &auth.caller);
+    let (otp, caller) = (&api.features.otp, &auth.caller);
     if api.call_store("code", otp.status(caller, &scope)).await?.valid_until.is_none() {
         let detail = "has no valid code; the recipient must request one first";
         return Err(Problem::invalid(vec![FieldProblem::new("/recipient", detail)]));

@@ -41,7 +41,7 @@ pub(crate) async fn read_first_steps(
         deps.deliveries.search(SearchQuery { limit: 1, ..SearchQuery::for_owner(owner.clone()) }),
         deps.api_keys.list_key_page(Some(&owner.tenant), None, MAX_KEYS_TO_CHECK),
         deps.templates.is_used_by(&owner),
-        deps.intake.brands().is_used_by(&owner),
+        api.directory.brands.is_used_by(&owner),
         admin.list_users(),
     );
     let (notifications, keys, has_template, has_brand, users) = api.call_store("read", reads).await?;
@@ -83,7 +83,7 @@ pub(crate) async fn list_choices(State(api): State<SharedApi>) -> Json<Value> {
 /// Returns the stages of the funnel whose zeros mean nothing, whatever a class or category tracks.
 async fn unmeasured_stages(api: &SharedApi) -> &'static [Engagement] {
     // The other choices do not need the store, so its failure is not an error.
-    match api.call_store("read", api.deps.intake.format().is_blocked(StoreFormat::V0_3)).await {
+    match api.call_store("read", api.platform.format.is_blocked(StoreFormat::V0_3)).await {
         Ok(false) if (api.deps.policy)().links.is_unreachable => &[Engagement::Opened, Engagement::Clicked],
         Ok(false) => &[],
         Ok(true) | Err(_) => Engagement::ALL,

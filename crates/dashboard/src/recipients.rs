@@ -60,7 +60,7 @@ async fn parse_recipient_id(api: &Api, request: Request) -> Result<String, Probl
 }
 
 fn named_recipient(api: &Api, owner: &Owner, name: String) -> NamedRecipient {
-    NamedRecipient { hash: address::recipient_hash(api.deps.intake.secret(), owner, &name), name }
+    NamedRecipient { hash: address::recipient_hash(&api.platform.secret, owner, &name), name }
 }
 
 pub(crate) async fn list(
@@ -79,7 +79,7 @@ pub(crate) async fn list(
     }
     let search = text.as_deref().map(str::trim).map(|text| RecipientSearch {
         recipient: named_recipient(&api, &owner, text.to_owned()),
-        address_hashes: address::all_hashes_inferring_channel(api.deps.intake.secret(), text),
+        address_hashes: address::all_hashes_inferring_channel(&api.platform.secret, text),
         matches_partial_addresses: reveals_addresses,
     });
     let page = api.call_store("recipient", admin.find_recipients(&owner, search.as_ref(), cursor)).await?;
@@ -94,7 +94,7 @@ fn to_row(api: &Api, owner: &Owner, id: &str, profile: Option<Profile>, reveals_
         |channel, value: Address| if reveals_addresses { value.0 } else { address::mask(channel, &value) };
     let is_stored = profile.is_some();
     let profile = profile.unwrap_or_default();
-    let identity = api.deps.intake.deps().vault.readable_identity(owner, id, &profile);
+    let identity = api.platform.vault.readable_identity(owner, id, &profile);
     let Profile { email, phone, locale, time_zone, .. } = profile;
     let mailbox_name = email.as_ref().and_then(|mailbox| mailbox.name.clone()).filter(|_| reveals_addresses);
     json!({
@@ -114,16 +114,16 @@ pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>,
     let (id, brand) =
         api.parse_fields(request, |RecipientLookup { recipient, brand }, _| Some((recipient?, brand))).await?;
     let owner = auth.caller.owner();
-    let stored = api.call_store("recipient", api.deps.recipients.get_recipient(&owner, &id)).await?;
+    let stored = api.call_store("recipient", api.directory.recipients.get_recipient(&owner, &id)).await?;
     let person = RecipientRef { owner: owner.clone(), recipient: id.clone() };
     let topics =
-        api.deps.intake.topic_details().list_for_recipient(&*api.deps.topics, &person, None, None, MAX_TOPIC_PAGE_SIZE);
+        api.directory.topic_details.list_for_recipient(&*api.deps.topics, &person, None, None, MAX_TOPIC_PAGE_SIZE);
     let topics = api.call_store("list_recipient_topics", topics).await?;
     let suppressions = find_suppressions(&api, &owner, &id, stored.as_ref().map(|stored| &stored.profile)).await?;
     let stored = stored.map(|stored| RecipientView::new(&api, &owner, id.clone(), &stored));
     let preferences =
         PreferenceAccess::new(owner.clone(), Some(auth.key.id.clone()), id.clone(), brand).view(&api).await?;
-    let destinations = api.call_store("destination", api.deps.intake.destinations(&owner, &id)).await?;
+    let destinations = api.call_store("destination", api.directory.destinations.list(&owner, &id)).await?;
     let topic_views = Vec::from_iter(topics.items.into_iter().map(RecipientTopicView::from));
     Ok(Json(json!({
         "stored": stored,
@@ -155,15 +155,14 @@ async fn find_suppressions(
     let phone =
         ChannelKind::matching(ChannelKind::uses_phone).filter_map(|channel| Some((channel, profile?.phone.as_ref()?)));
     for (channel, value) in email.into_iter().chain(phone) {
-        let hashes = address::all_hashes(api.deps.intake.secret(), channel, &value.0);
+        let hashes = address::all_hashes(&api.platform.secret, channel, &value.0);
         addresses.extend(hashes.into_iter().map(|hash| (channel, hash)));
     }
     if addresses.is_empty() {
         return Ok(Vec::new());
     }
     let to_addressee = |(channel, address_hash)| Addressee { owner: owner.clone(), channel, address_hash };
-    let lookup =
-        api.deps.intake.deps().suppressions.find_suppressions(addresses.into_iter().map(to_addressee).collect());
+    let lookup = api.directory.suppressions.store.find_suppressions(addresses.into_iter().map(to_addressee).collect());
     let entries =
         api.call_store("suppressions", async { lookup.await.into_iter().collect::<Result<Vec<_>, _>>() }).await?;
     let now = api.deps.clock.now();
@@ -188,7 +187,7 @@ pub(crate) async fn reveal_addresses(
     request: Request,
 ) -> JsonResult {
     let id = parse_recipient_id(&api, request).await?;
-    let stored = api.call_store("recipient", api.deps.recipients.get_recipient(&auth.caller.owner(), &id)).await?;
+    let stored = api.call_store("recipient", api.directory.recipients.get_recipient(&auth.caller.owner(), &id)).await?;
     let profile = stored.ok_or_else(Problem::not_found)?.profile;
     Ok(Json(
         json!({"email": profile.email.map(|address| address.email.0), "phone": profile.phone.map(|address| address.0)}),

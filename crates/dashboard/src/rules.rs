@@ -71,7 +71,7 @@ fn applicable_caps(
         return Vec::new();
     };
     let matches_delivery = |phone_number: &&str| {
-        address::all_hashes(api.deps.intake.secret(), ChannelKind::Sms, phone_number).contains(&delivery.address_hash)
+        address::all_hashes(&api.platform.secret, ChannelKind::Sms, phone_number).contains(&delivery.address_hash)
     };
     let subject = CallSubject {
         phone_number: phone_number.filter(matches_delivery),

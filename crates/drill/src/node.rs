@@ -22,13 +22,10 @@ use belfry_service::accept::plan::Arrival;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::accept::{Intake, IntakeDeps};
-use belfry_service::dead_letters::DeadLetterService;
-use belfry_service::events::EventService;
 use belfry_service::events::consumer::Consumer;
-use belfry_service::receipts::ReceiptService;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json;
+use belfry_service::{ServiceDeps, Services};
 use tokio::sync::{Notify, mpsc, watch};
 
 use crate::faulty_store::FaultyStore;
@@ -57,7 +54,7 @@ pub struct DrillNode {
     pub lifecycle: Arc<NodeLifecycle>,
     tasks: Arc<SystemTasks>,
     store: Arc<FaultyStore>,
-    intake: Arc<Intake>,
+    services: Arc<Services>,
     disabled_guard: Option<Guard>,
     engine_deps: EngineDeps,
     engine: Mutex<Option<Engine>>,
@@ -94,7 +91,7 @@ impl DrillNode {
             context.disabled_guard,
         ));
         let current_policy = policy.clone();
-        let intake_deps = IntakeDeps {
+        let service_deps = ServiceDeps {
             vault: context.deps.vault.clone(),
             deliveries: store.clone(),
             content_check: context.deps.content_check.clone(),
@@ -128,8 +125,8 @@ impl DrillNode {
             policy: watch::Sender::new(policy.clone()).subscribe(),
         };
         let name = ["a", "b"][node_index];
-        let (intake, disabled_guard) = (Arc::new(Intake::new(intake_deps, &[7; 32])), context.disabled_guard);
-        Self { name, lifecycle, tasks, store, intake, disabled_guard, engine_deps, engine: Mutex::default() }
+        let (services, disabled_guard) = (Arc::new(Services::new(service_deps, &[7; 32])), context.disabled_guard);
+        Self { name, lifecycle, tasks, store, services, disabled_guard, engine_deps, engine: Mutex::default() }
     }
 
     /// Starts the delivery engine. With `all_roles`, it also reclaims expired leases and purges expired records.
@@ -143,7 +140,7 @@ impl DrillNode {
         // The receipt channel is unused: receipts arrive through the accept path.
         let (_, receipt_receiver) = mpsc::channel(1);
         let engine = Engine::start_with_roles(engine_roles, self.engine_deps.clone(), settings, receipt_receiver);
-        self.intake.attach_worker(engine.local_worker());
+        self.services.intake.attach_worker(engine.local_worker());
         *self.engine.lock().unwrap_or_else(PoisonError::into_inner) = Some(engine);
     }
 
@@ -172,8 +169,8 @@ impl DrillNode {
         let policy = Arc::new(move || policy.borrow().clone());
         let consumer = Consumer {
             source_name: queue::SOURCE_NAME.into(),
-            event_service: EventService::new(&self.intake),
-            dead_letters: DeadLetterService::new(&self.intake),
+            event_service: self.services.events(),
+            dead_events: self.services.dead_events(),
             deliveries,
             policy,
             clock,
@@ -204,7 +201,7 @@ impl DrillNode {
             report,
             refused_senders: Vec::new(),
         };
-        ReceiptService::new(&self.intake).record_provider_report("drill", callback).await
+        self.services.receipts().record_provider_report("drill", callback).await
     }
 
     /// Submits a notification. Returns its id, or `None` if no response confirmed that it was stored.
@@ -222,6 +219,7 @@ impl DrillNode {
         let arrival = Arrival { key: request.idempotency_key.clone(), via: EntryPoint::Http, traceparent: None };
         let body_json = json::parse(body.as_bytes()).ok()?;
         let candidate = self
+            .services
             .intake
             .prepare(
                 RequestContext {
@@ -235,7 +233,7 @@ impl DrillNode {
                 None,
             )
             .await;
-        match self.intake.accept(&caller, vec![candidate]).await.ok()?.pop()? {
+        match self.services.intake.accept(&caller, vec![candidate]).await.ok()?.pop()? {
             AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt) => receipt.id.parse().ok(),
             AcceptOutcome::Remembered(_) | AcceptOutcome::Mismatch { .. } | AcceptOutcome::Refused(_) => None,
         }

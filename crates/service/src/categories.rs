@@ -10,10 +10,11 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::engagement::{Track, Tracked, is_trackable_class};
 use belfry_domain::frequency::Frequency;
+use belfry_domain::workflow::SendStep;
 
-use crate::accept::Intake;
+use crate::directory::Directory;
 use crate::preferences::request::{Switches, frequency_name};
-use crate::request::fields::Problems;
+use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::Node;
 use crate::request::object::{members, request, require_object};
 use crate::request::schema::Kind;
@@ -131,13 +132,71 @@ impl Catalog {
     }
 }
 
-impl Intake {
+/// Returns the class of the category `name`. Each class is a category too. If a class was added under the name of a
+/// category, the category keeps its meaning, unless the request names that class.
+pub fn find_class(
+    categories: &Categories,
+    policy: &Policy,
+    requested_class: Option<&str>,
+    name: &str,
+    accepts_deleted: bool,
+) -> Result<String, FieldProblem> {
+    let category = if accepts_deleted { categories.find(name) } else { categories.live.get(name) };
+    let is_class = policy.classes.contains_key(name);
+    let class = match category {
+        Some(category) if !(is_class && requested_class == Some(name)) => &category.class,
+        _ if is_class => name,
+        _ => return Err(FieldProblem::new("/category", "does not exist; create it with PUT /v1/categories/{name}")),
+    };
+    if requested_class.is_some_and(|requested| requested != class) {
+        return Err(FieldProblem::new("/class", format!("must be {class}, the class of the category, or be omitted")));
+    }
+    if !policy.classes.contains_key(class) {
+        return Err(FieldProblem::new("/category", format!("belongs to the class {class}, which is not configured")));
+    }
+    Ok(class.to_owned())
+}
+
+impl Directory {
+    /// Returns the class of `category`, or the problem with a request that names it together with `class`.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn resolve_category(
+        &self,
+        owner: &Owner,
+        class: Option<&str>,
+        category: &str,
+    ) -> Result<Result<String, FieldProblem>, StoreError> {
+        let categories = self.categories.all(owner).await?;
+        Ok(find_class(&categories, &(self.platform.policy)(), class, category, false))
+    }
+
     /// Without their encryption key the categories are left out, so that opting out of a class still works.
     ///
     /// # Errors
     /// [`StoreError`].
     pub async fn catalog(&self, owner: &Owner) -> Result<Catalog, StoreError> {
-        let categories = self.defaults().load(owner, None).await?.categories.unwrap_or_default();
-        Ok(Catalog { policy: (self.deps.policy)(), categories })
+        let categories = self.defaults.load(owner, None).await?.categories.unwrap_or_default();
+        Ok(Catalog { policy: (self.platform.policy)(), categories })
+    }
+}
+
+/// The built-in templates that are security mail in any class.
+pub const SECURITY_TEMPLATES: [&str; 3] = ["login_code", "password_reset", "security_alert"];
+
+impl Catalog {
+    /// Whether this would be tracked in the email of a step.
+    #[must_use]
+    pub fn tracks(&self, send: &SendStep, tracked: Tracked) -> bool {
+        let links = &self.policy.links;
+        let category = send.category.as_ref().and_then(|name| self.categories.find(name));
+        let class = category.map_or(send.class.as_str(), |category| category.class.as_str());
+        let track =
+            category.and_then(|category| category.track.as_ref()).or_else(|| Some(&links.pages.get(class)?.track));
+        !links.is_unreachable
+            && is_trackable_class(class)
+            && !SECURITY_TEMPLATES.contains(&send.template.as_str())
+            && track.is_some_and(|track| track.contains(&tracked))
     }
 }

@@ -1,5 +1,7 @@
 //! The title and brand of a topic: one encrypted document, which exists whether or not the topic has subscribers.
 
+use std::sync::Arc;
+
 use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
@@ -9,8 +11,6 @@ use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, RecipientTopic, TopicPage,
 use belfry_core::records::Result;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
-
-use crate::accept::Intake;
 
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TopicDetails {
@@ -39,15 +39,7 @@ impl TopicDetails {
     }
 }
 
-#[derive(Clone, Copy)]
-pub struct TopicDetailsStore<'a>(&'a Vault);
-
-impl Intake {
-    #[must_use]
-    pub fn topic_details(&self) -> TopicDetailsStore<'_> {
-        TopicDetailsStore(&self.deps.vault)
-    }
-}
+pub struct TopicDetailsStore(pub(crate) Arc<Vault>);
 
 pub(crate) fn list_key(owner: &Owner) -> Key {
     owner.document_key("topics", &[])
@@ -57,21 +49,21 @@ fn document_key(owner: &Owner, topic: &str) -> DocumentKey {
     DocumentKey::in_list(list_key(owner), owner.document_key("topic", &[topic]))
 }
 
-impl TopicDetailsStore<'_> {
+impl TopicDetailsStore {
     /// Replaces the details. Empty ones take no space.
-    pub async fn put(self, owner: &Owner, topic: &str, details: &TopicDetails) -> Result<()> {
+    pub async fn put(&self, owner: &Owner, topic: &str, details: &TopicDetails) -> Result<()> {
         if details.is_empty() {
             return self.0.remove(document_key(owner, topic)).await;
         }
         self.0.replace(document_key(owner, topic), |stored| *stored = Some(details.clone())).await
     }
 
-    pub async fn get(self, owner: &Owner, topic: &str) -> Result<TopicDetails> {
+    pub async fn get(&self, owner: &Owner, topic: &str) -> Result<TopicDetails> {
         Ok(self.get_all(owner, &[topic]).await?.pop().unwrap_or_default())
     }
 
     /// Returns one value per topic. Details whose encryption key is lost are empty, so that people can still mute.
-    pub async fn get_all(self, owner: &Owner, topics: &[&str]) -> Result<Vec<TopicDetails>> {
+    pub async fn get_all(&self, owner: &Owner, topics: &[&str]) -> Result<Vec<TopicDetails>> {
         let keys = topics.iter().map(|topic| document_key(owner, topic).key).collect();
         let reads = self.0.get_each(keys).await.into_iter();
         reads.map(|read| Ok(read.or_else(StoreError::absent_if_missing_key)?.unwrap_or_default())).collect()
@@ -79,7 +71,7 @@ impl TopicDetailsStore<'_> {
 
     /// Returns a page of those of a recipient's topics that are visible to `brand`. The cursor names no other topic.
     pub async fn list_for_recipient(
-        self,
+        &self,
         topics: &dyn TopicStore,
         RecipientRef { owner, recipient }: &RecipientRef,
         brand: Option<&str>,

@@ -1,14 +1,13 @@
-//! What event routes, schedules, sinks and preferences need from workflows. The workflows crate depends on this one,
-//! and implements these traits.
+//! What event routes, schedules, sinks and deliveries need from workflows. The workflows crate depends on this one,
+//! and implements the trait.
 
-use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::OutboundEvent;
 use belfry_domain::workflow::{RunId, TriggerId, Workflow};
-use belfry_domain::{ChannelKind, Class, Key, UnixMs};
+use belfry_domain::{Key, UnixMs};
 
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
@@ -102,13 +101,20 @@ pub trait Workflows: Send + Sync + 'static {
     async fn remove_run_events(&self, keys: Vec<Key>) -> Result<(), StoreError>;
 }
 
-#[async_trait]
-pub trait WorkflowChannels: Send + Sync + 'static {
-    /// Returns the channels on which the owner's current workflows send messages of `category`, which is in `class`.
-    async fn category_channels(
-        &self,
-        owner: &Owner,
-        class: &Class,
-        category: &str,
-    ) -> Result<BTreeSet<ChannelKind>, StoreError>;
+/// The workflow service, which is attached after the services that it depends on are built.
+#[derive(Clone, Default)]
+pub struct WorkflowHandle(Arc<OnceLock<Weak<dyn Workflows>>>);
+
+impl WorkflowHandle {
+    /// Only the first call has an effect.
+    pub fn attach(&self, workflows: Weak<dyn Workflows>) {
+        self.0.get_or_init(|| workflows);
+    }
+
+    /// # Errors
+    /// [`StoreError::Unavailable`] if no workflow service is attached, or if it has shut down.
+    pub fn get(&self) -> Result<Arc<dyn Workflows>, StoreError> {
+        let workflows = self.0.get().and_then(Weak::upgrade);
+        workflows.ok_or_else(|| StoreError::Unavailable("the workflow service is not running".into()))
+    }
 }

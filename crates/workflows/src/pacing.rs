@@ -12,7 +12,6 @@ use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::records::Result;
 use belfry_domain::Lane;
 use belfry_domain::workflow::TriggerId;
-use belfry_service::accept::Intake;
 use belfry_service::accept::urgent_traffic::UrgentTraffic;
 use belfry_service::broadcasts::fan_out::backpressure::{BacklogGoal, Backpressure};
 
@@ -52,14 +51,14 @@ impl Throttle<'_> {
 
 /// Limits bulk work while this node accepts urgent messages.
 pub(crate) struct BulkThrottle {
-    pub intake: Arc<Intake>,
+    pub urgent_traffic: Arc<UrgentTraffic>,
     pub clock: Arc<dyn Clock>,
     pub throttle_after_urgent: Duration,
 }
 
 impl BulkThrottle {
     fn state(&self) -> Throttle<'_> {
-        Throttle { urgent: self.intake.urgent_traffic(), period: self.throttle_after_urgent }
+        Throttle { urgent: &self.urgent_traffic, period: self.throttle_after_urgent }
     }
 
     /// Returns the maximum number of runs or batches in a step of bulk work that starts now.

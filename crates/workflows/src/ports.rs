@@ -7,8 +7,9 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{ChannelKind, Class, Key};
+use belfry_service::preferences::WorkflowChannels;
 use belfry_service::request::caller::Caller;
-use belfry_service::workflows::{DerivedOutcome, DerivedTrigger, RunEventBatch, WorkflowChannels, Workflows};
+use belfry_service::workflows::{DerivedOutcome, DerivedTrigger, RunEventBatch, Workflows};
 
 use crate::WorkflowService;
 use crate::definitions::Definitions;

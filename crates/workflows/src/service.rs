@@ -3,19 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::TelemetrySink;
 use belfry_core::pause_cache::PauseCache;
-use belfry_core::policy::PolicySource;
 use belfry_core::ports::caps::CapStore;
-use belfry_core::ports::clock::{Clock, Rng};
-use belfry_core::ports::deliveries::{DeliveryStore, Owner};
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::holds::HoldStore;
-use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::topics::TopicStore;
-use belfry_service::accept::Intake;
-use belfry_service::accept::content_check::ContentCheck;
+use belfry_service::Services;
 
 use crate::definitions::Definitions;
 use crate::fetches::Fetches;
@@ -38,21 +32,13 @@ pub const WORK_LEASE: Duration = Duration::from_secs(10);
 /// What the components of a [`WorkflowService`] are built from.
 #[derive(Clone)]
 pub struct WorkflowDeps {
-    pub intake: Arc<Intake>,
+    pub services: Arc<Services>,
     pub definitions: Arc<Definitions>,
     pub workflows: Arc<dyn RecordStore>,
-    pub deliveries: Arc<dyn DeliveryStore>,
-    pub recipients: Arc<dyn RecipientStore>,
     pub topics: Arc<dyn TopicStore>,
     pub caps: Arc<dyn CapStore>,
     pub holds: Arc<dyn HoldStore>,
     pub pauses: Arc<PauseCache>,
-    pub content_check: Arc<dyn ContentCheck>,
-    pub vault: Arc<Vault>,
-    pub clock: Arc<dyn Clock>,
-    pub rng: Arc<dyn Rng>,
-    pub telemetry: Arc<dyn TelemetrySink>,
-    pub policy: PolicySource,
     /// How long after an urgent message the work of large triggers stays throttled.
     pub throttle_after_urgent: Duration,
     /// The name and owner of each sink that receives an event when this node ends a run.
@@ -85,7 +71,7 @@ impl WorkflowService {
     pub fn new(deps: WorkflowDeps) -> Arc<Self> {
         let service = Arc::new(crate::wiring::build(&deps));
         let weak_service = Arc::downgrade(&service);
-        deps.intake.attach_workflows(weak_service);
+        deps.services.workflows.attach(weak_service);
         service
     }
 }

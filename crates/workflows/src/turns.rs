@@ -38,7 +38,7 @@ impl<'a> TenantTurns<'a> {
 
     /// Returns once each tenant's work is finished, queued, or continuing in the background.
     pub async fn run(&mut self, work_by_tenant: BTreeMap<String, LeasedWork>) {
-        let sandbox = self.worker.intake.sandbox();
+        let sandbox = &self.worker.sandbox;
         let mut awaited: BTreeMap<String, BoxFuture<'a, String>> = BTreeMap::new();
         for (tenant, work) in work_by_tenant {
             if let Some(backlog) = self.backlogs.get_mut(&tenant) {

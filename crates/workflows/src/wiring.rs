@@ -48,18 +48,18 @@ pub(crate) fn build(deps: &WorkflowDeps) -> WorkflowService {
             progress: steps.progress.clone(),
             sends: steps.sends.clone(),
             records: storage.records.clone(),
-            deliveries: deps.deliveries.clone(),
-            clock: deps.clock.clone(),
+            deliveries: deps.services.deps.deliveries.clone(),
+            clock: deps.services.platform.clock.clone(),
         }),
         waits: Arc::new(Waits {
             trigger_records: storage.trigger_records.clone(),
             waker: waker.clone(),
-            intake: deps.intake.clone(),
+            secret: deps.services.platform.secret.clone(),
             definitions: deps.definitions.clone(),
             records: storage.records.clone(),
-            clock: deps.clock.clone(),
-            rng: deps.rng.clone(),
-            policy: deps.policy.clone(),
+            clock: deps.services.platform.clock.clone(),
+            rng: deps.services.platform.rng.clone(),
+            policy: deps.services.platform.policy.clone(),
         }),
         exports: Arc::new(Exports {
             trigger_records: storage.trigger_records.clone(),
@@ -91,9 +91,9 @@ struct Storage {
 fn storage(deps: &WorkflowDeps) -> Storage {
     let records = Arc::new(Records {
         store: deps.workflows.clone(),
-        vault: deps.vault.clone(),
-        clock: deps.clock.clone(),
-        telemetry: deps.telemetry.clone(),
+        vault: deps.services.platform.vault.clone(),
+        clock: deps.services.platform.clock.clone(),
+        telemetry: deps.services.platform.telemetry.clone(),
         urgent_work: Notify::new(),
         bulk_work: Notify::new(),
     });
@@ -103,35 +103,39 @@ fn storage(deps: &WorkflowDeps) -> Storage {
         has_separate_store: deps.separate_live_store.is_some(),
         copied: Mutex::default(),
     });
-    let trigger_records =
-        Arc::new(TriggerRecords { versions: versions.clone(), records: records.clone(), clock: deps.clock.clone() });
+    let trigger_records = Arc::new(TriggerRecords {
+        versions: versions.clone(),
+        records: records.clone(),
+        clock: deps.services.platform.clock.clone(),
+    });
     let run_events = Arc::new(RunEvents {
         records: records.clone(),
-        clock: deps.clock.clone(),
-        telemetry: deps.telemetry.clone(),
-        policy: deps.policy.clone(),
+        clock: deps.services.platform.clock.clone(),
+        telemetry: deps.services.platform.telemetry.clone(),
+        policy: deps.services.platform.policy.clone(),
         sinks: deps.run_event_sinks.clone(),
     });
     let run_records = Arc::new(RunRecords {
         trigger_records: trigger_records.clone(),
         run_events: run_events.clone(),
         records: records.clone(),
-        clock: deps.clock.clone(),
+        clock: deps.services.platform.clock.clone(),
         has_separate_store: deps.separate_live_store.is_some(),
     });
     let attachments = Arc::new(TriggerAttachments {
-        intake: deps.intake.clone(),
+        secret: deps.services.platform.secret.clone(),
         records: records.clone(),
-        policy: deps.policy.clone(),
+        policy: deps.services.platform.policy.clone(),
         memory: Semaphore::new(MAX_BYTES_IN_PROGRESS),
     });
     let people = Arc::new(TriggerPeople {
         trigger_records: trigger_records.clone(),
-        intake: deps.intake.clone(),
-        content_check: deps.content_check.clone(),
-        vault: deps.vault.clone(),
-        clock: deps.clock.clone(),
-        policy: deps.policy.clone(),
+        recipients: deps.services.directory.recipients.clone(),
+        format: deps.services.platform.format.clone(),
+        content_check: deps.services.deps.content_check.clone(),
+        vault: deps.services.platform.vault.clone(),
+        clock: deps.services.platform.clock.clone(),
+        policy: deps.services.platform.policy.clone(),
     });
     Storage { records, versions, trigger_records, run_events, run_records, attachments, people }
 }
@@ -147,46 +151,48 @@ struct Steps {
 
 fn steps(deps: &WorkflowDeps, storage: &Storage) -> Steps {
     let progress = Arc::new(ProgressReader {
-        intake: deps.intake.clone(),
-        deliveries: deps.deliveries.clone(),
-        clock: deps.clock.clone(),
-        policy: deps.policy.clone(),
+        inbox: deps.services.inbox(),
+        deliveries: deps.services.deps.deliveries.clone(),
+        clock: deps.services.platform.clock.clone(),
+        policy: deps.services.platform.policy.clone(),
     });
     let conditions = Arc::new(Conditions {
         progress: progress.clone(),
-        intake: deps.intake.clone(),
+        sandbox: deps.services.loader.sandbox().clone(),
         definitions: deps.definitions.clone(),
         records: storage.records.clone(),
-        recipients: deps.recipients.clone(),
-        clock: deps.clock.clone(),
+        recipients: deps.services.deps.recipients.clone(),
+        clock: deps.services.platform.clock.clone(),
     });
     let sends = Arc::new(Sends {
         attachments: storage.attachments.clone(),
         progress: progress.clone(),
-        intake: deps.intake.clone(),
+        intake: deps.services.intake.clone(),
+        loader: deps.services.loader.clone(),
+        format: deps.services.platform.format.clone(),
         records: storage.records.clone(),
-        deliveries: deps.deliveries.clone(),
-        clock: deps.clock.clone(),
+        deliveries: deps.services.deps.deliveries.clone(),
+        clock: deps.services.platform.clock.clone(),
     });
     let fetches = Arc::new(Fetches {
         trigger_records: storage.trigger_records.clone(),
         run_records: storage.run_records.clone(),
-        intake: deps.intake.clone(),
+        endpoints: deps.services.directory.endpoints.clone(),
         records: storage.records.clone(),
         pauses: deps.pauses.clone(),
-        clock: deps.clock.clone(),
-        policy: deps.policy.clone(),
+        clock: deps.services.platform.clock.clone(),
+        policy: deps.services.platform.policy.clone(),
         attempts: Attempts::default(),
     });
     let batches = Arc::new(Batches {
         run_records: storage.run_records.clone(),
         conditions: conditions.clone(),
         sends: sends.clone(),
-        intake: deps.intake.clone(),
+        preferences: deps.services.directory.preferences.clone(),
         records: storage.records.clone(),
         topics: deps.topics.clone(),
-        vault: deps.vault.clone(),
-        clock: deps.clock.clone(),
+        vault: deps.services.platform.vault.clone(),
+        clock: deps.services.platform.clock.clone(),
     });
     Steps { progress, conditions, sends, fetches, batches }
 }
@@ -204,28 +210,28 @@ fn cleanup(deps: &WorkflowDeps, storage: &Storage) -> Cleanup {
         trigger_records: storage.trigger_records.clone(),
         run_records: storage.run_records.clone(),
         records: storage.records.clone(),
-        clock: deps.clock.clone(),
+        clock: deps.services.platform.clock.clone(),
     });
     let actor_erasure = Arc::new(ActorErasure {
         trigger_records: storage.trigger_records.clone(),
-        intake: deps.intake.clone(),
+        inbox: deps.services.inbox(),
         records: storage.records.clone(),
-        deliveries: deps.deliveries.clone(),
-        clock: deps.clock.clone(),
-        policy: deps.policy.clone(),
+        deliveries: deps.services.deps.deliveries.clone(),
+        clock: deps.services.platform.clock.clone(),
+        policy: deps.services.platform.policy.clone(),
     });
     let trigger_erasure = Arc::new(TriggerErasure {
         trigger_records: storage.trigger_records.clone(),
         attachments: storage.attachments.clone(),
         records: storage.records.clone(),
-        clock: deps.clock.clone(),
+        clock: deps.services.platform.clock.clone(),
     });
     let erasure = Arc::new(Erasure {
         run_records: storage.run_records.clone(),
         actor_erasure: actor_erasure.clone(),
         trigger_erasure: trigger_erasure.clone(),
         records: storage.records.clone(),
-        clock: deps.clock.clone(),
+        clock: deps.services.platform.clock.clone(),
         has_separate_store: deps.separate_live_store.is_some(),
     });
     let retention = Arc::new(TriggerRetention {
@@ -236,7 +242,7 @@ fn cleanup(deps: &WorkflowDeps, storage: &Storage) -> Cleanup {
         actor_erasure: actor_erasure.clone(),
         definitions: deps.definitions.clone(),
         records: storage.records.clone(),
-        clock: deps.clock.clone(),
+        clock: deps.services.platform.clock.clone(),
     });
     Cleanup { cancellations, trigger_erasure, erasure, retention }
 }
@@ -248,15 +254,19 @@ fn triggers(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Arc<Trigge
         attachments: storage.attachments.clone(),
         people: storage.people.clone(),
         conditions: steps.conditions.clone(),
-        intake: deps.intake.clone(),
+        intake: deps.services.intake.clone(),
+        loader: deps.services.loader.clone(),
+        directory: deps.services.directory.clone(),
+        secret: deps.services.platform.secret.clone(),
+        format: deps.services.platform.format.clone(),
         definitions: deps.definitions.clone(),
         records: storage.records.clone(),
-        deliveries: deps.deliveries.clone(),
-        vault: deps.vault.clone(),
-        clock: deps.clock.clone(),
-        rng: deps.rng.clone(),
-        telemetry: deps.telemetry.clone(),
-        policy: deps.policy.clone(),
+        deliveries: deps.services.deps.deliveries.clone(),
+        vault: deps.services.platform.vault.clone(),
+        clock: deps.services.platform.clock.clone(),
+        rng: deps.services.platform.rng.clone(),
+        telemetry: deps.services.platform.telemetry.clone(),
+        policy: deps.services.platform.policy.clone(),
         has_separate_store: deps.separate_live_store.is_some(),
     })
 }
@@ -270,10 +280,10 @@ fn runner(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Arc<StepRunn
         sends: steps.sends.clone(),
         fetches: steps.fetches.clone(),
         batches: steps.batches.clone(),
-        intake: deps.intake.clone(),
+        sandbox: deps.services.loader.sandbox().clone(),
         records: storage.records.clone(),
         caps: deps.caps.clone(),
-        clock: deps.clock.clone(),
+        clock: deps.services.platform.clock.clone(),
     })
 }
 
@@ -283,24 +293,28 @@ fn recovery(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Option<Arc
         attachments: storage.attachments.clone(),
         conditions: steps.conditions.clone(),
         sends: steps.sends.clone(),
-        intake: deps.intake.clone(),
+        intake: deps.services.intake.clone(),
+        format: deps.services.platform.format.clone(),
         records: storage.records.clone(),
         holds: deps.holds.clone(),
-        vault: deps.vault.clone(),
-        clock: deps.clock.clone(),
-        telemetry: deps.telemetry.clone(),
-        policy: deps.policy.clone(),
+        vault: deps.services.platform.vault.clone(),
+        clock: deps.services.platform.clock.clone(),
+        telemetry: deps.services.platform.telemetry.clone(),
+        policy: deps.services.platform.policy.clone(),
         live_store: deps.separate_live_store.clone()?,
     }))
 }
 
 fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Cleanup) -> Arc<Worker> {
     let runner = runner(deps, storage, steps);
-    let waker =
-        Arc::new(RunWaker { intake: deps.intake.clone(), records: storage.records.clone(), clock: deps.clock.clone() });
+    let waker = Arc::new(RunWaker {
+        wake_queue: deps.services.wake_queue.clone(),
+        records: storage.records.clone(),
+        clock: deps.services.platform.clock.clone(),
+    });
     let throttle = Arc::new(BulkThrottle {
-        intake: deps.intake.clone(),
-        clock: deps.clock.clone(),
+        urgent_traffic: deps.services.urgent_traffic.clone(),
+        clock: deps.services.platform.clock.clone(),
         throttle_after_urgent: deps.throttle_after_urgent,
     });
     let fan_outs = Arc::new(FanOuts {
@@ -312,8 +326,8 @@ fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Clean
         throttle: throttle.clone(),
         records: storage.records.clone(),
         topics: deps.topics.clone(),
-        clock: deps.clock.clone(),
-        policy: deps.policy.clone(),
+        clock: deps.services.platform.clock.clone(),
+        policy: deps.services.platform.policy.clone(),
     });
     Arc::new(Worker {
         run_events: storage.run_events.clone(),
@@ -326,11 +340,12 @@ fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Clean
         fan_outs,
         waker,
         recovery: recovery(deps, storage, steps),
-        intake: deps.intake.clone(),
+        urgent_traffic: deps.services.urgent_traffic.clone(),
+        sandbox: deps.services.loader.sandbox().clone(),
         records: storage.records.clone(),
-        deliveries: deps.deliveries.clone(),
+        deliveries: deps.services.deps.deliveries.clone(),
         holds: deps.holds.clone(),
-        clock: deps.clock.clone(),
-        telemetry: deps.telemetry.clone(),
+        clock: deps.services.platform.clock.clone(),
+        telemetry: deps.services.platform.telemetry.clone(),
     })
 }

@@ -19,7 +19,8 @@ use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::workflow::TriggerId;
 use belfry_domain::{Lane, Priority, UnixMs};
-use belfry_service::accept::Intake;
+use belfry_sandbox::Sandbox;
+use belfry_service::accept::urgent_traffic::UrgentTraffic;
 use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::Notify;
@@ -65,7 +66,8 @@ pub struct Worker {
     pub(crate) fan_outs: Arc<FanOuts>,
     pub(crate) waker: Arc<RunWaker>,
     pub(crate) recovery: Option<Arc<Recovery>>,
-    pub(crate) intake: Arc<Intake>,
+    pub(crate) urgent_traffic: Arc<UrgentTraffic>,
+    pub(crate) sandbox: Sandbox,
     pub(crate) records: Arc<Records>,
     pub(crate) deliveries: Arc<dyn DeliveryStore>,
     pub(crate) holds: Arc<dyn HoldStore>,
@@ -261,7 +263,7 @@ async fn advance_urgent(worker: &Worker, work: LeasedWork) {
     let mut lanes = join_all(fan_outs).await;
     lanes.push(resume_runs(worker, runs, restored_at).await);
     if lanes.iter().flatten().any(|lane| lane.priority == Priority::High) {
-        worker.intake.urgent_traffic().record(worker.clock.monotonic());
+        worker.urgent_traffic.record(worker.clock.monotonic());
     }
     close_batches(worker, batches, restored_at).await;
 }

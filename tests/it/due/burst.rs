@@ -14,7 +14,6 @@ use belfry_service::accept::plan::Arrival;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::deliveries::DeliveryService;
 use belfry_service::request::json;
 use belfry_store_contract::fixture::acme;
 use belfry_store_contract::samples::schedule;
@@ -59,13 +58,14 @@ async fn accept_batch(
     let body = format!(
         r#"{{"class":"receipt","send_at":"{send_at}","to":{{"email":"ann@example.com"}},"content":{{"subject":"S","text":"T"}}}}"#
     );
-    let (intake, caller) = (&cluster.node(item_indexes.start).intake, caller());
+    let (services, caller) = (&cluster.node(item_indexes.start).services, caller());
     let candidates = {
         let (json_body, stored_recipients) = (json::parse(body.as_bytes()).unwrap(), StoredRecipients::default());
         let mut candidates = Vec::new();
         for item_index in item_indexes {
             let arrival = Arrival { key: format!("item-{item_index}"), via: EntryPoint::Batch, traceparent: None };
-            let candidate = intake
+            let candidate = services
+                .intake
                 .prepare(
                     RequestContext {
                         caller: &caller,
@@ -82,7 +82,7 @@ async fn accept_batch(
         }
         candidates
     };
-    let outcomes = intake.accept(&caller, candidates).await.unwrap();
+    let outcomes = services.intake.accept(&caller, candidates).await.unwrap();
     let created_id = |outcome: AcceptOutcome| match outcome {
         AcceptOutcome::Created(receipt) => receipt.id.parse().unwrap(),
         other => panic!("{other:?}"),
@@ -111,7 +111,7 @@ async fn accept_all(
 async fn cancel_all(cluster: &TestCluster, due_at: UnixMs, ids: &[NotificationId], cancellations: &Cancellations) {
     for (index, id) in ids.iter().enumerate() {
         let (cancel_result, _) =
-            DeliveryService::new(&cluster.node(index).intake).cancel(&caller(), *id, "no more").await.unwrap().unwrap();
+            cluster.node(index).services.deliveries().cancel(&caller(), *id, "no more").await.unwrap().unwrap();
         let outcome = match (cluster.clock.now() < due_at, cancel_result.cancelled.len()) {
             (true, _) => CancelOutcome::BeforeDue,
             (false, 1) => CancelOutcome::ConfirmedAfterDue,

@@ -22,10 +22,10 @@ use belfry_engine::{Engine, EngineSettings, MessageRenderError, MessageRenderer,
 use belfry_sandbox::Requester;
 use belfry_service::accept::address_slot::AddressSlot;
 use belfry_service::accept::content_check::{ContentCheck, InspectMessage};
-use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::schedules::{ScheduleService, worker};
+use belfry_service::{ServiceDeps, Services};
 use belfry_store_contract::harness::AllStores;
 use belfry_store_redis::client::RedisClient;
 use belfry_store_redis::keys::KeyNames;
@@ -118,7 +118,7 @@ impl ContentCheck for FixedContent {
 
 pub struct Node {
     pub store: Arc<dyn AllStores>,
-    pub intake: Arc<Intake>,
+    pub services: Arc<Services>,
     pub schedule_service: Arc<ScheduleService>,
     _engine: Engine,
     _tasks: Arc<SystemTasks>,
@@ -215,7 +215,7 @@ fn start_node(
 ) -> Node {
     let (current_policy, telemetry, tasks) =
         (policy.clone(), Arc::new(NoopTelemetry), Arc::new(SystemTasks::default()));
-    let intake_deps = IntakeDeps {
+    let service_deps = ServiceDeps {
         vault: Vault::new(store.clone(), clock.clone(), "", &[7; 32]),
         deliveries: store.clone(),
         content_check: Arc::new(FixedContent),
@@ -228,7 +228,7 @@ fn start_node(
         telemetry: telemetry.clone(),
         policy: Arc::new(move || current_policy.clone()),
     };
-    let intake = Arc::new(Intake::new(intake_deps, &[7; 32]));
+    let services = Arc::new(Services::new(service_deps, &[7; 32]));
     let engine_deps = belfry_engine::EngineDeps {
         deliveries: store.clone(),
         wake_queue: Arc::default(),
@@ -256,16 +256,10 @@ fn start_node(
         EngineSettings { worker_name: format!("node-{node_index}"), poll_interval, purge_interval },
         receipt_rx,
     );
-    let scheduler_deps = worker::SchedulerDeps {
-        schedules: store.clone(),
-        holds: store.clone(),
-        intake: intake.clone(),
-        clock: clock.clone(),
-        telemetry: telemetry.clone(),
-    };
+    let scheduler_deps = services.scheduler(store.clone(), store.clone());
     Supervisor::new(tasks.clone(), clock.clone(), telemetry.clone()).spawn("schedules", scheduler_deps, worker::run);
-    let schedule_service = Arc::new(ScheduleService::new(store.clone(), intake.clone(), clock.clone(), telemetry));
-    Node { store, intake, schedule_service, _engine: engine, _tasks: tasks }
+    let schedule_service = Arc::new(services.schedules(store.clone()));
+    Node { store, services, schedule_service, _engine: engine, _tasks: tasks }
 }
 
 /// Waits until all of `ids` are sent and nothing else is queued, without blocking the threads that the nodes run on.

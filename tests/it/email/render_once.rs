@@ -12,9 +12,9 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_engine::{MessageRenderError, MessageRenderer as _};
 use belfry_service::accept::plan::{Arrival, derive_notification_id};
 use belfry_service::accept::stored_recipients::RequestContext;
-use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json;
+use belfry_service::{ServiceDeps, Services};
 use belfry_store_contract::harness::ManualClock;
 use belfry_store_sqlite::SqliteStore;
 use belfry_templates::{TemplateCatalog, hash};
@@ -50,7 +50,7 @@ async fn only_the_first_attempt_reuses_the_message_rendered_at_accept() {
     let store = SqliteStore::in_memory(clock.clone());
     let catalog = watch::Sender::new(catalog_with_text("Hello"));
     let templates = Templates::new(catalog.subscribe(), store.clone(), store.clone());
-    let deps = IntakeDeps {
+    let deps = ServiceDeps {
         vault: Vault::new(store.clone(), clock.clone(), "", &[7; 32]),
         deliveries: store.clone(),
         content_check: Arc::new(templates.clone()),
@@ -63,9 +63,9 @@ async fn only_the_first_attempt_reuses_the_message_rendered_at_accept() {
         telemetry: Arc::new(NoopTelemetry),
         policy: Arc::new(|| Arc::new(policy())),
     };
-    let intake = Intake::new(deps, &[7; 32]);
+    let services = Services::new(deps, &[7; 32]);
     let worker: Arc<dyn LocalWorker> = Arc::new(BusyWorker);
-    intake.attach_worker(Arc::downgrade(&worker));
+    services.intake.attach_worker(Arc::downgrade(&worker));
     let caller =
         &Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "key_1".into() };
     let context = RequestContext {
@@ -76,14 +76,18 @@ async fn only_the_first_attempt_reuses_the_message_rendered_at_accept() {
     };
     let arrival = Arrival { key: "k".into(), via: EntryPoint::Http, traceparent: None };
     let request = json::parse(br#"{"class":"receipt","to":{"email":"ann@example.com"},"template":"note"}"#).unwrap();
-    intake.accept(caller, vec![intake.prepare(context, &arrival, &request, None).await]).await.unwrap();
+    services
+        .intake
+        .accept(caller, vec![services.intake.prepare(context, &arrival, &request, None).await])
+        .await
+        .unwrap();
     let id = derive_notification_id(caller, &arrival.key, None);
     let delivery = store.read(&caller.owner(), id).await.unwrap().unwrap().deliveries.remove(0);
     let inputs = store.get_inputs(id).await.unwrap().unwrap();
 
     // The pinned version was never stored, so from now on it cannot be rendered.
     catalog.send_replace(catalog_with_text("Goodbye"));
-    let renderer = templates.for_sending(&intake);
+    let renderer = templates.for_sending(&services);
     let first = renderer.render(&delivery, &inputs).await.ok().unwrap();
     assert_eq!(first.message.body().trim_end(), "Hello");
     assert_eq!([&first.hash, &hash(&first.message)], [&delivery.content_hash; 2]);

@@ -2,8 +2,8 @@
 
 use belfry::config::{Config, ConfigSources};
 use belfry_core::ports::events::ReceivedMessage;
-use belfry_service::accept::canonical::to_canonical_json;
 use belfry_service::events::route_event;
+use belfry_service::request::canonical::to_canonical_json;
 use belfry_service::request::json;
 use serde_json::Value;
 

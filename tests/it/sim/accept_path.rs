@@ -22,10 +22,10 @@ use belfry_service::accept::plan::Arrival;
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json;
+use belfry_service::{ServiceDeps, Services};
 use belfry_templates::inputs::RenderInputs;
 use belfry_templates::people::PeopleUsed;
 
@@ -105,18 +105,18 @@ impl AcceptPath {
         format!(r#""send_at":"{}","#, belfry_service::request::instant::rfc3339(send_at))
     }
 
-    pub fn intake(&self) -> Intake {
-        let intake = Intake::new(self.intake_deps(), &[7; 32]);
+    pub fn services(&self) -> Services {
+        let services = Services::new(self.service_deps(), &[7; 32]);
         let observed = self.runtime.world.observations();
         if let Some(worker) = observed.workers.get(&self.node).filter(|_| !observed.always_queues) {
-            intake.attach_worker(worker.clone());
+            services.intake.attach_worker(worker.clone());
         }
-        intake
+        services
     }
 
-    pub fn intake_deps(&self) -> IntakeDeps {
+    pub fn service_deps(&self) -> ServiceDeps {
         let policy = self.policy.clone();
-        IntakeDeps {
+        ServiceDeps {
             vault: self.vault.clone(),
             deliveries: self.store.clone(),
             content_check: Arc::new(FixedContentCheck(self.runtime.world.clone())),
@@ -177,10 +177,11 @@ impl AcceptPath {
             .to_string(),
             None => body,
         };
-        let intake = self.intake();
+        let services = self.services();
         let arrival = Arrival { key: intent.key.clone(), via: EntryPoint::Http, traceparent: None };
         let parsed_body = json::parse(body.as_bytes()).expect("the simulation writes JSON");
-        let prepared_request = intake
+        let prepared_request = services
+            .intake
             .prepare(
                 RequestContext {
                     caller: &caller,
@@ -193,7 +194,7 @@ impl AcceptPath {
                 None,
             )
             .await;
-        match intake.accept(&caller, vec![prepared_request]).await.ok()?.pop()? {
+        match services.intake.accept(&caller, vec![prepared_request]).await.ok()?.pop()? {
             AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt) => {
                 Some(receipt.id.parse().expect("an id"))
             }

@@ -10,8 +10,8 @@ use belfry_domain::delivery::StopRequest;
 use belfry_domain::digest::DigestRules;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, NotificationId, State};
-use belfry_service::accept::{Intake, IntakeDeps};
-use belfry_service::digests::{DigestService, worker};
+use belfry_service::digests::worker;
+use belfry_service::{ServiceDeps, Services};
 use belfry_test_support::size::sized;
 
 use super::accept_path::{AcceptPath, Intent};
@@ -35,9 +35,9 @@ fn digest_rules() -> BTreeMap<String, AdmissionRules> {
 pub(super) fn start_digest_worker(node: NodeId, accept_path: AcceptPath, run: &SimRun) {
     let runtime = accept_path.runtime.clone();
     let policy = accept_path.policy.clone();
-    let intake_deps = IntakeDeps { policy: Arc::new(move || policy.clone()), ..accept_path.intake_deps() };
+    let service_deps = ServiceDeps { policy: Arc::new(move || policy.clone()), ..accept_path.service_deps() };
     let digest_worker = worker::DigestWorker {
-        service: DigestService::new(&Arc::new(Intake::new(intake_deps, &[7; 32]))),
+        service: Services::new(service_deps, &[7; 32]).digests(),
         digests: accept_path.digests,
         holds: run.store.clone(),
         clock: runtime.clone(),

@@ -17,7 +17,6 @@ use belfry_domain::broadcast::{
 use belfry_domain::{BroadcastId, ChannelKind, NotificationId};
 use belfry_service::broadcasts::fan_out;
 use belfry_service::broadcasts::row::AudienceRow;
-use belfry_service::broadcasts::row_service::RowService;
 use belfry_test_support::size::sized;
 use futures::FutureExt as _;
 
@@ -91,7 +90,7 @@ pub(super) fn start_fan_out_worker(node: NodeId, accept_path: AcceptPath, run: &
         broadcasts: Arc::new(faulty_store),
         deliveries: accept_path.store.clone(),
         holds: run.store.clone(),
-        rows: RowService::new(&Arc::new(accept_path.intake())),
+        rows: accept_path.services().broadcast_rows(),
         clock: runtime.clone(),
         telemetry: runtime,
         policy: Arc::new(move || policy.clone()),

@@ -24,6 +24,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::accept_path::{AcceptPath, Intent};
 use super::bugs::Bug;
+pub use super::classes::classes;
 use super::executor::{NodeId, Sim, WORLD};
 use super::faulty_store::FaultyStore;
 use super::history::HistoryCluster;
@@ -31,8 +32,6 @@ use super::render::SimRender;
 use super::workflows::cluster::WorkflowCluster;
 use super::world::{LEASE_DURATION, Phase, World};
 use super::{digests, fan_out};
-
-pub use super::classes::classes;
 
 mod policy;
 
@@ -274,10 +273,8 @@ impl SimRun {
             digests::start_digest_worker(node, self.accept_path(node, policy.clone()), self);
         }
         if !self.initial_schedules.is_empty() {
-            let intake = Arc::new(self.accept_path(node, policy).intake());
-            let (clock, telemetry) = (runtime.clone(), runtime.clone());
-            let deps =
-                worker::SchedulerDeps { schedules: faulty_store, holds: self.store.clone(), intake, clock, telemetry };
+            let services = Arc::new(self.accept_path(node, policy).services());
+            let deps = services.scheduler(faulty_store, self.store.clone());
             self.world.supervisor(node).spawn("schedules", deps, worker::run);
         }
         if self.has_broadcast {

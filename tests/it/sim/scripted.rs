@@ -1,7 +1,8 @@
 //! Interleavings that random faults do not reach. Each test scripts a node's renderer and providers.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -12,7 +13,6 @@ use belfry_core::ports::provider::{CallContext, Provider};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{ChannelKind, Delivery, NotificationId, Outcome, Reason, ReasonCode, State};
 use belfry_engine::{EngineDeps, MessageRenderError, MessageRenderer, RenderedMessage};
-use belfry_service::webhook_endpoints::WebhookEndpointService;
 use belfry_test_support::fetch::register_host;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -121,8 +121,7 @@ fn a_cached_endpoint_is_not_called_once_another_node_has_deleted_it() {
     for (waits, call_count) in [(true, 0), (false, 1)] {
         simulate(|run| async move {
             register_host(&run.node_accept_path(2).vault, &owner(), "shop").await;
-            let [sender, deleter] =
-                [1, 2].map(|node| WebhookEndpointService::new(&Arc::new(run.node_accept_path(node).intake())));
+            let [sender, deleter] = [1, 2].map(|node| run.node_accept_path(node).services().webhook_endpoints());
             let endpoints = Arc::new(sender.clone());
             let delete: Hook = Box::pin(async move {
                 let owner = owner();

@@ -83,8 +83,8 @@ async fn put(
     request: Request,
 ) -> Result<(StatusCode, Json<BrandView>), Problem> {
     let owner = auth.caller.owner();
-    let brands = api.deps.intake.brands();
-    let catalog = api.call_store("category", api.deps.intake.catalog(&owner)).await?;
+    let brands = &api.directory.brands;
+    let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
     let parse =
         |request: NewBrand, problems: &mut Problems| Some(request.validate(&id, &owner.tenant, &catalog, problems));
     let change = api.parse_fields(request, parse).await?;
@@ -125,7 +125,7 @@ async fn read(
     auth: Authorized<CanReadBrands>,
     BrandPath(id): BrandPath,
 ) -> Result<Json<BrandView>, Problem> {
-    let brand = api.call_store("brand", api.deps.intake.brands().read(&auth.caller.owner(), &id)).await?;
+    let brand = api.call_store("brand", api.directory.brands.read(&auth.caller.owner(), &id)).await?;
     Ok(Json(brand.ok_or_else(Problem::not_found)?.into()))
 }
 
@@ -148,7 +148,7 @@ async fn list(
 ) -> Result<Json<BrandPage>, Problem> {
     let Pager { after, limit } = BrandPager::from_uri(&uri, NOT_FROM_RESPONSE, |text| text.parse().ok())?;
     let (brands, next_key) =
-        api.call_store("brand", api.deps.intake.brands().list(&auth.caller.owner(), after, limit)).await?;
+        api.call_store("brand", api.directory.brands.list(&auth.caller.owner(), after, limit)).await?;
     Ok(Json(Page::new(brands.into_iter().map(BrandView::from), next_key.map(|key| key.to_string()))))
 }
 
@@ -174,9 +174,9 @@ async fn remove(
 ) -> Result<StatusCode, Problem> {
     let id = ConnectionRef { owner: auth.caller.owner(), brand: id };
     let remove_brand = api.call_store("brand", async {
-        api.deps.intake.disable_brand_destinations(&id.owner, &id.brand).await?;
-        api.deps.intake.brands().remove(&id.owner, &id.brand).await?;
-        api.services.slack.connections.remove(&id).await
+        api.directory.destinations.disable_for_brand(&id.owner, &id.brand).await?;
+        api.directory.brands.remove(&id.owner, &id.brand).await?;
+        api.directory.slack.connections.remove(&id).await
     });
     audit.run(&api, &auth.key, "", remove_brand, |_| StatusCode::NO_CONTENT).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -12,11 +12,11 @@ use belfry_core::ports::broadcasts::MAX_BROADCASTS;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::BroadcastError;
-use belfry_service::accept::canonical::to_canonical_json;
 use belfry_service::accept::channels::find_newer_channel;
 use belfry_service::accept::references::References;
 use belfry_service::broadcasts::request::NewBroadcast;
 use belfry_service::broadcasts::{BroadcastCommand, CreateBroadcastOutcome};
+use belfry_service::request::canonical::to_canonical_json;
 use belfry_service::request::object::request;
 use view::{BroadcastList, BroadcastView, PreviewView};
 

@@ -106,12 +106,12 @@ async fn put(
     request: Request,
 ) -> Result<(StatusCode, Json<CategoryView>), Problem> {
     let owner = auth.caller.owner();
-    let catalog = api.call_store("category", api.deps.intake.catalog(&owner)).await?;
+    let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
     let category =
         api.parse_fields(request, |new: NewCategory, problems| new.validate(&name, &catalog, problems)).await?;
     api.require_format(StoreFormat::V0_3, "category").await?;
     let store = async {
-        match api.call_store("category", api.deps.intake.categories().put(&owner, &category)).await? {
+        match api.call_store("category", api.directory.categories.put(&owner, &category)).await? {
             PutCategoryResult::Created => Ok(StatusCode::CREATED),
             PutCategoryResult::Replaced => Ok(StatusCode::OK),
             PutCategoryResult::OtherClass(class) => Err(invalid(
@@ -143,7 +143,7 @@ async fn read(
     auth: Authorized<CanReadBrands>,
     CategoryPath(name): CategoryPath,
 ) -> Result<Json<CategoryView>, Problem> {
-    let mut categories = api.call_store("category", api.deps.intake.categories().read(&auth.caller.owner())).await?;
+    let mut categories = api.call_store("category", api.directory.categories.read(&auth.caller.owner())).await?;
     Ok(Json(categories.live.remove(&name).ok_or_else(Problem::not_found)?.into()))
 }
 
@@ -159,7 +159,7 @@ async fn read(
     security(("key" = []))
 )]
 async fn list(State(api): State<SharedApi>, auth: Authorized<CanReadBrands>) -> Result<Json<CategoryPage>, Problem> {
-    let categories = api.call_store("category", api.deps.intake.categories().read(&auth.caller.owner())).await?;
+    let categories = api.call_store("category", api.directory.categories.read(&auth.caller.owner())).await?;
     Ok(Json(Page::new(categories.live.into_values().map(CategoryView::from), None)))
 }
 
@@ -183,7 +183,7 @@ async fn remove(
     CategoryPath(name): CategoryPath,
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
-    let removal = api.call_store("category", api.deps.intake.categories().remove(&owner, &name));
+    let removal = api.call_store("category", api.directory.categories.remove(&owner, &name));
     audit.run(&api, &auth.key, "", removal, |()| StatusCode::NO_CONTENT).await?;
     Ok(StatusCode::NO_CONTENT)
 }

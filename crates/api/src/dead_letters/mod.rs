@@ -149,7 +149,7 @@ async fn list(
     let (dead_letters, next_position) = api
         .call_store(
             "dead_letters",
-            api.services.dead_letters.list(&auth.caller.owner(), &filter, cursor.unwrap_or(DeadLetterCursor::FIRST)),
+            api.features.dead_letters.list(&auth.caller.owner(), &filter, cursor.unwrap_or(DeadLetterCursor::FIRST)),
         )
         .await?;
     let next_cursor =
@@ -174,13 +174,13 @@ async fn read(
     auth: Authorized<CanAdmin>,
     Id(id): Id<DeadLetterId>,
 ) -> Result<Json<DeadLetterView>, Problem> {
-    let (dead_letters, owner) = (&api.services.dead_letters, auth.caller.owner());
+    let (dead_letters, owner) = (&api.features.dead_letters, auth.caller.owner());
     let mut view = DeadLetterView::from(
         api.call_store("dead_letters", dead_letters.get(&owner, id)).await?.ok_or_else(Problem::not_found)?,
     );
     if let DeadLetterId::Event(id) = id {
         view.event = api
-            .call_store("dead_letters", dead_letters.get_dead_event_payload(&owner, id))
+            .call_store("dead_letters", api.features.dead_events.get_payload(&owner, id))
             .await?
             .map(|event| DeadEvent { attributes: event.attributes, body: event.body });
     }
@@ -210,6 +210,6 @@ async fn remove(
             "A delivery cannot be deleted. A parked delivery can be resolved instead.",
         ));
     };
-    api.call_store("dead_letters", api.services.dead_letters.delete_dead_event(&auth.caller.owner(), id)).await?;
+    api.call_store("dead_letters", api.features.dead_events.delete(&auth.caller.owner(), id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -183,7 +183,7 @@ async fn create(
     match api
         .call_store(
             "dead_letters",
-            api.services.dead_letters.create_redrive(&auth.caller, &request_key, filter, options),
+            api.features.dead_letters.create_redrive(&auth.caller, &request_key, filter, options),
         )
         .await?
     {
@@ -211,7 +211,7 @@ async fn create(
 )]
 async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> Result<Json<RedriveList>, Problem> {
     let redrives =
-        api.call_store("dead_letters", api.services.dead_letters.list_redrives(&auth.caller.owner())).await?;
+        api.call_store("dead_letters", api.features.dead_letters.list_redrives(&auth.caller.owner())).await?;
     Ok(Json(RedriveList { data: redrives.into_iter().map(Into::into).collect() }))
 }
 
@@ -307,7 +307,7 @@ async fn apply_command(
     command: RedriveCommand,
 ) -> Result<Json<RedriveView>, Problem> {
     match api
-        .call_store("dead_letters", api.services.dead_letters.control_redrive(caller, id, command))
+        .call_store("dead_letters", api.features.dead_letters.control_redrive(caller, id, command))
         .await?
         .ok_or_else(Problem::not_found)?
     {

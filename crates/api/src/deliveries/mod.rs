@@ -163,7 +163,7 @@ async fn apply_action(
     action: ActionRequest,
 ) -> Result<Response, Problem> {
     let action_name = action.name();
-    match api.call_store("apply", api.services.deliveries.perform_action(caller, id, key, action)).await? {
+    match api.call_store("apply", api.features.deliveries.perform_action(caller, id, key, action)).await? {
         ActionOutcome::Done { delivery, replayed } => {
             let mut response =
                 Json(DeliveryView::new(&delivery, DetailLevel::Full, &wait_context(api).await)).into_response();

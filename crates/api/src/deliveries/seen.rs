@@ -48,7 +48,7 @@ pub async fn report_seen(
         }
         token
     })?;
-    match api.call_store("apply", api.services.deliveries.record_seen(id, &token)).await? {
+    match api.call_store("apply", api.features.deliveries.record_seen(id, &token)).await? {
         SeenResult::Recorded => Ok(StatusCode::NO_CONTENT),
         SeenResult::NotFound => Err(Problem::not_found()),
         SeenResult::TooEarly => {

@@ -26,7 +26,7 @@ pub async fn click(
     method: Method,
     headers: HeaderMap,
 ) -> Response {
-    let Some(TrackedLink { delivery, target: Some(target) }) = api.deps.intake.link_sealer().open_tracked(&token)
+    let Some(TrackedLink { delivery, target: Some(target) }) = api.deps.services.link_sealer.open_tracked(&token)
     else {
         return invalid_link_page(&headers);
     };
@@ -36,7 +36,7 @@ pub async fn click(
 
 /// Answers any token with the image, so that an old email shows no broken one.
 pub async fn open(State(api): State<SharedApi>, Path(token): LinkToken, method: Method) -> Response {
-    if let Some(TrackedLink { delivery, target: None }) = api.deps.intake.link_sealer().open_tracked(&token) {
+    if let Some(TrackedLink { delivery, target: None }) = api.deps.services.link_sealer.open_tracked(&token) {
         record(&api, &method, delivery, Engagement::Opened).await;
     }
     (PRIVATE, [(header::CONTENT_TYPE, "image/gif")], PIXEL).into_response()
@@ -45,7 +45,7 @@ pub async fn open(State(api): State<SharedApi>, Path(token): LinkToken, method: 
 /// Ignores HEAD, with which mail gateways check links.
 async fn record(api: &Api, method: &Method, delivery: DeliveryId, engagement: Engagement) {
     if method == Method::GET
-        && let Some(mut stored) = api.deps.intake.engagement_queue().push(delivery, engagement)
+        && let Some(mut stored) = api.deps.services.engagement_queue.push(delivery, engagement)
     {
         tokio::time::timeout(MAX_WAIT, stored.changed()).await.ok();
     }

@@ -138,6 +138,6 @@ async fn read(State(api): State<SharedApi>, auth: Authorized<CanRead>, uri: Uri)
     params.finish()?;
     let query = FunnelQuery { range: range.unwrap_or(TimeRange::WEEK), workflow, step, template };
     let owner = auth.caller.owner();
-    let report = query.run(&api.deps.intake.deps().vault, &owner, api.deps.clock.now());
+    let report = query.run(&api.platform.vault, &owner, api.deps.clock.now());
     Ok(Json(api.call_store("history", report).await?.into()))
 }

@@ -54,7 +54,7 @@ fn source_names(api: &SharedApi, owner: &Owner) -> Vec<String> {
 }
 
 async fn load_source_view(api: &SharedApi, owner: &Owner, name: String) -> Result<SourceView, Problem> {
-    let pause = api.call_store("sources", api.services.events.source_pause(owner, &name)).await?;
+    let pause = api.call_store("sources", api.features.events.source_pause(owner, &name)).await?;
     let (paused_since, paused_by) = pause.map(|source_pause| (rfc3339(source_pause.since), source_pause.by)).unzip();
     let flow_status = (api.deps.flows)().remove(&(FlowSide::Source, name.clone())).unwrap_or_default();
     Ok(SourceView {
@@ -104,7 +104,7 @@ async fn pause(
     let owner = Some(auth.caller.owner())
         .filter(|owner| source_names(&api, owner).contains(&source_name))
         .ok_or_else(Problem::not_found)?;
-    api.call_store("sources", api.services.events.pause_source(&owner, &source_name, &auth.caller.key_id)).await?;
+    api.call_store("sources", api.features.events.pause_source(&owner, &source_name, &auth.caller.key_id)).await?;
     load_source_view(&api, &owner, source_name).await.map(Json)
 }
 
@@ -128,6 +128,6 @@ async fn resume(
     let owner = Some(auth.caller.owner())
         .filter(|owner| source_names(&api, owner).contains(&source_name))
         .ok_or_else(Problem::not_found)?;
-    api.call_store("sources", api.services.events.resume_source(&owner, &source_name)).await?;
+    api.call_store("sources", api.features.events.resume_source(&owner, &source_name)).await?;
     load_source_view(&api, &owner, source_name).await.map(Json)
 }

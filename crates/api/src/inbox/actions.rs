@@ -109,7 +109,7 @@ async fn mark_all(
         })
         .await?;
     request.filter = access.restrict(request.filter)?;
-    let update = record_inboxes(&api).await?.mark_all(&access.recipient_ref, request, &api.services.inbox);
+    let update = record_inboxes(&api).await?.mark_all(&access.recipient_ref, request, &api.features.inbox);
     let result = api.call_store("inbox", update).await?.ok_or_else(|| invalid("/up_to", NOT_IN_INBOX))?;
     Ok(Json(InboxMarkedAll { unread: access.unread(&api, result.unread).await?, done: result.is_finished }))
 }
@@ -134,7 +134,7 @@ async fn delete(
 ) -> Result<Json<Unread>, Problem> {
     let ids = api.parse_fields(request, |InboxDeletion { ids }, _| Some(ids)).await?;
     let ids = access.reachable(&api, ids).await?;
-    let update = record_inboxes(&api).await?.delete(&access.recipient_ref, &ids, &api.services.inbox);
+    let update = record_inboxes(&api).await?.delete(&access.recipient_ref, &ids, &api.features.inbox);
     Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }
 
@@ -164,7 +164,7 @@ async fn snooze(
     if let Some(expiry) = messages.iter().map(|message| message.expires_at).min().filter(|expiry| *expiry <= until) {
         return Err(invalid("/until", &format!("must be before {}, when a message expires", rfc3339(expiry))));
     }
-    let update = inboxes.snooze(&access.recipient_ref, &ids, until, &api.services.inbox);
+    let update = inboxes.snooze(&access.recipient_ref, &ids, until, &api.features.inbox);
     Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }
 
@@ -198,6 +198,6 @@ async fn complete(
     if !has_action(&message.ok_or_else(|| invalid("/id", NOT_IN_INBOX))?, &action) {
         return Err(invalid("/action", "is not the id of one of the message's actions"));
     }
-    let update = inboxes.set_completed(&access.recipient_ref, id, &action, is_completed, &api.services.inbox);
+    let update = inboxes.set_completed(&access.recipient_ref, id, &action, is_completed, &api.features.inbox);
     Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }

@@ -272,7 +272,7 @@ async fn mark_messages(
 ) -> Result<Json<Unread>, Problem> {
     let (ids, state) = api.parse_fields(request, |InboxMark { ids, state }, _| Some((ids, state?))).await?;
     let ids = access.reachable(&api, ids).await?;
-    let update = api.deps.inboxes.set_state(&access.recipient_ref, &ids, state, &api.services.inbox);
+    let update = api.deps.inboxes.set_state(&access.recipient_ref, &ids, state, &api.features.inbox);
     Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
 }
 
@@ -325,7 +325,7 @@ async fn token(
         let grant = TokenGrant { owner: recipient_ref.owner, scopes, brand: brand.clone(), expires_at };
         issue_token(&api, &recipient_ref.recipient, &grant).await?
     } else {
-        api.services.recipient_tokens.issue_for_inbox(&recipient_ref, expires_at)
+        api.directory.recipient_tokens.issue_for_inbox(&recipient_ref, expires_at)
     };
     Ok(Json(InboxToken { recipient: recipient_ref.recipient, token, brand, expires_at: rfc3339(expires_at) }))
 }

@@ -9,8 +9,7 @@ use belfry_inbox::{RecordInboxes, WithdrawalScope};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::Problems;
 use belfry_service::request::object::request;
-use belfry_workflows::triggers::CancelRequest;
-use belfry_workflows::triggers::cancel_key_source;
+use belfry_workflows::triggers::{CancelRequest, cancel_key_source};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -67,7 +66,7 @@ impl NewWithdrawal {
         }
         let mut is_done = true;
         if let Some(id) = self.notification {
-            is_done &= api.services.inbox.withdraw(inboxes, caller, id).await?;
+            is_done &= api.features.inbox.withdraw(inboxes, caller, id).await?;
         }
         if let Some(id) = self.trigger {
             is_done &= inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;

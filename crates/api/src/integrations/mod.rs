@@ -71,9 +71,10 @@ pub struct Relayed {
 /// remaining destinations.
 async fn relay(api: &SharedApi, caller: &Caller, message: InboundMessage) -> Result<Relayed, Problem> {
     let recipient_names = message.to.iter().filter_map(|addressee| addressee.recipient.clone()).collect();
-    let stored_recipients =
-        Arc::new(api.call_store("recipient", api.deps.intake.load_stored_recipients(caller, recipient_names)).await?);
-    let brands = Arc::new(api.call_store("brand", api.deps.intake.load_brands(caller, [].into())).await?);
+    let stored_recipients = Arc::new(
+        api.call_store("recipient", api.deps.services.loader.load_stored_recipients(caller, recipient_names)).await?,
+    );
+    let brands = Arc::new(api.call_store("brand", api.deps.services.loader.load_brands(caller, [].into())).await?);
     let (batch_size, message) = ((MAX_COPY_BATCH_BYTES / message.approximate_size().max(1)).max(1), Arc::new(message));
     let mut results = Vec::new();
     for offset in (0..message.to.len()).step_by(batch_size) {
@@ -85,12 +86,12 @@ async fn relay(api: &SharedApi, caller: &Caller, message: InboundMessage) -> Res
                 RequestContext { caller: &owned_caller, recipients: &stored_recipients, brands: &brands, templates };
             let mut copies = Vec::new();
             for addressee in message.to.iter().skip(offset).take(batch_size) {
-                let copy = shared_api.services.integrations.prepare_copy(context, &message, addressee).await;
+                let copy = shared_api.features.integrations.prepare_copy(context, &message, addressee).await;
                 copies.push(copy.map_err(|_| Problem::new(Code::Internal, "Failed to process the request."))?);
             }
             Ok(copies)
         });
-        let outcomes = api.call_store("accept", api.deps.intake.accept(caller, copies.await?)).await?;
+        let outcomes = api.call_store("accept", api.deps.services.intake.accept(caller, copies.await?)).await?;
         store_deadline::renew();
         results.extend(outcomes.into_iter().map(into_response_body));
     }
@@ -256,7 +257,7 @@ async fn handle_apprise(
     let mut message = run_blocking(move || parse().map_err(invalid_field_problem)).await?;
     charge_rate_limit_per_destination(api, auth, &message)?;
     message.request_fields.extend(explicit_key.iter().map(|key| ("reference".to_owned(), key.as_str().into())));
-    let (service, dedup_window) = (&api.services.integrations, policy.integrations.apprise_dedup_window);
+    let (service, dedup_window) = (&api.features.integrations, policy.integrations.apprise_dedup_window);
     let key = match explicit_key {
         Some(key) => key,
         None if dedup_window.is_zero() => service.random_idempotency_key(),
@@ -320,7 +321,7 @@ async fn receive_alertmanager(
     let key = api
         .call_store(
             "occasion",
-            api.services.integrations.dedup_window_key(caller, (&group, &group_state_json), dedup_window),
+            api.features.integrations.dedup_window_key(caller, (&group, &group_state_json), dedup_window),
         )
         .await?;
     relay(&api, caller, InboundMessage { key: format!("alerts {key}"), ..message }).await.map(Json)

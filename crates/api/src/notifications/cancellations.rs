@@ -152,7 +152,7 @@ pub async fn cancel_many(
     let paused_broadcast_ids = api
         .call_store("write_broadcast", api.deps.broadcasts.pause_matching(&cancellation.query, cancellation.dry_run))
         .await?;
-    let page_future = api.services.deliveries.cancel_page(
+    let page_future = api.features.deliveries.cancel_page(
         &auth.caller,
         cancellation.query,
         &cancellation.address_variant_hashes,

@@ -86,13 +86,13 @@ impl Filter {
     /// hash in the query itself.
     pub fn address_variant_hashes(&self, api: &Api) -> Vec<String> {
         let Some(text) = &self.address else { return Vec::new() };
-        address::all_hashes_inferring_channel(api.deps.intake.secret(), text).split_off(1)
+        address::all_hashes_inferring_channel(&api.platform.secret, text).split_off(1)
     }
 
     /// Returns the query for the first page.
     pub(super) fn into_query(mut self, api: &Api, caller: &Caller, problems: &mut Problems) -> SearchQuery {
         let owner = caller.owner();
-        let secret = api.deps.intake.secret();
+        let secret = &api.platform.secret;
         let ids = self.take_ids(caller, problems);
         if self.accepted_from.zip(self.accepted_until).is_some_and(|(from, until)| from >= until) {
             problems.add("/accepted_until", INVERTED_RANGE_MESSAGE);

@@ -26,6 +26,9 @@ use belfry_service::accept::request::NewNotification;
 use belfry_service::accept::response::{AcceptOutcome, Receipt};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::object::request;
+use parsed_body::ParsedBody;
+use stored_content::StoredContent;
+use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, NotificationView, Taken};
 
 use crate::offload::poll_on_blocking_pool;
 use crate::openapi::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
@@ -38,9 +41,6 @@ use crate::request::headers::{IDEMPOTENCY_REPLAYED, KeyHeader, idempotency_key, 
 use crate::restore::wait_context;
 use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-use parsed_body::ParsedBody;
-use stored_content::StoredContent;
-use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, NotificationView, Taken};
 
 pub(super) fn routes() -> Routes {
     routes![send, lists::list, send_batch, lists::search, read, cancel, cancellations::cancel_many, read_by_delivery]
@@ -105,12 +105,12 @@ pub async fn send(
     let (parsed, references) = ParsedBody::new(&body, parse_notification, |json| References::find([json])).await?;
     let stored = StoredContent::load(&api, &caller, references).await?;
     let prepare = {
-        let intake = Arc::clone(&api.deps.intake);
+        let intake = Arc::clone(&api.deps.services.intake);
         let caller = Arc::clone(&caller);
         Box::pin(async move { Ok(intake.prepare(stored.context(&caller), &arrival, &parsed.node(), None).await) })
     };
     let candidate = if body.is_large() { poll_on_blocking_pool(prepare).await? } else { prepare.await? };
-    let outcomes = api.call_store("accept", api.deps.intake.accept(&caller, vec![candidate])).await?;
+    let outcomes = api.call_store("accept", api.deps.services.intake.accept(&caller, vec![candidate])).await?;
     match outcomes.into_iter().next().map(into_response_body) {
         Some(Ok((notification, replayed))) => Ok(accepted_response(notification, replayed)),
         Some(Err(problem)) => Err(problem),
@@ -214,10 +214,10 @@ pub async fn send_batch(
     let caller = auth.caller;
     let stored = StoredContent::load(&api, &caller, references).await?;
     let prepare = {
-        let intake = Arc::clone(&api.deps.intake);
+        let intake = Arc::clone(&api.deps.services.intake);
         let caller = caller.clone();
         async move {
-            batch::prepare(&intake, stored.context(&caller), &parsed.node(), trace_parent.as_deref())
+            batch::prepare(&*intake, stored.context(&caller), &parsed.node(), trace_parent.as_deref())
                 .await
                 .map_err(Problem::invalid)
         }
@@ -232,7 +232,7 @@ pub async fn send_batch(
         if keys.is_empty() {
             break;
         }
-        let outcomes = api.call_store("accept", api.deps.intake.accept(&caller, candidates)).await?;
+        let outcomes = api.call_store("accept", api.deps.services.intake.accept(&caller, candidates)).await?;
         let item_results =
             keys.into_iter().zip(outcomes).map(|(key, outcome)| item_result(key, outcome, &docs_url, &request_path));
         results.data.extend(item_results);
@@ -347,7 +347,7 @@ pub async fn cancel(
 ) -> Result<Json<Cancellation>, Problem> {
     let body = api.optional_json_body(request, MAX_BODY_BYTES).await?;
     let reason = body.parse(|Cancel { why }, _| Some(why.unwrap_or_default()))?;
-    let cancel_result = api.call_store("apply", api.services.deliveries.cancel(&auth.caller, id, &reason)).await?;
+    let cancel_result = api.call_store("apply", api.features.deliveries.cancel(&auth.caller, id, &reason)).await?;
     let (outcome, record) = cancel_result.ok_or_else(Problem::not_found)?;
     let to_strings = |ids: &[DeliveryId]| ids.iter().map(ToString::to_string).collect();
     Ok(Json(Cancellation {

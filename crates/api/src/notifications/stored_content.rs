@@ -20,14 +20,16 @@ impl StoredContent {
     /// Loads what `references` names, and the default brand.
     pub async fn load(api: &Api, caller: &Caller, references: References) -> Result<Self, Problem> {
         let References { recipients, brands, templates, .. } = references;
-        let intake = &api.deps.intake;
         let mut content = Self::default();
         if !recipients.is_empty() {
-            content.recipients = api.call_store("recipient", intake.load_stored_recipients(caller, recipients)).await?;
+            content.recipients = api
+                .call_store("recipient", api.deps.services.loader.load_stored_recipients(caller, recipients))
+                .await?;
         }
-        content.brands = api.call_store("brand", intake.load_brands(caller, brands)).await?;
+        content.brands = api.call_store("brand", api.deps.services.loader.load_brands(caller, brands)).await?;
         if !templates.is_empty() {
-            content.templates = api.call_store("template", intake.load_templates(&caller.owner(), templates)).await?;
+            content.templates =
+                api.call_store("template", api.deps.services.loader.load_templates(&caller.owner(), templates)).await?;
         }
         Ok(content)
     }

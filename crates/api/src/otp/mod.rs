@@ -85,7 +85,7 @@ pub async fn send(
     let (caller, headers) = (&auth.caller, request.headers());
     let arrival = Arrival { key: idempotency_key(headers)?, via: EntryPoint::Http, traceparent: traceparent(headers) };
     let body = api.json_body(request, MAX_SMALL_BODY_BYTES).await?;
-    let result = api.call_store("code", api.services.otp.send(caller, &arrival, &parse_json(&body.bytes)?)).await?;
+    let result = api.call_store("code", api.features.otp.send(caller, &arrival, &parse_json(&body.bytes)?)).await?;
     let (notification, replayed) = into_response_body(result.map_err(|error| code_request_problem(&api, error))?)?;
     let record = api
         .call_store(
@@ -151,7 +151,7 @@ pub async fn check(
         .await?;
     api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
     let (outcome, replayed) =
-        match api.call_store("code", api.services.otp.check(&auth.caller, &key, &code_scope, &submitted_code)).await? {
+        match api.call_store("code", api.features.otp.check(&auth.caller, &key, &code_scope, &submitted_code)).await? {
             CodeCheckResponse::First(check_result) => (check_result, false),
             CodeCheckResponse::Duplicate(check_result) => (check_result, true),
             CodeCheckResponse::KeyReused => {
@@ -206,7 +206,7 @@ pub async fn read_status(
 ) -> Result<Json<CodeStatus>, Problem> {
     let code_scope = api.parse_fields(request, |holder: CodeHolder, _| holder.into_scope()).await?;
     api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
-    let code_status = api.call_store("code", api.services.otp.status(&auth.caller, &code_scope)).await?;
+    let code_status = api.call_store("code", api.features.otp.status(&auth.caller, &code_scope)).await?;
     let [valid_until, locked_until, capped_until] =
         [code_status.valid_until, code_status.locked_until, code_status.capped_until].map(|at| at.map(rfc3339));
     Ok(Json(CodeStatus { valid_until, tries_left: code_status.tries_left, locked_until, capped_until }))
@@ -231,6 +231,6 @@ pub async fn unlock(
 ) -> Result<StatusCode, Problem> {
     let code_scope = api.parse_fields(request, |holder: CodeHolder, _| holder.into_scope()).await?;
     api.check_recipient_region(&auth.caller, &code_scope.recipient)?;
-    api.call_store("code", api.services.otp.unlock(&auth.caller, &code_scope)).await?;
+    api.call_store("code", api.features.otp.unlock(&auth.caller, &code_scope)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

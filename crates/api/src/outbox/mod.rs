@@ -262,7 +262,7 @@ pub async fn list(
             let has_more = stored_messages.len() > usize::from(query.limit);
             stored_messages.truncate(query.limit.into());
             let next_cursor = stored_messages.last().filter(|_| has_more).map(|oldest| encode_cursor(oldest.seq));
-            let seen_token = |id| api.services.deliveries.seen_token(id);
+            let seen_token = |id| api.features.deliveries.seen_token(id);
             let messages =
                 stored_messages.into_iter().map(|message| OutboxMessageView::new(message, seen_token)).collect();
             return Ok(Json(OutboxMessages { messages, next_cursor }));

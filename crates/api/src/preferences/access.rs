@@ -92,7 +92,7 @@ impl PreferenceAccess {
     /// former one still apply.
     async fn require_brand(&self, api: &Api) -> Result<Option<Arc<Brand>>, Problem> {
         let Some(id) = &self.scope.workspace else { return Ok(None) };
-        let brand = api.call_store("brand", api.deps.intake.brands().get(&self.scope.owner, id)).await?;
+        let brand = api.call_store("brand", api.directory.brands.get(&self.scope.owner, id)).await?;
         brand.map(Some).ok_or_else(|| invalid("/query/brand", UNKNOWN_BRAND))
     }
 
@@ -114,7 +114,7 @@ impl PreferenceAccess {
         if self.require_brand(api).await?.is_some_and(|brand| !brand.workspace) {
             return Err(invalid("/query/brand", "is not a brand with `workspace: true`"));
         }
-        let catalog = api.call_store("category", api.deps.intake.catalog(&self.scope.owner)).await?;
+        let catalog = api.call_store("category", api.directory.catalog(&self.scope.owner)).await?;
         let fields = [PreferencesRequest::field_names(), extra_fields].concat();
         let change = Problems::collect(|problems| {
             Some(PreferencesRequest::read_known(body, &fields, problems)?.validate(&catalog, problems))

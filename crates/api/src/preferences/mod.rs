@@ -203,7 +203,7 @@ pub async fn link(
     let link_options = body.parse(|request: NewPreferencesLink, problems| request.validate(now, problems))?;
     let mut is_workspace = false;
     if let Some(id) = &link_options.brand {
-        let brand = api.call_store("brand", api.deps.intake.brands().read(&owner, id)).await?;
+        let brand = api.call_store("brand", api.directory.brands.read(&owner, id)).await?;
         is_workspace =
             brand.ok_or_else(|| Problem::invalid(vec![FieldProblem::new("/brand", UNKNOWN_BRAND)]))?.workspace;
     }
@@ -221,7 +221,7 @@ pub async fn link(
         expires_at: until,
         delivery: None,
     };
-    Ok(Json(PreferencesLink { url: api.deps.intake.link_sealer().url(&link), until: rfc3339(until) }))
+    Ok(Json(PreferencesLink { url: api.deps.services.link_sealer.url(&link), until: rfc3339(until) }))
 }
 
 /// Delete a recipient's preferences

@@ -25,7 +25,7 @@ pub struct Environment {
 impl Environment {
     pub async fn load(api: &Api, tenant: &str, name: &str) -> Result<Self, Problem> {
         let owner = api.current_owner(Owner { tenant: tenant.to_owned(), environment: name.to_owned() }).await?;
-        let categories = api.call_store("category", api.deps.intake.categories().read(&owner)).await?;
+        let categories = api.call_store("category", api.directory.categories.read(&owner)).await?;
         let workflows = api.call_store("workflow", api.deps.workflow_definitions.list(&owner)).await?;
         let workflows = workflows.into_iter().map(|current| (current.workflow.name.clone(), current)).collect();
         let mut templates = BTreeMap::new();

@@ -142,11 +142,11 @@ impl Write {
         let owner = &target.owner;
         Ok(match self {
             Self::Category(category) => {
-                let result = api.call_store("category", api.deps.intake.categories().put(owner, category)).await?;
+                let result = api.call_store("category", api.directory.categories.put(owner, category)).await?;
                 matches!(result, PutCategoryResult::Created | PutCategoryResult::Replaced)
             }
             Self::Brand(change) => {
-                let put = api.deps.intake.brands().put_with(owner, name, |stored| change.apply_to(stored));
+                let put = api.directory.brands.put_with(owner, name, |stored| change.apply_to(stored));
                 api.call_store("brand", put).await?.0 != PutBrandResult::TooMany
             }
             Self::Template(version) => {
@@ -168,8 +168,8 @@ impl Write {
 
 async fn invalidate_caches(api: &Api, owner: &Owner, kind: &str) -> Result<(), StoreError> {
     match kind {
-        "category" => api.deps.intake.categories().invalidate(owner).await,
-        "brand" => api.deps.intake.brands().invalidate(owner).await,
+        "category" => api.directory.categories.invalidate(owner).await,
+        "brand" => api.directory.brands.invalidate(owner).await,
         "template" => api.deps.templates.invalidate(owner).await,
         _ => api.deps.workflow_definitions.invalidate(owner).await,
     }

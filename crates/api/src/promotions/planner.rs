@@ -290,7 +290,7 @@ impl Planner<'_> {
 
     async fn check_quotas(&self, plan: &mut Plan) -> Result<(), Problem> {
         let target = self.target;
-        let brands = self.api.call_store("brand", self.api.deps.intake.brands().count(&target.owner)).await?;
+        let brands = self.api.call_store("brand", self.api.directory.brands.count(&target.owner)).await?;
         let workflows = target.workflows.values().filter(|current| current.last_change.is_some()).count();
         let is_new = |item: &&Item| match item.write {
             Some(Write::Template(_)) => !target.templates.contains_key(&item.name),
@@ -312,7 +312,7 @@ impl Planner<'_> {
     }
 
     async fn read_brand(&self, side: &Environment, id: &str) -> Result<Option<Brand>, Problem> {
-        self.api.call_store("brand", self.api.deps.intake.brands().read(&side.owner, id)).await
+        self.api.call_store("brand", self.api.directory.brands.read(&side.owner, id)).await
     }
 
     fn diff(&self, folder: &str, file: &str, old: Option<&str>, new: Option<&str>) -> String {

@@ -55,7 +55,7 @@ pub async fn receive(
     Id(provider): Id<String>,
     request: Request,
 ) -> Result<StatusCode, Problem> {
-    let (uri, headers, service) = (request.uri().clone(), request.headers().clone(), &api.services.receipts);
+    let (uri, headers, service) = (request.uri().clone(), request.headers().clone(), &api.features.receipts);
     let adapter = (api.deps.policy)().providers.get(&provider).map(|provider_config| provider_config.adapter.clone());
     let email_receipts = adapter.as_ref().and_then(|adapter| adapter.mail_receipts());
     let max_bytes = adapter.as_ref().and_then(|adapter| adapter.max_batch_bytes()).unwrap_or(MAX_BODY_BYTES);
@@ -119,7 +119,7 @@ async fn handle_batch(api: &Api, provider: &str, events: Vec<CallbackEvent>) -> 
 }
 
 async fn handle_event(api: &Api, provider: &str, event: CallbackEvent) -> Result<(), Problem> {
-    let service = &api.services.receipts;
+    let service = &api.features.receipts;
     match event {
         CallbackEvent::Report(report) => {
             api.call_store("apply", service.record_provider_report(provider, report)).await
@@ -146,7 +146,7 @@ async fn handle_email_callback(
     provider: &str,
     payload: Result<ReceiptPayload, MailReceiptError>,
 ) -> Result<(), Problem> {
-    let service = &api.services.receipts;
+    let service = &api.features.receipts;
     let reject = |reason| {
         service.emit_receipt_event(provider, ReceiptEvent::Rejected(reason));
         match reason {
@@ -187,10 +187,10 @@ async fn handle_reply(api: &Api, reply: &KeywordReply, keyword: SmsKeyword) -> R
     let KeywordReply { phone_number, senders, .. } = reply;
     // Until the format can be raised, no tenant has sent on such a channel.
     let is_newer = senders.iter().any(|sender| ChannelKind::of_sender(sender).spec().needs_new_format);
-    if is_newer && api.call_store("markers", api.deps.intake.format().raise(StoreFormat::V0_3)).await?.is_err() {
+    if is_newer && api.call_store("markers", api.platform.format.raise(StoreFormat::V0_3)).await?.is_err() {
         return Ok(());
     }
-    let service = OptOutService::new(&api.deps.intake, api.deps.api_keys.clone());
+    let service = OptOutService::new(api.features.receipts.clone(), api.deps.api_keys.clone());
     let mut recorded = None;
     // Checks again afterwards, because a newer reply may have been recorded just before this one.
     loop {

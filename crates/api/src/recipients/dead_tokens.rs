@@ -120,7 +120,8 @@ pub async fn list(
     });
     params.finish()?;
     let owner = auth.caller.owner();
-    let page =
-        api.call_store("dead", api.deps.recipients.list_dead_tokens(&owner, since, after.as_deref(), limit)).await?;
+    let page = api
+        .call_store("dead", api.directory.recipients.list_dead_tokens(&owner, since, after.as_deref(), limit))
+        .await?;
     Ok(Json(Page::new(page.tokens.into_iter().map(DeadTokenView::new), page.next_cursor)))
 }

@@ -127,15 +127,16 @@ async fn put(
     DestinationPath { recipient, id }: DestinationPath,
     request: Request,
 ) -> Result<(StatusCode, Json<DestinationView>), Problem> {
-    let intake = &api.deps.intake;
-    let mut destination =
-        api.parse_fields(request, |new: NewDestination, problems| new.validate(intake, &auth.owner, problems)).await?;
+    let mut destination = api
+        .parse_fields(request, |new: NewDestination, problems| new.validate(&api.platform, &auth.owner, problems))
+        .await?;
     destination.brand = auth.resolve_brand(destination.brand.take())?;
     if !can_access(&auth, &destination) {
         return Err(forbidden());
     }
     api.require_format(StoreFormat::V0_3, "destinations").await?;
-    let write = intake.put_destination(&auth.owner, &recipient, &id, &destination, |stored| can_access(&auth, stored));
+    let write =
+        api.directory.destinations.put(&auth.owner, &recipient, &id, &destination, |stored| can_access(&auth, stored));
     let status = match api.call_store("destination", write).await? {
         PutDestinationResult::Created => StatusCode::CREATED,
         PutDestinationResult::Replaced => StatusCode::OK,
@@ -165,7 +166,7 @@ async fn read(
     auth: KeyOrToken<CanReadOrSend, OwnSlack>,
     DestinationPath { recipient, id }: DestinationPath,
 ) -> Result<Json<DestinationView>, Problem> {
-    let mut stored = api.call_store("destination", api.deps.intake.destinations(&auth.owner, &recipient)).await?;
+    let mut stored = api.call_store("destination", api.directory.destinations.list(&auth.owner, &recipient)).await?;
     let entry = stored.remove_entry(&id).filter(|(_, destination)| can_access(&auth, destination));
     entry.map(DestinationView::masked).map(Json).ok_or_else(Problem::not_found)
 }
@@ -187,7 +188,7 @@ async fn list(
     auth: KeyOrToken<CanReadOrSend, OwnSlack>,
     RecipientPath(recipient): RecipientPath,
 ) -> Result<Json<DestinationPage>, Problem> {
-    let mut stored = api.call_store("destination", api.deps.intake.destinations(&auth.owner, &recipient)).await?;
+    let mut stored = api.call_store("destination", api.directory.destinations.list(&auth.owner, &recipient)).await?;
     stored.retain(|_, destination| can_access(&auth, destination));
     Ok(Json(Page::new(stored.into_iter().map(DestinationView::masked), None)))
 }
@@ -213,6 +214,6 @@ async fn remove(
     DestinationPath { recipient, id }: DestinationPath,
 ) -> Result<StatusCode, Problem> {
     let matches = |stored_id: &str, stored: &Destination| stored_id == id && can_access(&auth, stored);
-    api.call_store("destination", api.deps.intake.remove_destinations(&auth.owner, &recipient, matches)).await?;
+    api.call_store("destination", api.directory.destinations.remove(&auth.owner, &recipient, matches)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

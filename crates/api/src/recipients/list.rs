@@ -41,7 +41,7 @@ pub async fn list(
 ) -> Result<Json<StoredRecipientList>, Problem> {
     let Pager { after, limit } = RecipientPager::from_uri(&uri, NOT_FROM_ENDPOINT, decode_cursor)?;
     let owner = auth.caller.owner();
-    let store = &api.deps.intake.deps().recipients;
+    let store = &api.directory.recipients.store;
     let page = api.call_store("recipient", store.list_recipients(&owner, after.as_deref(), limit)).await?;
     let ids: Vec<String> = page.recipients.into_iter().map(|(id, _)| id).collect();
     let with_devices = api.call_store("recipient", store.get_recipients(&owner, &ids)).await?;

@@ -36,15 +36,16 @@ pub struct MergedRecipients {
 }
 
 async fn merge(api: &Api, owner: &Owner, people: Vec<(String, InlineRecipient)>) -> Result<Vec<PlannedMerge>, Problem> {
-    let intake = &api.deps.intake;
     let new_field = people.iter().find_map(|(_, person)| person.patch.identity_field());
-    let merges =
-        api.call_store("recipient", intake.plan_merges(owner, people, None)).await?.map_err(Problem::invalid)?;
+    let merges = api
+        .call_store("recipient", api.directory.recipients.plan_merges(owner, people, None))
+        .await?
+        .map_err(Problem::invalid)?;
     if let Some(field) = new_field {
         api.require_format(StoreFormat::V0_3, field).await?;
     }
     let writes = merges.iter().map(|merge| merge.write.clone()).collect();
-    api.call_store("put_profile", intake.write_profiles(owner, writes)).await?;
+    api.call_store("put_profile", api.directory.recipients.write_profiles(owner, writes)).await?;
     Ok(merges)
 }
 

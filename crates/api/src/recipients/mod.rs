@@ -127,7 +127,7 @@ pub enum DeviceStanding {
 impl RecipientView {
     pub fn new(api: &Api, owner: &Owner, id: String, recipient: &Recipient) -> Self {
         let profile = &recipient.profile;
-        let identity = api.deps.intake.deps().vault.readable_identity(owner, &id, profile);
+        let identity = api.platform.vault.readable_identity(owner, &id, profile);
         Self {
             id,
             name: identity.name,
@@ -241,7 +241,7 @@ pub async fn put(
         api.require_format(StoreFormat::V0_3, field).await?;
     }
     let owner = auth.caller.owner();
-    let saved = api.call_store("put_profile", api.deps.intake.replace_profile(&owner, &id, &fields)).await?;
+    let saved = api.call_store("put_profile", api.directory.recipients.replace_profile(&owner, &id, &fields)).await?;
     Ok((upsert_status(saved.is_new), Json(RecipientView::new(&api, &owner, id, &saved.value))))
 }
 
@@ -262,7 +262,8 @@ pub async fn read(
     auth: Authorized<CanReadOrSend>,
     RecipientPath(id): RecipientPath,
 ) -> Result<Json<RecipientView>, Problem> {
-    let recipient = api.call_store("recipient", api.deps.recipients.get_recipient(&auth.caller.owner(), &id)).await?;
+    let recipient =
+        api.call_store("recipient", api.directory.recipients.get_recipient(&auth.caller.owner(), &id)).await?;
     let recipient = recipient.ok_or_else(Problem::not_found)?;
     Ok(Json(RecipientView::new(&api, &auth.caller.owner(), id, &recipient)))
 }
@@ -286,8 +287,8 @@ pub async fn remove(
     RecipientPath(id): RecipientPath,
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
-    api.call_store("destination", api.deps.intake.clear_destinations(&owner, &id)).await?;
-    api.call_store("remove_recipient", api.deps.recipients.remove_recipient(&owner, &id)).await?;
+    api.call_store("destination", api.directory.destinations.clear(&owner, &id)).await?;
+    api.call_store("remove_recipient", api.directory.recipients.remove_recipient(&owner, &id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -327,7 +328,7 @@ pub async fn register(
     let device = read_device(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     let owner = auth.caller.owner();
     let Some(saved) =
-        api.call_store("register", api.deps.recipients.register_device(&owner, &device_ref, device)).await?
+        api.call_store("register", api.directory.recipients.register_device(&owner, &device_ref, device)).await?
     else {
         let detail = format!("The recipient already has {MAX_DEVICES} devices. Remove one that is no longer in use.");
         return Err(Problem::new(Code::TooManyDevices, detail));
@@ -356,7 +357,7 @@ pub async fn get_device(
     DevicePath(device_ref): DevicePath,
 ) -> Result<Json<DeviceView>, Problem> {
     let stored_device =
-        api.call_store("device", api.deps.recipients.get_device(&auth.caller.owner(), &device_ref)).await?;
+        api.call_store("device", api.directory.recipients.get_device(&auth.caller.owner(), &device_ref)).await?;
     stored_device.as_ref().map(|device| Json(DeviceView::new(device))).ok_or_else(Problem::not_found)
 }
 
@@ -380,6 +381,6 @@ pub async fn remove_device(
     auth: Authorized<CanSend>,
     DevicePath(device_ref): DevicePath,
 ) -> Result<StatusCode, Problem> {
-    api.call_store("remove_device", api.deps.recipients.remove_device(&auth.caller.owner(), &device_ref)).await?;
+    api.call_store("remove_device", api.directory.recipients.remove_device(&auth.caller.owner(), &device_ref)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

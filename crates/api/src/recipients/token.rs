@@ -8,6 +8,7 @@ use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::store_format::StoreFormat;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_service::brands::UNKNOWN_BRAND;
+use belfry_service::recipients::tokens;
 use belfry_service::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenGrant, TokenScope};
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::instant::rfc3339;
@@ -17,7 +18,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::RecipientPath;
-use crate::openapi::{ConflictProblems, closed_sets};
+use crate::openapi::ConflictProblems;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::{Api, SharedApi};
@@ -25,7 +26,7 @@ use crate::state::{Api, SharedApi};
 request! {
     struct NewRecipientToken {
         /// What the token may read and change.
-        can: Vec<TokenScope> = scopes().doc_required().doc_as::<closed_sets::TokenScope>(),
+        can: Vec<TokenScope> = scopes().doc_required().doc_as::<tokens::schema::TokenScope>(),
         /// The token's lifetime, from `1s` to `1h`. Defaults to `15m`.
         lasts: Option<Duration> = token_lifetime(),
         /// Limits the token to this brand's data, and to inbox messages without a brand.
@@ -52,7 +53,7 @@ pub struct RecipientToken {
     pub recipient: String,
     /// Send it as `Authorization: Bearer`, never in a URL.
     pub token: String,
-    #[schema(value_type = Vec<closed_sets::TokenScope>)]
+    #[schema(value_type = Vec<tokens::schema::TokenScope>)]
     pub can: Vec<TokenScope>,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -104,7 +105,7 @@ pub(super) async fn create_token(
 /// Validates the grant's brand, and returns the token.
 pub(crate) async fn issue_token(api: &Api, recipient: &str, grant: &TokenGrant) -> Result<String, Problem> {
     if let Some(id) = &grant.brand {
-        let error = match api.call_store("brand", api.deps.intake.brands().get(&grant.owner, id)).await? {
+        let error = match api.call_store("brand", api.directory.brands.get(&grant.owner, id)).await? {
             _ if id == DEFAULT_BRAND => Some("cannot be `default`, which counts as no brand"),
             None => Some(UNKNOWN_BRAND),
             Some(brand) if !brand.workspace && grant.scopes.contains(&TokenScope::Preferences) => {
@@ -117,5 +118,5 @@ pub(crate) async fn issue_token(api: &Api, recipient: &str, grant: &TokenGrant) 
         }
         api.require_format(StoreFormat::V0_3, "brand").await?;
     }
-    Ok(api.services.recipient_tokens.issue(recipient, grant))
+    Ok(api.directory.recipient_tokens.issue(recipient, grant))
 }

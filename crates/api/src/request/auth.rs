@@ -96,7 +96,7 @@ impl Api {
         if !is_resettable(&owner.environment) {
             return Ok(owner);
         }
-        Box::pin(self.call_store("generation", owner.current(&self.deps.intake.deps().vault))).await
+        Box::pin(self.call_store("generation", owner.current(&self.platform.vault))).await
     }
 
     async fn authenticate_request(&self, parts: &Parts) -> Result<Identity, Problem> {

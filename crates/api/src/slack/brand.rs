@@ -67,7 +67,7 @@ async fn put(
     let id = ConnectionRef { owner: auth.caller.owner(), brand };
     let invalid = |detail: &str| Problem::invalid(vec![FieldProblem::new("/token", detail)]);
     let connect = async {
-        super::call(&api, api.services.slack.connect_with_token(&id, &token)).await?.map_err(|error| match error {
+        super::call(&api, api.directory.slack.connect_with_token(&id, &token)).await?.map_err(|error| match error {
             SlackError::Revoked => invalid("was rejected by Slack as invalid or revoked"),
             SlackError::Refused(name) => invalid(&format!("was rejected by Slack: {name}")),
             SlackError::UnusableToken => invalid("must belong to one workspace and have the scope chat:write"),

@@ -13,7 +13,7 @@ use crate::state::SharedApi;
 pub async fn complete(State(api): State<SharedApi>, audit: KeyAudit, uri: Uri) -> Result<Response, Problem> {
     let query: BTreeMap<String, String> =
         form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
-    let slack = &api.services.slack;
+    let slack = &api.directory.slack;
     let state = query.get("state").map_or("", String::as_str);
     let Some(state) = api.call_store("brand", slack.redeem(state)).await? else {
         return Ok(page(StatusCode::BAD_REQUEST, "This link has expired or was already used."));

@@ -70,12 +70,12 @@ async fn begin_audit<'a>(
 }
 
 async fn read(api: &Api, id: ConnectionRef) -> Result<Json<SlackConnection>, Problem> {
-    let connection = api.call_store("brand", api.services.slack.connections.get(&id)).await?;
+    let connection = api.call_store("brand", api.directory.slack.connections.get(&id)).await?;
     Ok(Json(SlackConnection::new(id.brand, connection.ok_or_else(Problem::not_found)?)))
 }
 
 async fn remove(api: &Api, id: ConnectionRef) -> Result<StatusCode, Problem> {
-    api.call_store("brand", api.services.slack.connections.remove(&id)).await?;
+    api.call_store("brand", api.directory.slack.connections.remove(&id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -84,7 +84,7 @@ async fn authorize(
     id: ConnectionRef,
     return_url: Option<String>,
 ) -> Result<Json<SlackAuthorization>, Problem> {
-    let (url, expires_at) = call(api, api.services.slack.authorize(id, return_url)).await??;
+    let (url, expires_at) = call(api, api.directory.slack.authorize(id, return_url)).await??;
     api.require_format(StoreFormat::V0_3, "slack").await?;
     Ok(Json(SlackAuthorization { url, expires_at: rfc3339(expires_at) }))
 }
@@ -92,7 +92,7 @@ async fn authorize(
 async fn channels(api: &Api, id: ConnectionRef, uri: &Uri) -> Result<Json<SlackChannelPage>, Problem> {
     let mut params = QueryParams::from_uri(uri, CURSOR_PARAMETER);
     let cursor = params.bounded_text("cursor", MAX_CURSOR_CHARS);
-    let result = call(api, api.services.slack.channels(&id, cursor.as_deref())).await?;
+    let result = call(api, api.directory.slack.channels(&id, cursor.as_deref())).await?;
     if matches!(&result, Err(SlackError::Refused(error)) if error == "invalid_cursor") {
         params.add_problem("cursor", NOT_FROM_ENDPOINT);
     }

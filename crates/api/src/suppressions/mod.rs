@@ -142,10 +142,11 @@ pub async fn put(
 ) -> Result<(StatusCode, Json<SuppressionView>), Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let owner = auth.caller.owner();
-    let catalog = api.call_store("category", api.deps.intake.catalog(&owner)).await?;
-    let suppression = api.deps.suppressions.parse(&parse_json(&body.bytes)?, &catalog).map_err(Problem::invalid)?;
+    let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
+    let suppression =
+        api.directory.suppressions.parse(&parse_json(&body.bytes)?, &catalog).map_err(Problem::invalid)?;
     if let Some(id) = &suppression.brand {
-        let brand = api.call_store("brand", api.deps.intake.brands().read(&owner, id)).await?;
+        let brand = api.call_store("brand", api.directory.brands.read(&owner, id)).await?;
         // Only a workspace has preferences, where the person can see the suppression and undo it.
         if !brand.as_ref().is_some_and(|brand| brand.workspace) {
             let detail = brand.map_or(UNKNOWN_BRAND, |_| "is not a brand with `workspace: true`");
@@ -156,7 +157,8 @@ pub async fn put(
     if let Some(channel) = ChannelKind::find_newer([suppression.target.channel]) {
         api.require_format(StoreFormat::V0_3, channel).await?;
     }
-    let maybe_saved = api.call_store("suppress", api.deps.suppressions.put(&owner, &auth.key.id, suppression)).await?;
+    let maybe_saved =
+        api.call_store("suppress", api.directory.suppressions.put(&owner, &auth.key.id, suppression)).await?;
     let saved = maybe_saved.ok_or_else(|| Problem::new(Code::TooManySuppressions, limit_reached_message()))?;
     let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(SuppressionView::new(&owner, saved.value))))
@@ -186,7 +188,7 @@ pub async fn check(
     let address = parse_lookup_request(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
     let owner = auth.caller.owner();
     let suppressions =
-        api.call_store("suppressions", api.deps.suppressions.active_for_address(&owner, &address)).await?;
+        api.call_store("suppressions", api.directory.suppressions.active_for_address(&owner, &address)).await?;
     Ok(Json(AddressSuppressions {
         data: suppressions.into_iter().map(|suppression| SuppressionView::new(&owner, suppression)).collect(),
     }))
@@ -212,7 +214,7 @@ pub async fn list(
     let Pager { after, limit } =
         SuppressionPager::from_uri(&uri, NOT_FROM_ENDPOINT, |text| is_cursor(text).then(|| text.to_owned()))?;
     let owner = auth.caller.owner();
-    let page = api.call_store("suppressions", api.deps.suppressions.list(&owner, after.as_deref(), limit)).await?;
+    let page = api.call_store("suppressions", api.directory.suppressions.list(&owner, after.as_deref(), limit)).await?;
     let views = page.entries.into_iter().map(|suppression| SuppressionView::new(&owner, suppression));
     Ok(Json(Page::new(views, page.next_cursor)))
 }
@@ -234,6 +236,6 @@ pub async fn remove(
     auth: Authorized<CanSend>,
     SuppressionPath(id): SuppressionPath,
 ) -> Result<StatusCode, Problem> {
-    api.call_store("lift", api.deps.suppressions.lift(&auth.caller.owner(), id)).await?;
+    api.call_store("lift", api.directory.suppressions.lift(&auth.caller.owner(), id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -10,6 +10,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::timeline::EntryPoint;
+use belfry_service::accept::DerivedIntent;
 use belfry_service::accept::plan::{Arrival, derive_notification_id};
 use belfry_service::accept::response::AcceptOutcome;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
@@ -107,7 +108,7 @@ impl BrandChoice {
             Self::Unsaved(brand) => return Ok(Some(brand)),
             Self::Stored(id) => id,
         };
-        let brand = api.deps.intake.brands().get(owner, id.as_deref().unwrap_or(DEFAULT_BRAND));
+        let brand = api.directory.brands.get(owner, id.as_deref().unwrap_or(DEFAULT_BRAND));
         match api.call_store("brand", brand).await? {
             None if id.is_some() => Err(Problem::invalid(vec![FieldProblem::new("/brand", "does not exist")])),
             brand => Ok(brand.map(|brand| Box::new(Brand::clone(&brand)))),
@@ -258,24 +259,26 @@ async fn accept_test_notification(
     people: Option<People>,
     (key, body): (String, &str),
 ) -> Result<String, Problem> {
-    let intake = &api.deps.intake;
     api.call_store("write_template", api.deps.templates.store_snapshot(&draft.catalog, &draft.version.version)).await?;
-    let brands = &api.call_store("brand", intake.load_brands(caller, brand.into_iter().collect())).await?;
+    let brands =
+        &api.call_store("brand", api.deps.services.loader.load_brands(caller, brand.into_iter().collect())).await?;
     let templates = &LoadedTemplates::with_version(name, draft.catalog.clone());
     let context = RequestContext { caller, recipients: &StoredRecipients::default(), brands, templates };
     let arrival = Arrival { key, via: EntryPoint::Http, traceparent: None };
     let id = derive_notification_id(caller, &arrival.key, None);
     let node = parse_json(body.as_bytes())?;
-    let stores_people = api.call_store("accept", intake.format().allows(StoreFormat::V0_3)).await?;
+    let stores_people = api.call_store("accept", api.platform.format.allows(StoreFormat::V0_3)).await?;
     let people = people.or_else(|| stores_people.then(|| People::for_preview(None, Vec::new())));
-    let mut candidate =
-        intake.prepare_with_people(id, &people.clone().unwrap_or_default(), context, &arrival, &node).await;
+    let prepare = async |people: People| {
+        let intent = DerivedIntent::Test { id, arrival: &arrival, people: &people };
+        api.deps.services.intake.prepare_derived(intent, context, &node).await
+    };
+    let mut candidate = prepare(people.clone().unwrap_or_default()).await;
     // Storing people ends rollback to version 0.2, so until then only a template that needs the samples gets them.
     if people.is_none() && !candidate.problems().is_empty() {
-        candidate =
-            intake.prepare_with_people(id, &People::for_preview(None, Vec::new()), context, &arrival, &node).await;
+        candidate = prepare(People::for_preview(None, Vec::new())).await;
     }
-    match api.call_store("accept", intake.accept(caller, vec![candidate])).await?.pop() {
+    match api.call_store("accept", api.deps.services.intake.accept(caller, vec![candidate])).await?.pop() {
         Some(AcceptOutcome::Created(receipt) | AcceptOutcome::Replayed(receipt)) => Ok(receipt.id),
         Some(AcceptOutcome::Refused(refusal)) if refusal.is_timeout() => {
             Err(Problem::new(Code::Busy, "Rendering the template timed out. Try again."))

@@ -92,7 +92,7 @@ async fn list_topics(
     let list_future = api.deps.topics.list_topics(&owner, after.as_deref(), limit);
     let TopicPage { items, next_cursor } = api.call_store("list_topics", list_future).await?;
     let names: Vec<&str> = items.iter().map(|topic| topic.name.as_str()).collect();
-    let details = api.call_store("topic_details", api.deps.intake.topic_details().get_all(&owner, &names)).await?;
+    let details = api.call_store("topic_details", api.directory.topic_details.get_all(&owner, &names)).await?;
     Ok(Json(TopicPage { items: items.into_iter().zip(details).collect(), next_cursor }.into()))
 }
 
@@ -116,7 +116,7 @@ async fn get_topic(
 ) -> Result<Json<TopicView>, Problem> {
     let owner = auth.caller.owner();
     let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;
-    let details = api.call_store("topic_details", api.deps.intake.topic_details().get(&owner, &topic)).await?;
+    let details = api.call_store("topic_details", api.directory.topic_details.get(&owner, &topic)).await?;
     if subscribers == 0 && details.is_empty() {
         return Err(Problem::not_found());
     }
@@ -146,14 +146,14 @@ async fn put_topic(
     let details =
         api.parse_fields(request, |NewTopicDetails { title, brand }, _| Some(TopicDetails { title, brand })).await?;
     if let Some(brand) = &details.brand
-        && api.call_store("brand", api.deps.intake.brands().get(&owner, brand)).await?.is_none()
+        && api.call_store("brand", api.directory.brands.get(&owner, brand)).await?.is_none()
     {
         return Err(Problem::invalid(vec![FieldProblem::new("/brand", UNKNOWN_BRAND)]));
     }
     if !details.is_empty() {
         api.require_format(StoreFormat::V0_3, if details.brand.is_some() { "brand" } else { "title" }).await?;
     }
-    api.call_store("topic_details", api.deps.intake.topic_details().put(&owner, &topic, &details)).await?;
+    api.call_store("topic_details", api.directory.topic_details.put(&owner, &topic, &details)).await?;
     let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;
     Ok(Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }))
 }
@@ -178,8 +178,7 @@ async fn delete_topic(
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
     api.call_store("delete_topic", api.deps.topics.delete_topic(&owner, &topic)).await?;
-    api.call_store("topic_details", api.deps.intake.topic_details().put(&owner, &topic, &TopicDetails::default()))
-        .await?;
+    api.call_store("topic_details", api.directory.topic_details.put(&owner, &topic, &TopicDetails::default())).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -235,7 +234,7 @@ async fn list_recipient_topics(
 ) -> Result<Json<RecipientTopicList>, Problem> {
     let recipient = RecipientRef { owner: auth.owner, recipient: recipient_id };
     let Pager { after, limit } = TopicPager::from_uri(&uri, NOT_FROM_RESPONSE, decode_name_cursor)?;
-    let details = api.deps.intake.topic_details();
+    let details = &api.directory.topic_details;
     let list_future =
         details.list_for_recipient(&*api.deps.topics, &recipient, auth.brand.as_deref(), after.as_deref(), limit);
     Ok(Json(api.call_store("list_recipient_topics", list_future).await?.into()))
@@ -271,7 +270,7 @@ async fn mute(
     {
         return Err(Problem::new(Code::NotFound, "The recipient does not subscribe to this topic."));
     }
-    api.call_store("mute_topic", api.deps.intake.index_for_reset(owner, &recipient)).await?;
+    api.call_store("mute_topic", api.directory.reset_index.add(owner, &recipient)).await?;
     api.call_store("mute_topic", store.set_topic_muted(owner, &recipient, &topic, true)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -332,6 +331,6 @@ async fn leave(
 
 /// Whether the topic is within the brand of the caller's token. Any other is treated like one that does not exist.
 async fn can_reach(api: &Api, auth: &KeyOrToken<CanSend, OwnTopics>, topic: &str) -> Result<bool, Problem> {
-    let read = api.deps.intake.topic_details().get(&auth.owner, topic);
+    let read = api.directory.topic_details.get(&auth.owner, topic);
     Ok(auth.brand.is_none() || api.call_store("topic_details", read).await?.is_visible_to(auth.brand.as_deref()))
 }

@@ -36,7 +36,7 @@ pub(super) fn routes() -> Routes {
 
 /// Loads the endpoint, or fails with 404.
 async fn require_endpoint(api: &SharedApi, caller: &Caller, id: &str) -> Result<Endpoint, Problem> {
-    api.call_store("endpoint", api.services.webhook_endpoints.get_endpoint(&caller.owner(), id))
+    api.call_store("endpoint", api.features.webhook_endpoints.get_endpoint(&caller.owner(), id))
         .await?
         .ok_or_else(Problem::not_found)
 }
@@ -68,7 +68,7 @@ async fn put(
 ) -> Result<(StatusCode, Json<EndpointSecret>), Problem> {
     let spec = api.parse_fields(request, |endpoint: NewEndpoint, problems| endpoint.validate(&api, problems)).await?;
     let (status, endpoint) =
-        match api.call_store("endpoint", api.services.webhook_endpoints.put(&auth.caller.owner(), &id, &spec)).await? {
+        match api.call_store("endpoint", api.features.webhook_endpoints.put(&auth.caller.owner(), &id, &spec)).await? {
             PutEndpointResult::Created(endpoint) => (StatusCode::CREATED, endpoint),
             PutEndpointResult::Updated(endpoint) => (StatusCode::OK, endpoint),
             PutEndpointResult::InvalidCredentials(error) => {
@@ -105,7 +105,7 @@ async fn read(
 ) -> Result<Json<EndpointView>, Problem> {
     let endpoint = require_endpoint(&api, &auth.caller, &id).await?;
     let failure =
-        api.call_store("endpoint", api.services.webhook_endpoints.last_failure(&auth.caller.owner(), &id)).await?;
+        api.call_store("endpoint", api.features.webhook_endpoints.last_failure(&auth.caller.owner(), &id)).await?;
     // Showing the receiver's response body requires the `send` permission, because error pages may quote the URL and
     // the request.
     let may_see_response = auth.key.permissions.contains(&KeyPermission::Send);
@@ -133,7 +133,7 @@ async fn list(
 ) -> Result<Json<EndpointPage>, Problem> {
     let Pager { after, limit } = EndpointPager::from_uri(&uri, NOT_FROM_RESPONSE, |text| text.parse().ok())?;
     let (endpoints, next_page_start) =
-        api.call_store("endpoint", api.services.webhook_endpoints.list(&auth.caller.owner(), after, limit)).await?;
+        api.call_store("endpoint", api.features.webhook_endpoints.list(&auth.caller.owner(), after, limit)).await?;
     let views = endpoints.iter().map(|endpoint| EndpointView::new(endpoint, api.deps.clock.now()));
     Ok(Json(Page::new(views, next_page_start.map(|key| key.to_string()))))
 }
@@ -155,7 +155,7 @@ async fn remove(
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
 ) -> Result<StatusCode, Problem> {
-    api.call_store("endpoint", api.services.webhook_endpoints.remove(&auth.caller.owner(), &id)).await?;
+    api.call_store("endpoint", api.features.webhook_endpoints.remove(&auth.caller.owner(), &id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -210,7 +210,7 @@ async fn rotate(
     match api
         .call_store(
             "endpoint",
-            api.services.webhook_endpoints.rotate_key(&auth.caller, &id, &request_key, &new_key, overlap),
+            api.features.webhook_endpoints.rotate_key(&auth.caller, &id, &request_key, &new_key, overlap),
         )
         .await?
     {
@@ -229,7 +229,7 @@ async fn update_health(
     transition: fn(EndpointHealth, UnixMs) -> EndpointHealth,
 ) -> Result<Json<EndpointView>, Problem> {
     let endpoint = api
-        .call_store("endpoint", api.services.webhook_endpoints.update_health(&caller.owner(), id, transition))
+        .call_store("endpoint", api.features.webhook_endpoints.update_health(&caller.owner(), id, transition))
         .await?;
     Ok(Json(EndpointView::new(&endpoint.ok_or_else(Problem::not_found)?, api.deps.clock.now())))
 }
@@ -311,7 +311,7 @@ async fn replay(
         return Err(Problem::new(Code::InvalidState, "The endpoint is disabled: enable it first."));
     }
     let result = api
-        .call_store("apply", api.services.webhook_endpoints.replay(&auth.caller, &endpoint, &request_key, after))
+        .call_store("apply", api.features.webhook_endpoints.replay(&auth.caller, &endpoint, &request_key, after))
         .await?;
     Ok(Json(Replayed {
         replayed: result.delivery_count,

@@ -59,7 +59,7 @@ request! {
 impl NewEndpoint {
     pub fn validate(self, api: &Api, problems: &mut Problems) -> Option<EndpointSpec> {
         let Self { url, owner_email, signing, secret, auth, headers } = self;
-        if let Some(reason) = url.as_ref().and_then(|url| api.services.webhook_endpoints.block_reason(url)) {
+        if let Some(reason) = url.as_ref().and_then(|url| api.features.webhook_endpoints.block_reason(url)) {
             problems.add("/url", format!("is blocked by policy: {reason}"));
         }
         let key = validate_key(signing, secret, problems)?;

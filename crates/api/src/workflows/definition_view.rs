@@ -100,7 +100,7 @@ pub(super) async fn with_implied_fields(
     mut definition: Definition,
 ) -> Result<Definition, Problem> {
     if let Some(category) = definition.category.as_ref().filter(|_| definition.class.is_empty()) {
-        let catalog = api.call_store("workflow", api.deps.intake.catalog(owner)).await?;
+        let catalog = api.call_store("workflow", api.directory.catalog(owner)).await?;
         definition.class = catalog.class_of(category).unwrap_or(category).to_owned();
     }
     definition.for_each_step_mut(|step| {

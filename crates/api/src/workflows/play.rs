@@ -156,13 +156,14 @@ async fn play_and_render(
     let invalid_scenario = |detail: String| Problem::invalid(vec![FieldProblem::new("/scenario", detail)]);
     let definition = definition_to_try(api, owner, name, request.definition).await?;
     let workflow = parse_workflow(name, &definition).map_err(invalid_definition)?;
-    let catalog = api.call_store("category", api.deps.intake.catalog(owner)).await?;
+    let catalog = api.call_store("category", api.directory.catalog(owner)).await?;
     let classes = category_classes(&workflow, &catalog.categories, &catalog.policy).map_err(invalid_definition)?;
     let workflow = workflow.with_classes(&classes);
     let document = request.scenario.unwrap_or_default();
     let scenario = Scenario::parse(&document).map_err(invalid_scenario)?;
     let max_runs = (MAX_DATA_BYTES / (document.to_string().len() * workflow.sends().count())).clamp(1, MAX_RUNS);
-    let played = play_sandboxed(&workflow, &scenario, api.deps.intake.sandbox(), &owner.tenant, max_runs).await;
+    let played =
+        play_sandboxed(&workflow, &scenario, api.deps.services.loader.sandbox(), &owner.tenant, max_runs).await;
     let mut report = played.map_err(|error| match error {
         PlayError::Scenario(detail) => invalid_scenario(detail),
         PlayError::Sandbox(error) => Problem::new(Code::Busy, format!("An expression {error}.")),
@@ -227,7 +228,7 @@ impl<'a> Renderer<'a> {
     async fn render(&self, message: &PlayedMessage, report: &mut Report) -> Result<Vec<PreviewedMessage>, Problem> {
         let name = &message.send.template;
         let catalog = &self.templates[name];
-        let brand = self.api.deps.intake.brands().get(self.owner, message.brand.as_deref().unwrap_or(DEFAULT_BRAND));
+        let brand = self.api.directory.brands.get(self.owner, message.brand.as_deref().unwrap_or(DEFAULT_BRAND));
         let brand = self.api.call_store("brand", brand).await?.map(|brand| Box::new(Brand::clone(&brand)));
         if brand.is_none() && message.brand.is_some() {
             report.add_problem("a trigger's `brand` is not a stored brand".to_owned());

@@ -41,29 +41,28 @@ pub(super) async fn validate(api: &Api, owner: &Owner, name: &str, document: &Va
         source = serde_json::to_value(&live.definition).ok();
     }
     let workflow = parse_workflow(name, source.as_ref().unwrap_or(document)).map_err(Problem::invalid)?;
-    let intake = &api.deps.intake;
-    let catalog = api.call_store("category", intake.catalog(owner)).await?;
+    let catalog = api.call_store("category", api.directory.catalog(owner)).await?;
     let templates = load_templates(api, owner, &workflow).await?;
-    let content = |name: &str| templates.content_check(Some(name), &*intake.deps().content_check);
+    let content = |name: &str| templates.content_check(Some(name), &*api.deps.services.loader.content_check);
     let problems = reference_problems(&workflow, &catalog.policy, &catalog.categories, &content);
     if problems.is_empty() { Ok(workflow) } else { Err(Problem::invalid(problems)) }
 }
 
 /// Returns what keeps a valid workflow's steps from working in the owner's environment.
 pub(super) async fn step_warnings(api: &Api, owner: &Owner, workflow: &Workflow) -> Result<Vec<FieldProblem>, Problem> {
-    let catalog = api.call_store("category", api.deps.intake.catalog(owner)).await?;
+    let catalog = api.call_store("category", api.directory.catalog(owner)).await?;
     let mut warnings = api
         .call_store("workflow", belfry_workflows::step_warnings(&api.deps.workflows.fetches, owner, &catalog, workflow))
         .await?;
     let templates = load_templates(api, owner, workflow).await?;
-    let content = |name: &str| templates.content_check(Some(name), &*api.deps.intake.deps().content_check);
+    let content = |name: &str| templates.content_check(Some(name), &*api.deps.services.loader.content_check);
     warnings.extend(template_warnings(workflow, &content));
     Ok(warnings)
 }
 
 async fn load_templates(api: &Api, owner: &Owner, workflow: &Workflow) -> Result<LoadedTemplates, Problem> {
     let names = workflow.sends().map(|(_, send)| send.template.clone()).collect();
-    api.call_store("template", api.deps.intake.load_templates(owner, names)).await
+    api.call_store("template", api.deps.services.loader.load_templates(owner, names)).await
 }
 
 /// Returns the problems with the classes, categories and templates that a workflow names.

@@ -10,7 +10,6 @@ use belfry_core::worker::Supervisor;
 use belfry_domain::BroadcastId;
 use belfry_domain::zone::{LocalTime, Zone};
 use belfry_service::broadcasts::fan_out;
-use belfry_service::broadcasts::row_service::RowService;
 use belfry_test_support::policy::policy;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -61,7 +60,7 @@ pub(super) fn start_fan_out(app: &TestApp, tasks: &Arc<SystemTasks>) -> Supervis
         broadcasts: app.store.clone(),
         deliveries: app.store.clone(),
         holds: app.store.clone(),
-        rows: RowService::new(&app.intake),
+        rows: app.services.broadcast_rows(),
         clock: app.clock.clone(),
         telemetry: app.telemetry.clone(),
         policy: Arc::new(move || policy.clone()),

@@ -76,7 +76,7 @@ async fn deleting_a_category_keeps_its_duplicates_class_and_opt_outs() {
 async fn a_class_added_under_a_categorys_name_does_not_take_it_over() {
     let tracker = Tracker::new().await;
     let category = Category { name: "code".into(), class: "marketing".into(), ..Category::default() };
-    tracker.app.intake.categories().put(&acme(), &category).await.unwrap();
+    tracker.app.services.directory.categories.put(&acme(), &category).await.unwrap();
     tracker.ok("PUT /v1/preferences/ann", json!({"categories": {"code": {"all": false}}})).await;
     let mut request = message("north", "code");
     let response = tracker.app.send("a", &request).await.json();
@@ -99,7 +99,10 @@ async fn unreadable_categories_make_only_their_own_requests_wait() {
     );
     assert_eq!(other_node.read(&acme(), "all").await.unwrap(), Some(Categories::default()));
     for has_category in [false, true] {
-        assert_eq!(app.intake.defaults().load_for_sending(&acme(), None, has_category).await.is_err(), has_category);
+        assert_eq!(
+            app.services.directory.defaults.load_for_sending(&acme(), None, has_category).await.is_err(),
+            has_category
+        );
     }
     let mut request = message("north", "mentions");
     assert_eq!(app.send("a", &request).await.problem(), (503, "store_unavailable".into()));
@@ -119,8 +122,8 @@ async fn an_unreadable_workspace_stops_sending_but_not_unsubscribing() {
     let other_key = Vault::new(app.store.clone(), app.clock.clone(), "", &[8; 32]);
     let north = Brand { id: "north".into(), workspace: true, ..Brand::default() };
     BrandStore::new(other_key, app.clock.clone()).put(&acme(), &north).await.unwrap();
-    app.intake.brands().invalidate(&acme()).await.unwrap();
-    let error = app.intake.defaults().load_for_sending(&acme(), Some("north"), false).await.unwrap_err();
+    app.services.directory.brands.invalidate(&acme()).await.unwrap();
+    let error = app.services.directory.defaults.load_for_sending(&acme(), Some("north"), false).await.unwrap_err();
     assert!(error.missing_key().is_some());
     assert!(app.get("/v1/preferences/ann?brand=north").await.text.contains("runbook `encryption_key_missing`"));
     assert_eq!(visit(app, Method::POST, &link, Some(ONE_CLICK)).await.status, 200);

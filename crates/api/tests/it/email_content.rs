@@ -2,7 +2,7 @@
 
 use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
 use belfry_domain::NotificationId;
-use belfry_service::accept::canonical::fingerprint;
+use belfry_service::request::canonical::fingerprint;
 use belfry_service::request::json::parse;
 use serde_json::{Value, json};
 
@@ -44,7 +44,7 @@ async fn the_retry_of_a_stored_request_with_an_address_list_is_a_duplicate() {
     let owner = Owner { tenant: "acme".into(), environment: "live".into() };
     let mut record = scratch_app.store.read(&owner, id).await.unwrap().unwrap();
     record.notification.fingerprint =
-        fingerprint(app.intake.secret(), &parse(body.to_string().as_bytes()).unwrap(), None);
+        fingerprint(&app.services.platform.secret, &parse(body.to_string().as_bytes()).unwrap(), None);
     let legacy_notification = NewNotification {
         entry_point: record.notification.entry_point,
         notification: record.notification,

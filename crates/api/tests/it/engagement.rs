@@ -18,7 +18,6 @@ use belfry_core::ports::documents::{DocumentKey, DocumentPart, DocumentStore};
 use belfry_domain::delivery::StateName;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
-use belfry_service::deliveries::DeliveryService;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -150,7 +149,7 @@ async fn a_receipt_that_is_counted_is_a_unique_write() {
     let app = dashboard_app().await;
     send_and_read_record(&app, "a", json!({"content": {"subject": "s", "text": "t"}})).await;
     let id = app.claim_and_settle(provider_call_event(accepted_outcome)).await.id;
-    let service = DeliveryService::new(&app.intake);
+    let service = app.services.deliveries();
     service.record_seen(id, &service.seen_token(id)).await.unwrap();
     assert!(app.store.load(vec![id]).await.unwrap()[0].engagement_nonce.is_some());
 }

@@ -1,7 +1,7 @@
 //! JSON variants that clients send: with a byte order mark, in UTF-16, and with `null` for absent members.
 
 use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
-use belfry_service::accept::canonical::fingerprint;
+use belfry_service::request::canonical::fingerprint;
 use belfry_service::request::json::parse;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -96,7 +96,7 @@ async fn a_stored_request_with_a_null_webhook_body_is_still_a_duplicate() {
     let owner = Owner { tenant: "acme".into(), environment: "live".into() };
     let mut record = scratch_app.store.read(&owner, id).await.unwrap().unwrap();
     record.notification.fingerprint =
-        fingerprint(app.intake.secret(), &parse(request.to_string().as_bytes()).unwrap(), None);
+        fingerprint(&app.services.platform.secret, &parse(request.to_string().as_bytes()).unwrap(), None);
     let legacy_notification = NewNotification {
         entry_point: record.notification.entry_point,
         notification: record.notification,

@@ -29,7 +29,7 @@ impl TenantsFixture {
     /// Creates `tenant_count` tenants. Those whose index is in `sender_indexes` have sent an SMS to the number.
     async fn new(tenant_count: usize, sender_indexes: &[usize]) -> Self {
         let app = TestApp::with_options(TestAppOptions { frozen_clock: true, ..TestAppOptions::default() }).await;
-        let address_hash = address::hash(app.intake.secret(), ChannelKind::Sms, PHONE_NUMBER);
+        let address_hash = address::hash(&app.services.platform.secret, ChannelKind::Sms, PHONE_NUMBER);
         let mut addressees = Vec::new();
         for tenant in (0..tenant_count).map(|index| format!("t{index:05}")) {
             let key = api_key_record(&tenant, &tenant, "live", "main", ALL_PERMISSIONS);
@@ -42,7 +42,7 @@ impl TenantsFixture {
         for batch in sender_indexes.chunks(128) {
             app.store.accept(batch.iter().map(sms).collect()).await.unwrap();
         }
-        Self { service: OptOutService::new(&app.intake, app.store.clone()), app, addressees }
+        Self { service: OptOutService::new(app.services.receipts(), app.store.clone()), app, addressees }
     }
 
     async fn record_reply(&self, keyword: SmsKeyword) -> Option<LeasedReplies> {

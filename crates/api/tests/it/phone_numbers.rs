@@ -27,7 +27,7 @@ fn sms_request(to: Value) -> Value {
 }
 
 fn hash_without_normalizing(app: &TestApp, number: &str) -> String {
-    address::hash(app.intake.secret(), ChannelKind::Sms, number)
+    address::hash(&app.services.platform.secret, ChannelKind::Sms, number)
 }
 
 async fn post(app: &TestApp, path: &str, body: Value) -> Value {
@@ -172,7 +172,8 @@ async fn stop_and_start_apply_regardless_of_the_providers_number_format() {
     {
         let app = TestApp::new().await;
         store_legacy_sms(&app, "first", sent_to).await;
-        let (service, senders) = (OptOutService::new(&app.intake, app.store.clone()), ["+46700000001".to_owned()]);
+        let (service, senders) =
+            (OptOutService::new(app.services.receipts(), app.store.clone()), ["+46700000001".to_owned()]);
         let number = Address(replied_from.into());
         let check_suppressions =
             || post(&app, "/v1/suppressions/check", json!({"channel": "sms", "address": NORMALIZED_NUMBER}));

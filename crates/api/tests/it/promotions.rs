@@ -106,7 +106,12 @@ async fn any_problem_prevents_every_write() {
         from: parse_mailbox("a@withdrawn.example").ok(),
         ..Brand::default()
     };
-    app.intake.brands().put(&Owner { tenant: "acme".into(), environment: "staging".into() }, &brand).await.unwrap();
+    app.services
+        .directory
+        .brands
+        .put(&Owner { tenant: "acme".into(), environment: "staging".into() }, &brand)
+        .await
+        .unwrap();
     let editor = app.sign_in(Role::Editor).await;
     let problems = editor.post("/v1/promotions/preview", request(&Value::Null)).await["problems"].to_string();
     for cause in
@@ -182,7 +187,7 @@ async fn a_promotion_has_at_most_a_thousand_changes() {
     let ids = Vec::from_iter((0..998).map(|index| format!("b{index}")));
     for id in &ids {
         let brand = Brand { id: id.clone(), name: "Acme".into(), ..Brand::default() };
-        app.intake.brands().put(&staging, &brand).await.unwrap();
+        app.services.directory.brands.put(&staging, &brand).await.unwrap();
     }
     let request = |brands: &[String]| json!({"from": "staging", "to": "live", "brands": brands});
     assert_eq!(live.call("POST promotions", request(&ids)).await.error_pointers(), ["/workflows"]);

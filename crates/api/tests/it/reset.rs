@@ -27,7 +27,7 @@ async fn reset(app: &TestApp) {
 }
 
 async fn return_to_first_generation(app: &TestApp) {
-    app.intake.deps().vault.remove(Generations::key(&owner())).await.unwrap();
+    app.services.platform.vault.remove(Generations::key(&owner())).await.unwrap();
 }
 
 #[tokio::test]
@@ -67,7 +67,7 @@ async fn a_reset_is_audited_and_deletes_the_earlier_generation() {
 
     reset(&app).await;
     assert!(app.audit_entries().await.concat().contains("POST /v1/test/reset in acme/test"));
-    let environment = owner().current(&app.intake.deps().vault).await.unwrap().environment;
+    let environment = owner().current(&app.services.platform.vault).await.unwrap().environment;
     assert!(environment != "test" && !policy().may_send(ChannelKind::Email, &environment, "ann@example.com"));
     return_to_first_generation(&app).await;
     assert_eq!(read_all().await, empty);
@@ -85,7 +85,8 @@ async fn a_reset_or_a_later_erasure_deletes_the_settings_of_ids_without_a_profil
         while app.request(Method::POST, "/v1/erasures").json(&subject).send().await.json()["done"] == false {}
     };
     let list = owner().document_key("reset index", &[]);
-    let index_size = async || app.intake.deps().vault.documents.list_document_keys(list, None, 9).await.unwrap().len();
+    let index_size =
+        async || app.services.platform.vault.documents.list_document_keys(list, None, 9).await.unwrap().len();
     // As version 0.2 stores them: without an index entry.
     set_comment_frequency(&*app.store, RecipientRef { owner: owner(), recipient: "early".into() }, "daily").await;
     opt_out("ann").await;

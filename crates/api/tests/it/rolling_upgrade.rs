@@ -29,7 +29,7 @@ async fn messages_keep_the_first_rendering_rules_until_the_older_nodes_are_gone(
     let app = TestApp::new().await;
     let request = json!({"class": "receipt", "to": {"email": "zoe@example.com"}, "template": "welcome", "data": {"sender": "Acme", "name": "Zoe"}});
     let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
-    app.intake.format().rollout().attach(Arc::downgrade(&monitor));
+    app.services.platform.format.rollout().attach(Arc::downgrade(&monitor));
     assert_eq!(
         stored_inputs(&app, &app.send("during", &request).await).await["source"]["template"]["rules"],
         Value::Null

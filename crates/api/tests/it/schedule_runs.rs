@@ -28,13 +28,7 @@ use crate::test_app::*;
 const MINUTE: Duration = Duration::from_secs(60);
 
 pub(super) fn scheduler_deps(app: &TestApp) -> SchedulerDeps {
-    SchedulerDeps {
-        schedules: app.store.clone(),
-        holds: app.store.clone(),
-        intake: app.intake.clone(),
-        clock: app.clock.clone(),
-        telemetry: app.telemetry.clone(),
-    }
+    app.services.scheduler(app.store.clone(), app.store.clone())
 }
 
 fn acme() -> Owner {
@@ -130,7 +124,7 @@ async fn poll_with_interference(
     interfere: fn(&Schedule) -> Interference,
 ) -> Result<Option<UnixMs>, StoreError> {
     let schedules = Arc::new(InterferingStore { inner: app.store.clone(), interfere });
-    run_due_schedules(&SchedulerDeps { schedules, ..scheduler_deps(app) }).await
+    run_due_schedules(&app.services.scheduler(schedules, app.store.clone())).await
 }
 
 #[tokio::test]
@@ -294,7 +288,7 @@ async fn a_slot_that_is_refused_during_a_rollout_is_tried_again() {
     let permissions = [KeyPermission::Send, KeyPermission::Read, KeyPermission::Templates];
     app.api_key = app.create_api_key("acme", "live", "main", &permissions).await;
     let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
-    app.intake.format().rollout().attach(Arc::downgrade(&monitor));
+    app.services.platform.format.rollout().attach(Arc::downgrade(&monitor));
     let put_brand = async || app.request(Method::PUT, "/v1/brands/acme").json(&json!({"name": "Acme"})).send().await;
     put_brand().await;
     let mut body = every_minute_schedule();

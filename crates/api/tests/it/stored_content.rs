@@ -7,7 +7,7 @@ use belfry_core::policy::event_routes::{EventRoute, SourceRules};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_core::ports::events::ReceivedMessage;
-use belfry_service::events::{EventOutcome, EventService};
+use belfry_service::events::EventOutcome;
 use belfry_service::schedules::worker::run_due_schedules;
 use belfry_store_contract::fixture::acme;
 use reqwest::Method;
@@ -124,7 +124,7 @@ async fn an_event_route_uses_the_stored_template_and_brand() {
     let event = json!({"specversion": "1.0", "type": "paid", "source": "shop", "id": "1",
         "data": {"shop": "north", "email": "ann@example.com"}});
     let received = ReceivedMessage { body: event.to_string().into(), ..ReceivedMessage::default() };
-    let outcomes = EventService::new(&app.intake).accept("shop", &rules, &[received]).await.unwrap();
+    let outcomes = app.services.events().accept("shop", &rules, &[received]).await.unwrap();
     assert_eq!(outcomes, [EventOutcome::Accepted]);
     assert_template_and_brand_pinned(&app, 1, &version).await;
 }

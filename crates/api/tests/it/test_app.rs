@@ -28,15 +28,10 @@ use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{Delivery, DeliveryEvent, Lane, Outcome, Priority, Reason, ReasonCode, StepContext, UnixMs, step};
 use belfry_inbox::{InboxDeps, Inboxes};
 use belfry_sandbox::Sandbox;
-use belfry_service::accept::{Intake, IntakeDeps};
-use belfry_service::broadcasts::BroadcastService;
 use belfry_service::pauses::PauseService;
-use belfry_service::preferences::PreferenceService;
 use belfry_service::privacy::PrivacyService;
-use belfry_service::recipients::RecipientService;
 use belfry_service::restore::RestoreHoldService;
-use belfry_service::schedules::ScheduleService;
-use belfry_service::suppressions::SuppressionService;
+use belfry_service::{ServiceDeps, ServiceOptions, Services};
 use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::stored::StoredTemplates;
@@ -67,7 +62,7 @@ impl TelemetrySink for RecordingTelemetry {
 pub struct TestApp {
     pub addr: SocketAddr,
     pub store: Arc<SqliteStore>,
-    pub intake: Arc<Intake>,
+    pub services: Arc<Services>,
     pub workflows: Arc<WorkflowService>,
     pub clock: Arc<ShiftedClock>,
     pub drain: Drain,
@@ -131,14 +126,14 @@ fn pause_service(
     Arc::new(PauseService::new(cache, clock.clone(), telemetry.clone(), policy.clone()))
 }
 
-fn intake_deps(
+fn service_deps(
     options: &TestAppOptions,
     store: &Arc<SqliteStore>,
     clock: &Arc<ShiftedClock>,
     telemetry: &Arc<RecordingTelemetry>,
-) -> IntakeDeps {
+) -> ServiceDeps {
     let policy = Arc::new(options.policy.clone());
-    IntakeDeps {
+    ServiceDeps {
         vault: Vault::new(options.documents.clone().unwrap_or_else(|| store.clone()), clock.clone(), "", &[7; 32]),
         deliveries: options.deliveries.clone().unwrap_or_else(|| store.clone()),
         content_check: Arc::new(TemplateCatalog::built_in().unwrap()),
@@ -153,25 +148,19 @@ fn intake_deps(
     }
 }
 
-fn workflow_service(intake: &Arc<Intake>, store: &Arc<SqliteStore>) -> Arc<WorkflowService> {
-    let IntakeDeps { deliveries, recipients, content_check, vault, clock, rng, telemetry, policy, .. } =
-        intake.deps().clone();
+fn workflow_service(services: &Arc<Services>, store: &Arc<SqliteStore>) -> Arc<WorkflowService> {
     WorkflowService::new(WorkflowDeps {
-        intake: intake.clone(),
-        definitions: Arc::new(Definitions::new(vault.clone(), clock.clone(), WorkflowFolder::default())),
+        services: services.clone(),
+        definitions: Arc::new(Definitions::new(
+            services.platform.vault.clone(),
+            services.platform.clock.clone(),
+            WorkflowFolder::default(),
+        )),
         workflows: store.clone(),
         topics: store.clone(),
         caps: store.clone(),
         holds: store.clone(),
         pauses: Arc::new(PauseCache::new(store.clone())),
-        deliveries,
-        recipients,
-        content_check,
-        vault,
-        clock,
-        rng,
-        telemetry,
-        policy,
         throttle_after_urgent: Duration::from_secs(10),
         run_event_sinks: Vec::new(),
         separate_live_store: None,
@@ -179,26 +168,25 @@ fn workflow_service(intake: &Arc<Intake>, store: &Arc<SqliteStore>) -> Arc<Workf
 }
 
 fn privacy_service(
-    intake: Arc<Intake>,
+    services: Arc<Services>,
     store: &Arc<SqliteStore>,
     workflows: Arc<WorkflowService>,
 ) -> Arc<PrivacyService> {
-    PrivacyService::new(
-        intake,
+    Arc::new(services.privacy(
         store.clone(),
         store.clone(),
         store.clone(),
         store.clone(),
         Some(workflows.erasure.clone()),
-    )
+    ))
 }
 
-fn stored_templates(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<StoredTemplates> {
+fn stored_templates(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<StoredTemplates> {
     let folder = tokio::sync::watch::channel(Arc::new(TemplateCatalog::built_in().unwrap())).1;
     StoredTemplates::new(folder, deps.vault.clone(), store.clone(), deps.clock.clone(), Sandbox::in_process())
 }
 
-fn reencryptor(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<Reencryptor> {
+fn reencryptor(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Reencryptor> {
     Arc::new(Reencryptor {
         vault: deps.vault.clone(),
         installation: store.clone(),
@@ -207,8 +195,8 @@ fn reencryptor(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<Reencryptor> 
     })
 }
 
-fn inboxes(deps: &IntakeDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
-    let IntakeDeps { vault, clock, telemetry, .. } = deps.clone();
+fn inboxes(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
+    let ServiceDeps { vault, clock, telemetry, .. } = deps.clone();
     Inboxes::new(InboxDeps {
         records: store.clone(),
         format: FormatGate::new(store.clone(), false),
@@ -224,32 +212,34 @@ fn api_deps(
     clock: &Arc<ShiftedClock>,
     telemetry: &Arc<RecordingTelemetry>,
 ) -> Deps {
-    let shared_deps = intake_deps(&options, store, clock, telemetry);
+    let shared_deps = service_deps(&options, store, clock, telemetry);
     let templates = stored_templates(&shared_deps, store);
     let inboxes = inboxes(&shared_deps, store);
-    let intake = Arc::new(
-        Intake::new(shared_deps.clone(), &[7; 32])
-            .with_inboxes(inboxes.clone())
-            .with_stored_templates(templates.clone()),
-    );
-    let workflows = workflow_service(&intake, store);
+    let services = Arc::new(Services::with_options(
+        shared_deps.clone(),
+        &[7; 32],
+        ServiceOptions {
+            inboxes: Some(inboxes.clone()),
+            stored_templates: Some(templates.clone()),
+            ..ServiceOptions::default()
+        },
+    ));
+    let workflows = workflow_service(&services, store);
     let restore_holds = RestoreHoldService::new(store.clone(), store.clone(), clock.clone(), telemetry.clone());
-    let suppressions = SuppressionService::new(store.clone(), clock.clone(), &[7; 32]);
     Deps {
         inboxes,
-        intake: intake.clone(),
-        schedules: Arc::new(ScheduleService::new(store.clone(), intake.clone(), clock.clone(), telemetry.clone())),
-        broadcasts: Arc::new(BroadcastService::new(intake.clone(), store.clone(), store.clone())),
+        services: services.clone(),
+        schedules: Arc::new(services.schedules(store.clone())),
+        broadcasts: Arc::new(services.broadcasts(store.clone(), store.clone())),
         workflow_definitions: workflows.definitions.clone(),
         workflows: workflows.clone(),
         deliveries: shared_deps.deliveries,
         api_keys: store.clone(),
-        privacy: privacy_service(intake.clone(), store, workflows),
-        reencryptor: reencryptor(intake.deps(), store),
+        privacy: privacy_service(services.clone(), store, workflows),
+        reencryptor: reencryptor(&services.deps, store),
         restore_holds: Arc::new(restore_holds),
-        recipients: Arc::new(RecipientService::new(store.clone(), clock.clone(), &[7; 32])),
-        suppressions: Arc::new(suppressions),
-        preferences: Arc::new(PreferenceService::new(intake.clone())),
+
+        preferences: Arc::new(services.directory.preferences.clone()),
         policy: shared_deps.policy.clone(),
         pauses: pause_service(store, clock, telemetry, &shared_deps.policy),
         topics: store.clone(),
@@ -291,8 +281,8 @@ impl TestApp {
         let server_limits = options.server_limits;
         let admin = options.dashboard.then(|| admin_node(store.clone(), clock.clone(), "node-1", 0));
         let deps = api_deps(options, &store, &clock, &telemetry);
-        let (intake, drain, simulated_failures) =
-            (deps.intake.clone(), deps.drain.clone(), deps.simulated_failures.clone());
+        let (services, drain, simulated_failures) =
+            (deps.services.clone(), deps.drain.clone(), deps.simulated_failures.clone());
         let workflows = deps.workflows.clone();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
@@ -306,7 +296,7 @@ impl TestApp {
         let app = Self {
             addr,
             store,
-            intake,
+            services,
             workflows,
             clock,
             drain,

@@ -4,7 +4,7 @@ use belfry_admin::users::Role;
 use belfry_core::ports::suppressions::MAX_ENTRIES_PER_ADDRESS;
 use belfry_domain::ChannelKind;
 use belfry_domain::preferences::Preferences;
-use belfry_service::preferences::{MAX_WORKSPACE_BYTES, PreferenceScope, PreferenceService};
+use belfry_service::preferences::{MAX_WORKSPACE_BYTES, PreferenceScope};
 use belfry_store_contract::fixture::acme;
 use serde_json::{Value, json};
 
@@ -184,7 +184,7 @@ async fn workspace_settings_are_bounded_but_general_ones_can_still_change() {
     let scope = general_scope();
     let filler = "w".repeat(MAX_WORKSPACE_BYTES - 40);
     let fill = |stored: &mut Preferences| stored.edit(Some(&filler), |settings| settings.every.all = Some(false));
-    PreferenceService::new(tracker.app.intake.clone()).change(&scope, "test", fill).await.unwrap();
+    tracker.app.services.directory.preferences.clone().change(&scope, "test", fill).await.unwrap();
     tracker.assert_invalid("PUT /v1/preferences/ann?brand=north", email("mentions", false), "/query/brand").await;
     tracker.ok("PUT /v1/preferences/ann", email("mentions", false)).await;
 }
@@ -264,7 +264,7 @@ async fn resubscribing_keeps_a_concurrent_unsubscribe_and_a_concurrent_exception
     let tracker = Tracker::new().await;
     tracker.suppress(json!({"kind": "unsubscribe"})).await;
     tracker.ok(RESUBSCRIBE, consent("comments")).await;
-    let service = PreferenceService::new(tracker.app.intake.clone());
+    let service = tracker.app.services.directory.preferences.clone();
     let scope = general_scope();
     let stale = service.snapshot(&scope).await.unwrap();
     tracker.suppress(json!({"kind": "unsubscribe"})).await;

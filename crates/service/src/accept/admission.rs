@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
-use belfry_core::policy::consent::{self, Consent, ConsentQuery};
+use belfry_core::policy::consent::{Consent, ConsentQuery};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_core::timeout::with_timeout;
@@ -13,24 +13,21 @@ use belfry_domain::step::{StepTelemetry, step};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, StepContext};
 
-use super::Intake;
+use super::IntakeService;
 use crate::request::phone;
 
 /// Timeout for the consent lookup during an accept.
 const CONSENT_LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 
-impl Intake {
-    /// Suppresses the deliveries that may not be sent, using one lookup for the whole batch. If the lookup fails,
-    /// nothing is suppressed here, since the sending worker checks again. Returns the telemetry to emit for each item
-    /// once it is stored.
-    pub(crate) async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>> {
-        let policy = (self.deps.policy)();
+impl IntakeService {
+    pub(super) async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>> {
+        let policy = (self.platform.policy)();
         let (mut delivery_positions, mut queries) = (Vec::new(), Vec::new());
         for (item_index, new_notification) in batch.iter().enumerate() {
             let Some(class) = policy.classes.get(&new_notification.notification.class) else { continue };
             for (delivery_index, delivery) in new_notification.deliveries.iter().enumerate() {
                 let query = ConsentQuery::new(delivery, &new_notification.notification, class.required)
-                    .with_phone_hashes(|| phone::hashes_in_inputs(self.secret(), &new_notification.inputs));
+                    .with_phone_hashes(|| phone::hashes_in_inputs(&self.platform.secret, &new_notification.inputs));
                 if !query.is_empty() || policy.admission_rules(&class.name).defaults.disables_any() {
                     delivery_positions.push((item_index, delivery_index, class));
                     queries.push(query);
@@ -66,7 +63,7 @@ impl Intake {
             }
         }
         if let Some(error) = store_error {
-            self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "wishes", error });
+            self.platform.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "wishes", error });
         }
         events_by_item
     }
@@ -74,9 +71,8 @@ impl Intake {
     /// Looks up consent with a short timeout, so that a hanging shard does not block accepts bound for other shards.
     async fn lookup_consent_with_timeout(&self, queries: Vec<ConsentQuery>) -> Vec<Result<Consent, StoreError>> {
         let query_count = queries.len();
-        let lookup =
-            consent::load_consent((&*self.deps.suppressions, &*self.deps.preferences), Some(&self.defaults), queries);
-        let results = with_timeout(&*self.deps.clock, CONSENT_LOOKUP_TIMEOUT, lookup).await;
+        let lookup = self.directory.load_consent(queries);
+        let results = with_timeout(&*self.platform.clock, CONSENT_LOOKUP_TIMEOUT, lookup).await;
         results.unwrap_or_else(|| vec![Err(StoreError::Unavailable("timed out".into())); query_count])
     }
 }

@@ -53,7 +53,7 @@ pub struct BatchItem {
 /// # Errors
 /// Problems with the batch as a whole.
 pub async fn prepare(
-    intake: &Intake,
+    intake: &dyn Intake,
     context: RequestContext<'_>,
     node: &Node<'_>,
     traceparent: Option<&str>,
@@ -89,7 +89,7 @@ pub fn count_items(body: &[u8]) -> usize {
 }
 
 async fn prepare_item(
-    intake: &Intake,
+    intake: &dyn Intake,
     context: RequestContext<'_>,
     item: RawJson<'_>,
     traceparent: Option<&str>,

@@ -5,13 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use belfry_core::brand::store::BrandStore;
 use belfry_core::brand::{self, Brand, DEFAULT_BRAND};
 use belfry_core::ports::StoreError;
 use belfry_domain::ChannelKind;
 use futures::{StreamExt as _, stream};
 
-use super::Intake;
+use super::loader::ReferenceLoader;
 use super::request::NewNotification;
 use super::submission::{AddressSlot, ValidationContext};
 use crate::brands::UNKNOWN_BRAND;
@@ -47,12 +46,7 @@ pub fn find_brand_id(request: RawJson<'_>) -> Option<String> {
     brand::parse_id(&request.member("brand")?.text()?).ok()
 }
 
-impl Intake {
-    #[must_use]
-    pub fn brands(&self) -> &BrandStore {
-        &self.defaults.brands
-    }
-
+impl ReferenceLoader {
     /// Loads the brands with these ids, and the default brand. They usually come from the node's cache.
     ///
     /// # Errors
@@ -60,11 +54,11 @@ impl Intake {
     pub async fn load_brands(&self, caller: &Caller, mut ids: BTreeSet<String>) -> Result<LoadedBrands, StoreError> {
         let owner = &caller.owner();
         let mut brands = BTreeMap::new();
-        if !self.defaults.brands.is_used_by(owner).await? {
+        if !self.brands.is_used_by(owner).await? {
             return Ok(LoadedBrands(brands));
         }
         ids.insert(DEFAULT_BRAND.to_owned());
-        let read_brand = |id: String| async move { self.defaults.brands.get(owner, &id).await };
+        let read_brand = |id: String| async move { self.brands.get(owner, &id).await };
         let mut reads = stream::iter(ids).map(read_brand).buffer_unordered(MAX_CONCURRENT_READS);
         while let Some(brand) = reads.next().await {
             brands.extend(brand?.map(|brand| (brand.id.clone(), brand)));

@@ -7,13 +7,11 @@ use belfry_domain::{ChannelKind, Class};
 use belfry_templates::inputs::Destinations;
 
 use super::request::NewNotification;
+use crate::request::closed_sets::ALL_PUSH_CHANNELS;
 use crate::request::fields::{FieldProblem, ProblemKind, Problems};
 use crate::request::json::RawJson;
 use crate::request::rules::{Reader, Rule};
 use crate::request::{closed_sets, rules};
-
-/// The value in `channels` that selects every device, whatever its kind.
-pub const ALL_PUSH_CHANNELS: &str = "push";
 
 /// Whether the problem is that the recipient has no address on a channel.
 #[must_use]
@@ -149,13 +147,6 @@ pub(crate) fn parse_channel(name: &str) -> Result<&'static [ChannelKind], String
         let names: Vec<_> = ChannelKind::ALL.iter().map(|channel| channel.name()).collect();
         format!("must be one of {} or {ALL_PUSH_CHANNELS}", names.join(", "))
     })
-}
-
-/// Returns the channels that can send a login code, apart from [`ALL_PUSH_CHANNELS`].
-pub(crate) fn login_code_channels() -> Vec<&'static str> {
-    ChannelKind::matching(|channel| channel.spec().sends_login_codes && !channel.is_push())
-        .map(ChannelKind::name)
-        .collect()
 }
 
 /// Returns a channel that version 0.2 lacks, if the `notification` of a broadcast or schedule names one or has content

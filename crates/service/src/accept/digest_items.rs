@@ -17,7 +17,7 @@ use belfry_templates::cells::Cells;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-use super::Intake;
+use super::IntakeService;
 use crate::request::fields::{FieldProblem, Problems};
 use crate::request::instant::rfc3339;
 use crate::request::json::Node;
@@ -181,13 +181,13 @@ fn group_key_for(notification: &Notification, delivery: &Delivery, address: &str
     notification.category.as_deref().map_or(key, with_category)
 }
 
-impl Intake {
+impl IntakeService {
     /// Adds the digest items in `batch` to their slots.
     ///
     /// # Errors
     /// [`StoreError`]: nothing is accepted. Retrying completes the operation.
     pub(super) async fn assign_digest_slots(&self, batch: &mut [NewNotification]) -> Result<(), StoreError> {
-        let policy = (self.deps.policy)();
+        let policy = (self.platform.policy)();
         let mut delivery_positions = Vec::new();
         let mut items = Vec::new();
         for (batch_index, new_notification) in batch.iter().enumerate() {
@@ -206,7 +206,7 @@ impl Intake {
             }
         }
         let mut join_requests = self.join_requests(&items).await?;
-        if self.deps.deliveries.live_store().is_some() {
+        if self.deliveries.live_store().is_some() {
             let ids = delivery_positions.iter().map(|(batch_index, ..)| batch[*batch_index].notification.id).collect();
             let mut has_tombstone = self.have_tombstones(ids).await?.into_iter();
             join_requests.retain(|_| has_tombstone.next() != Some(true));
@@ -233,7 +233,7 @@ impl Intake {
         let keys: BTreeSet<Key> = items.iter().filter_map(DigestItem::destinations_key).collect();
         let mut destinations = BTreeMap::new();
         for keys in Vec::from_iter(keys).chunks(MAX_BATCH_ITEMS) {
-            let stored = Box::pin(self.deps.vault.get_all::<DestinationMap>(keys.to_vec())).await?;
+            let stored = Box::pin(self.platform.vault.get_all::<DestinationMap>(keys.to_vec())).await?;
             destinations.extend(keys.iter().copied().zip(stored.into_iter().map(Option::unwrap_or_default)));
         }
         Ok(items.iter().map(|item| item.join_request(&destinations)).collect())
@@ -242,7 +242,7 @@ impl Intake {
     /// Returns whether each id has a tombstone, which is all that remains in the live store of a record that has moved
     /// to the history store.
     async fn have_tombstones(&self, ids: Vec<NotificationId>) -> Result<Vec<bool>, StoreError> {
-        let reads: Vec<_> = ids.into_iter().map(|id| self.deps.deliveries.get_tombstone(id)).collect();
+        let reads: Vec<_> = ids.into_iter().map(|id| self.deliveries.get_tombstone(id)).collect();
         Ok(futures::future::try_join_all(reads).await?.iter().map(Option::is_some).collect())
     }
 
@@ -255,7 +255,7 @@ impl Intake {
         let mut slots = BTreeMap::new();
         for batch in join_requests.chunks(MAX_BATCH_ITEMS) {
             let ids: Vec<DeliveryId> = batch.iter().map(|request| request.item).collect();
-            let stored_deliveries = self.deps.deliveries.without_history().load(ids).await?;
+            let stored_deliveries = self.deliveries.without_history().load(ids).await?;
             let stored_ids: BTreeSet<DeliveryId> = stored_deliveries.into_iter().map(|delivery| delivery.id).collect();
             let new_requests: Vec<JoinSlotRequest> =
                 batch.iter().filter(|request| !stored_ids.contains(&request.item)).cloned().collect();
@@ -263,7 +263,7 @@ impl Intake {
                 continue;
             }
             let ids: Vec<DeliveryId> = new_requests.iter().map(|request| request.item).collect();
-            slots.extend(ids.into_iter().zip(self.deps.digests.join_digest_slots(new_requests).await?));
+            slots.extend(ids.into_iter().zip(self.digests.join_digest_slots(new_requests).await?));
         }
         Ok(slots)
     }

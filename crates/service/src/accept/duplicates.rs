@@ -11,7 +11,7 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
 
 use super::response::{AcceptOutcome, Receipt, Remembered};
-use super::{Candidate, Intake};
+use super::{Candidate, IntakeService};
 use crate::request::caller::Caller;
 
 /// What the store holds for a notification id.
@@ -101,9 +101,8 @@ impl StoredIntent {
     }
 }
 
-impl Intake {
-    /// Returns the response for a request whose id is already known, or `None` if the id is new.
-    pub(crate) async fn respond_if_duplicate(
+impl IntakeService {
+    pub(super) async fn respond_if_duplicate(
         &self,
         caller: &Caller,
         id: NotificationId,
@@ -115,9 +114,7 @@ impl Intake {
             .map(|existing| self.build_accept_outcome(id, EntryPoint::Http, request_fingerprint, &existing, false)))
     }
 
-    /// Whether the candidate matches the request stored under its id; `None` if the id is new. Unlike
-    /// [`Self::respond_if_duplicate`], records no duplicate in telemetry.
-    pub(crate) async fn matches_stored_intent(
+    pub(super) async fn matches_stored_intent(
         &self,
         caller: &Caller,
         candidate: &Candidate,
@@ -134,15 +131,16 @@ impl Intake {
         caller: &Caller,
         id: NotificationId,
     ) -> Result<Option<StoredIntent>, StoreError> {
-        let stored_record = self.deps.deliveries.read(&caller.owner(), id).await;
+        let stored_record = self.deliveries.read(&caller.owner(), id).await;
         let read_error = stored_record.as_ref().err().cloned();
         if let Ok(Some(record)) = stored_record {
-            self.deps.deliveries.wait_until_durable().await?;
+            self.deliveries.wait_until_durable().await?;
             return Ok(Some(StoredIntent::Record(Box::new(record))));
         }
         // The class, and its window, may no longer exist; the longest configured window is the best estimate.
-        let window = (self.deps.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
-        match (self.deps.deliveries.get_tombstone(id).await?, read_error) {
+        let window =
+            (self.platform.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
+        match (self.deliveries.get_tombstone(id).await?, read_error) {
             // While the history store is down, the tombstone of a record that has moved there is enough to detect a
             // duplicate.
             (Some(tombstone), _) => Ok(Some(StoredIntent::Tombstone(tombstone, window))),
@@ -165,15 +163,15 @@ impl Intake {
             return AcceptOutcome::Created(summary.receipt.clone());
         }
         if !existing.matches_fingerprint(request_fingerprint) {
-            self.deps.telemetry.record(&TelemetryEvent::FingerprintMismatch { notification: id, hop: entry_point });
+            self.platform.telemetry.record(&TelemetryEvent::FingerprintMismatch { notification: id, hop: entry_point });
             return AcceptOutcome::Mismatch {
                 id,
                 hop: entry_point,
                 pointers: existing.differing_fields(request_fingerprint),
             };
         }
-        let (age, window) = existing.age_and_window(self.deps.clock.now());
-        self.deps.telemetry.record(&TelemetryEvent::DuplicateDetected {
+        let (age, window) = existing.age_and_window(self.platform.clock.now());
+        self.platform.telemetry.record(&TelemetryEvent::DuplicateDetected {
             notification: id,
             hop: entry_point,
             age,

@@ -6,15 +6,15 @@ use belfry_core::ports::StoreError;
 use belfry_domain::Delivery;
 
 use super::submission::Refusal;
-use super::{Candidate, Intake};
+use super::{Candidate, IntakeService};
+use crate::endpoints::UNKNOWN_ENDPOINT;
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 
 /// Generations are random, so this one does not match an endpoint that is registered later under the same name.
 const REMOVED_GENERATION: u64 = 0;
-pub(crate) const UNKNOWN_ENDPOINT: &str = "is not a registered endpoint; register it with PUT /v1/endpoints/{id} first";
 
-impl Intake {
+impl IntakeService {
     /// Records in each new delivery the generation of its endpoint, which identifies the URL. Rejects requests for an
     /// unregistered endpoint.
     pub(super) async fn bind_endpoints(&self, caller: &Caller, candidates: &mut [Candidate]) -> Result<(), StoreError> {
@@ -26,7 +26,7 @@ impl Intake {
         if names.is_empty() {
             return Ok(());
         }
-        let endpoints = self.cached_endpoints(&caller.owner(), &Vec::from_iter(names)).await?;
+        let endpoints = self.directory.endpoints.get_cached(&caller.owner(), &Vec::from_iter(names)).await?;
         let generations: BTreeMap<&str, u64> =
             endpoints.iter().map(|endpoint| (endpoint.name.as_str(), endpoint.generation)).collect();
         for candidate in candidates {

@@ -12,15 +12,37 @@ use belfry_domain::{ChannelKind, Notification, NotificationId, State, UnixMs};
 use belfry_templates::cells::Cells;
 use belfry_templates::people::{People, sample_recipient};
 
-use super::canonical::fingerprint;
 use super::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries, plan_notification};
 use super::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES};
 use super::stored_recipients::RequestContext;
 use super::submission::{Refusal, Submission, ValidationContext, validate_in_any_region, validate_request};
-use super::{Candidate, Intake};
+use super::{Candidate, IntakeService, rollout};
 use crate::request::caller::Caller;
+use crate::request::canonical::fingerprint;
 use crate::request::fields::FieldProblem;
 use crate::request::json::Node;
+
+/// Where a request that Belfry has built comes from, which decides its id.
+pub enum DerivedIntent<'a> {
+    Slot {
+        schedule: &'a str,
+        slot: UnixMs,
+    },
+    Step(StepIntent<'a>),
+    /// A row of a broadcast.
+    Row {
+        id: NotificationId,
+        arrival: &'a Arrival,
+        legacy_node: Option<&'a Node<'a>>,
+        cells: Option<&'a Cells>,
+    },
+    /// A test of a template, with sample people.
+    Test {
+        id: NotificationId,
+        arrival: &'a Arrival,
+        people: &'a People,
+    },
+}
 
 /// What a workflow's `send` step has besides its request.
 pub struct StepIntent<'a> {
@@ -31,10 +53,8 @@ pub struct StepIntent<'a> {
     pub traceparent: Option<&'a str>,
 }
 
-impl Intake {
-    /// Parses, validates and plans one request. `ignored_member` names a JSON member that is not part of the request (a
-    /// batch item's `key`). Can be slow for a large request.
-    pub async fn prepare(
+impl IntakeService {
+    pub(super) async fn prepare(
         &self,
         context: RequestContext<'_>,
         arrival: &Arrival,
@@ -62,7 +82,7 @@ impl Intake {
     /// Prepares the notification that a schedule sends at time `slot`. The id derives only from the owner, the
     /// schedule's name and the slot. A slot older than the deduplication window is refused, unless it is a known
     /// duplicate.
-    pub async fn prepare_slot(
+    pub(super) async fn prepare_slot(
         &self,
         context: RequestContext<'_>,
         schedule_name: &str,
@@ -89,7 +109,12 @@ impl Intake {
     }
 
     /// Prepares the notification of a workflow run's `send` step.
-    pub async fn prepare_step(&self, step: StepIntent<'_>, context: RequestContext<'_>, node: &Node<'_>) -> Candidate {
+    pub(super) async fn prepare_step(
+        &self,
+        step: StepIntent<'_>,
+        context: RequestContext<'_>,
+        node: &Node<'_>,
+    ) -> Candidate {
         let StepIntent { id, mut origin, waiter, actors, traceparent } = step;
         let via = EntryPoint::Workflow;
         let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
@@ -105,7 +130,7 @@ impl Intake {
     }
 
     /// Prepares a request with people whom it does not name itself.
-    pub async fn prepare_with_people(
+    pub(super) async fn prepare_with_people(
         &self,
         id: NotificationId,
         people: &People,
@@ -113,16 +138,16 @@ impl Intake {
         arrival: &Arrival,
         node: &Node<'_>,
     ) -> Candidate {
-        let policy = (self.deps.policy)();
+        let policy = (self.platform.policy)();
         let validation = ValidationContext {
             people: Some(people),
-            ..self.validation_context(&policy, context, self.deps.clock.now())
+            ..self.validation_context(&policy, context, self.platform.clock.now())
         };
         self.validate_and_plan((id, arrival.via), validation, arrival, node, None).await
     }
 
     /// Prepares a request under an id that was derived elsewhere.
-    pub(crate) async fn prepare_with_id(
+    pub(super) async fn prepare_with_id(
         &self,
         (id, entry_point): (NotificationId, EntryPoint),
         context: RequestContext<'_>,
@@ -130,14 +155,14 @@ impl Intake {
         node: &Node<'_>,
         ignored_member: Option<&str>,
     ) -> Candidate {
-        let policy = (self.deps.policy)();
-        let validation = self.validation_context(&policy, context, self.deps.clock.now());
+        let policy = (self.platform.policy)();
+        let validation = self.validation_context(&policy, context, self.platform.clock.now());
         self.validate_and_plan((id, entry_point), validation, arrival, node, ignored_member).await
     }
 
     /// Prepares a row of a broadcast. `legacy_node` is the request that an earlier release built from the same row, if
     /// it differs.
-    pub(crate) async fn prepare_row(
+    pub(super) async fn prepare_row(
         &self,
         id: NotificationId,
         context: RequestContext<'_>,
@@ -145,11 +170,11 @@ impl Intake {
         (node, legacy_node): (&Node<'_>, Option<&Node<'_>>),
         cells: Option<&Cells>,
     ) -> Candidate {
-        let policy = (self.deps.policy)();
+        let policy = (self.platform.policy)();
         let validation =
-            ValidationContext { cells, ..self.validation_context(&policy, context, self.deps.clock.now()) };
+            ValidationContext { cells, ..self.validation_context(&policy, context, self.platform.clock.now()) };
         Candidate {
-            legacy_fingerprint: legacy_node.map(|legacy_node| fingerprint(&self.secret, legacy_node, None)),
+            legacy_fingerprint: legacy_node.map(|legacy_node| fingerprint(&self.platform.secret, legacy_node, None)),
             ..self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None).await
         }
     }
@@ -164,8 +189,8 @@ impl Intake {
     ) -> Candidate {
         let ValidationContext { policy, now, request_context: RequestContext { caller, .. }, .. } = validation;
         let is_accepted_work = matches!(entry_point, EntryPoint::Workflow | EntryPoint::Broadcast);
-        let request_fingerprint = fingerprint(&self.secret, node, ignored_member);
-        let plan_context = PlanContext { policy, secret: &self.secret, caller, now };
+        let request_fingerprint = fingerprint(&self.platform.secret, node, ignored_member);
+        let plan_context = PlanContext { policy, secret: &self.platform.secret, caller, now };
         let validation = ValidationContext { id: Some(id), is_accepted_work, ..validation };
         let planned = validate_request(node, ignored_member, validation).await.map(|submission| {
             Some(Box::new(self.plan(submission, id, arrival, request_fingerprint.clone(), plan_context)))
@@ -173,8 +198,7 @@ impl Intake {
         Candidate { id, entry_point, fingerprint: request_fingerprint, legacy_fingerprint: None, plan: planned }
     }
 
-    /// Plans a submission, and keeps the messages that this node's worker may be about to send.
-    pub(crate) fn plan(
+    pub(super) fn plan(
         &self,
         mut submission: Submission<'_>,
         id: NotificationId,
@@ -192,7 +216,7 @@ impl Intake {
         {
             return planned;
         }
-        let now = self.deps.clock.monotonic();
+        let now = self.platform.clock.monotonic();
         for (delivery, (message, hash)) in planned.deliveries.iter().zip(messages) {
             if delivery.state == State::Queued {
                 self.recent_renders.insert(delivery.id, &planned.inputs, HashedMessage { message, hash }, now);
@@ -201,7 +225,7 @@ impl Intake {
         planned
     }
 
-    pub(crate) fn validation_context<'a>(
+    pub(super) fn validation_context<'a>(
         &'a self,
         policy: &'a Policy,
         context: RequestContext<'a>,
@@ -209,24 +233,28 @@ impl Intake {
     ) -> ValidationContext<'a> {
         ValidationContext {
             id: None,
-            format: &self.format,
+            format: &self.platform.format,
             now,
             policy,
-            content_check: &*self.deps.content_check,
+            content_check: &*self.content_check,
             request_context: context,
             link_sealer: &self.link_sealer,
-            categories: self.categories(),
+            categories: &self.directory.categories,
             is_accepted_work: false,
             escalation: None,
             cells: None,
             people: None,
-            rules: self.render_rules(),
+            rules: rollout::render_rules(&self.platform.format),
         }
     }
 
-    /// Returns every problem with a request to a sample recipient, without planning it.
-    pub async fn validate(&self, context: RequestContext<'_>, actors: People, node: &Node<'_>) -> Vec<FieldProblem> {
-        let (policy, now) = ((self.deps.policy)(), self.deps.clock.now());
+    pub(super) async fn validate(
+        &self,
+        context: RequestContext<'_>,
+        actors: People,
+        node: &Node<'_>,
+    ) -> Vec<FieldProblem> {
+        let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
         let people = actors.with_recipient(sample_recipient());
         let validation = ValidationContext { people: Some(&people), ..self.validation_context(&policy, context, now) };
         validate_in_any_region(node, None, validation).await.err().map(|refusal| refusal.errors).unwrap_or_default()

@@ -6,11 +6,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_core::message::RenderedContent;
-use belfry_core::ports::clock::MonotonicTime;
+use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::DeliveryId;
-
-use super::Intake;
 
 const MAX_TOTAL_BYTES: usize = 8 * 1024 * 1024;
 /// Limit for the messages of one notification, so that a few large ones cannot fill the cache.
@@ -78,10 +76,10 @@ impl RecentRenders {
 }
 
 /// Removes unused messages, also on an idle node, so that none outlives an erasure for long.
-pub async fn run_expiry(intake: Arc<Intake>, context: WorkerContext) {
+pub async fn run_expiry(renders: Arc<RecentRenders>, clock: Arc<dyn Clock>, context: WorkerContext) {
     loop {
         context.sleep(MAX_AGE).await;
-        intake.recent_renders.remove_expired(intake.deps.clock.monotonic());
+        renders.remove_expired(clock.monotonic());
     }
 }
 

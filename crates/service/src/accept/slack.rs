@@ -9,7 +9,7 @@ use belfry_core::slack::connections::{ConnectionRef, Connections};
 use belfry_core::slack::{ADDRESS_PREFIX, MAX_TEXT_CHARS};
 
 use super::submission::Refusal;
-use super::{Candidate, Intake};
+use super::{Candidate, IntakeService};
 use crate::request::fields::FieldProblem;
 
 /// Returns an error message if the message is for Slack, which would refuse or truncate its text.
@@ -19,7 +19,7 @@ pub(super) fn text_error(message: &RenderedContent, address: &Address) -> Option
         .then(|| format!("must have a text of 1 to {MAX_TEXT_CHARS} characters for Slack"))
 }
 
-impl Intake {
+impl IntakeService {
     /// Refuses a Slack address in `to.chat` that its brand cannot reach. A stored destination only fails its own
     /// delivery, because a customer who disconnects Slack must still get their email.
     pub(super) async fn require_slack_connections(&self, candidates: &mut [Candidate]) -> Result<(), StoreError> {
@@ -29,7 +29,7 @@ impl Intake {
             let delivery =
                 planned.deliveries.iter().find(|delivery| delivery.slot == "chat" && delivery.is_for_slack_app());
             let Some(delivery) = delivery else { continue };
-            let policy = (self.deps.policy)();
+            let policy = (self.platform.policy)();
             let detail = match policy.providers.get(&delivery.lane.provider) {
                 None => "needs a provider of kind slack_app in channels.chat.providers".to_owned(),
                 Some(outbox) if outbox.adapter.slack_app().is_none() => continue,
@@ -38,7 +38,7 @@ impl Intake {
                     let connection = match connections.entry(id.brand.clone()) {
                         Entry::Occupied(entry) => entry.into_mut(),
                         Entry::Vacant(entry) => {
-                            let stored = Connections(self.deps.vault.clone()).get(&id).await;
+                            let stored = Connections(self.platform.vault.clone()).get(&id).await;
                             entry.insert(stored.or_else(StoreError::absent_if_missing_key)?)
                         }
                     };

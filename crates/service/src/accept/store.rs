@@ -9,7 +9,7 @@ use belfry_domain::NotificationId;
 
 use super::duplicates::{IntentSummary, StoredIntent};
 use super::response::AcceptOutcome;
-use super::{Candidate, Intake, unreadable};
+use super::{Candidate, IntakeService, rollout, unreadable};
 use crate::request::caller::Caller;
 
 /// What the store holds under one id of a batch.
@@ -20,13 +20,8 @@ struct BatchEntry {
     has_outcome: bool,
 }
 
-impl Intake {
-    /// Accepts up to [`MAX_BATCH_ITEMS`](belfry_core::ports::deliveries::MAX_BATCH_ITEMS) requests independently, and
-    /// returns their outcomes in the same order.
-    ///
-    /// # Errors
-    /// [`StoreError`]: no request is known to have been accepted. The call is safe to retry.
-    pub async fn accept(
+impl IntakeService {
+    pub(super) async fn accept(
         &self,
         caller: &Caller,
         mut candidates: Vec<Candidate>,
@@ -34,8 +29,8 @@ impl Intake {
         if let Some(error) = candidates.iter().find_map(|candidate| unreadable::store_error(candidate.problems())) {
             return Err(error);
         }
-        self.require_format_for_channels(&mut candidates).await?;
-        self.require_format_for_people(&mut candidates).await?;
+        rollout::require_format_for_channels(&self.platform.format, &mut candidates).await?;
+        rollout::require_format_for_people(&self.platform.format, &mut candidates).await?;
         self.bind_endpoints(caller, &mut candidates).await?;
         self.require_slack_connections(&mut candidates).await?;
         // A batch is small enough to be searched linearly. If an id occurs more than once, its first entry is used.
@@ -101,7 +96,7 @@ impl Intake {
         let summaries: Vec<IntentSummary> =
             batch.iter().zip(events).map(|(planned, events)| IntentSummary::new(planned, events)).collect();
         let tracer_and_traces =
-            self.deps.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));
+            self.platform.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));
         let store_results = self.store_batch(batch).await?;
         if let Some((tracer, traces)) = tracer_and_traces {
             traces.iter().zip(&store_results).for_each(|(trace, outcome)| tracer.record_accept(trace, outcome));
@@ -115,7 +110,7 @@ impl Intake {
                 AcceptResult::Created => {
                     std::iter::once(&summary.accepted_event())
                         .chain(&summary.events)
-                        .for_each(|event| self.deps.telemetry.record(event));
+                        .for_each(|event| self.platform.telemetry.record(event));
                     StoredIntent::Created(summary)
                 }
                 AcceptResult::Duplicate(record) => StoredIntent::Record(record),
@@ -131,8 +126,8 @@ impl Intake {
     /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately. Otherwise
     /// the worker returns the batch as `Err`, and the batch is stored directly.
     async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
-        self.urgent_traffic.observe(&*self.deps.clock, &batch);
-        let store = &self.deps.deliveries;
+        self.urgent_traffic.observe(&*self.platform.clock, &batch);
+        let store = &self.deliveries;
         let worker_result = match self.worker.get().and_then(Weak::upgrade) {
             Some(worker) => worker.try_accept(store, batch),
             None => Err(batch),

@@ -10,9 +10,9 @@ use belfry_core::ports::recipients::Recipient;
 use belfry_domain::device::{DeviceStatus, SkippedDevice};
 use belfry_templates::inputs::Device;
 
-use super::Intake;
 use super::brands::LoadedBrands;
 use super::destinations::LazyDestinations;
+use super::loader::ReferenceLoader;
 use super::templates::LoadedTemplates;
 use crate::request::caller::Caller;
 use crate::request::recipient::ParsedRecipient;
@@ -34,7 +34,7 @@ pub struct StoredRecipients {
     pub(super) destinations: Option<LazyDestinations>,
 }
 
-impl Intake {
+impl ReferenceLoader {
     /// Loads the stored recipients with these ids.
     ///
     /// # Errors
@@ -46,12 +46,12 @@ impl Intake {
     ) -> Result<StoredRecipients, StoreError> {
         let (owner, ids) = (caller.owner(), Vec::from_iter(ids));
         let mut recipients = BTreeMap::new();
-        for (stored, id) in self.read_recipients(&owner, &ids).await?.into_iter().zip(&ids) {
+        for (stored, id) in self.recipients.read_recipients(&owner, &ids).await?.into_iter().zip(&ids) {
             let Some(stored) = stored else { continue };
-            let person = Person::new(id, self.deps.vault.readable_identity(&owner, id, &stored.profile));
+            let person = Person::new(id, self.vault.readable_identity(&owner, id, &stored.profile));
             recipients.insert(id.clone(), (stored, person));
         }
-        let destinations = Some(LazyDestinations::new(self.deps.vault.clone(), owner, ids));
+        let destinations = Some(LazyDestinations::new(self.vault.clone(), owner, ids));
         Ok(StoredRecipients { by_id: recipients, destinations })
     }
 }

@@ -19,6 +19,7 @@ use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, InlineMessage, RecipientLinks, RenderInputs};
 use belfry_templates::people::People;
 use belfry_templates::push::PushFormat;
+use futures::future::BoxFuture;
 use serde_json::value::RawValue;
 
 use super::address_slot::slot_pointer;
@@ -67,7 +68,15 @@ pub struct ValidationContext<'a> {
     pub people: Option<&'a People>,
 }
 
-impl ValidationContext<'_> {
+impl<'a> ValidationContext<'a> {
+    /// Validates one request.
+    pub fn validate<'n>(self, node: &'n Node<'_>) -> BoxFuture<'n, Result<Submission<'a>, Refusal>>
+    where
+        'a: 'n,
+    {
+        Box::pin(validate_request(node, None, self))
+    }
+
     /// Returns a context that checks content against the tenant's published version of the template, if there is one.
     fn for_template(self, name: Option<&str>) -> Self {
         Self { content_check: self.request_context.templates.content_check(name, self.content_check), ..self }
@@ -185,7 +194,7 @@ impl Refusal {
 ///
 /// # Errors
 /// Every invalid field.
-pub async fn validate_request<'a>(
+pub(super) async fn validate_request<'a>(
     node: &Node<'_>,
     extra_member: Option<&str>,
     context: ValidationContext<'a>,

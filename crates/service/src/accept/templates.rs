@@ -9,11 +9,10 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_domain::notification::TemplateRef;
 use belfry_sandbox::Sandbox;
 use belfry_templates::TemplateCatalog;
-use belfry_templates::stored::StoredTemplates;
 use futures::{StreamExt as _, stream};
 
-use super::Intake;
 use super::content_check::ContentCheck;
+use super::loader::ReferenceLoader;
 use super::render_cache::RenderCache;
 use crate::request::json::RawJson;
 
@@ -57,13 +56,7 @@ pub fn find_template_name(request: RawJson<'_>) -> Option<String> {
     Some(request.member("template")?.text()?.into_owned())
 }
 
-impl Intake {
-    /// Lets requests use the templates that tenants have published.
-    #[must_use]
-    pub fn with_stored_templates(self, stored_templates: Arc<StoredTemplates>) -> Self {
-        Self { stored_templates: Some(stored_templates), ..self }
-    }
-
+impl ReferenceLoader {
     /// Returns the sandbox for tenants' templates, conditions and workbooks.
     #[must_use]
     pub fn sandbox(&self) -> &Sandbox {
@@ -106,6 +99,6 @@ impl Intake {
         {
             return Ok(catalog);
         }
-        Ok(Arc::clone(&self.deps.content_check))
+        Ok(Arc::clone(&self.content_check))
     }
 }

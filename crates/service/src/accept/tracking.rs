@@ -2,15 +2,11 @@
 
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
-use belfry_domain::engagement::{Tracked, is_trackable_class};
-use belfry_domain::workflow::SendStep;
+use belfry_domain::engagement::is_trackable_class;
 use belfry_templates::tracking::Tracking;
 
 use super::submission::{Submission, ValidationContext};
-use crate::categories::Catalog;
-
-/// The built-in templates that are security mail in any class.
-const SECURITY_TEMPLATES: [&str; 3] = ["login_code", "password_reset", "security_alert"];
+use crate::categories::SECURITY_TEMPLATES;
 
 pub(super) async fn decide(submission: &Submission<'_>, context: &ValidationContext<'_>) -> Option<Box<Tracking>> {
     let Submission { class, category, inputs, slots, .. } = submission;
@@ -36,20 +32,4 @@ pub(super) async fn decide(submission: &Submission<'_>, context: &ValidationCont
         return None;
     }
     Some(Box::new(context.link_sealer.freeze_tracking(context.policy, track)))
-}
-
-impl Catalog {
-    /// Whether [`decide`] would track this in the email of a step.
-    #[must_use]
-    pub fn tracks(&self, send: &SendStep, tracked: Tracked) -> bool {
-        let links = &self.policy.links;
-        let category = send.category.as_ref().and_then(|name| self.categories.find(name));
-        let class = category.map_or(send.class.as_str(), |category| category.class.as_str());
-        let track =
-            category.and_then(|category| category.track.as_ref()).or_else(|| Some(&links.pages.get(class)?.track));
-        !links.is_unreachable
-            && is_trackable_class(class)
-            && !SECURITY_TEMPLATES.contains(&send.template.as_str())
-            && track.is_some_and(|track| track.contains(&tracked))
-    }
 }

@@ -2,7 +2,6 @@
 //! path as if it had been submitted alone. State transitions are defined in [`belfry_domain::broadcast`].
 
 mod cancellation;
-pub(crate) mod cap_check;
 mod cells;
 pub mod columns;
 pub mod fan_out;
@@ -14,15 +13,16 @@ pub mod row_service;
 pub mod stored_audience;
 pub mod unsent;
 pub mod upload;
-mod workbook;
+pub(crate) mod workbook;
 
 use std::sync::Arc;
 
 use belfry_core::observe::{BroadcastEvent, TelemetryEvent};
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{BroadcastStore, CreateBroadcastResult, broadcast_owner};
 use belfry_core::ports::caps::CapStore;
-use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::store_deadline;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, HaltReason, NewBroadcast};
 use belfry_domain::{BroadcastId, UnixMs};
@@ -32,9 +32,11 @@ pub use self::workbook::ReadWorkbook;
 use self::workbook::WorkbookSlots;
 use crate::accept::Intake;
 use crate::accept::brands::LoadedBrands;
-use crate::accept::canonical::to_canonical_json;
+use crate::accept::loader::ReferenceLoader;
 use crate::accept::templates::LoadedTemplates;
+use crate::directory::Directory;
 use crate::request::caller::Caller;
+use crate::request::canonical::to_canonical_json;
 use crate::request::fields::FieldProblem;
 use crate::request::json::Node;
 
@@ -43,12 +45,16 @@ const MAX_CAS_ATTEMPTS: usize = 16;
 
 /// Handles requests about broadcasts.
 pub struct BroadcastService {
-    pub(super) intake: Arc<Intake>,
-    rows: RowService,
-    pub(super) store: Arc<dyn BroadcastStore>,
-    pub(super) caps: Arc<dyn CapStore>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) loader: Arc<ReferenceLoader>,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) rows: RowService,
+    pub(crate) store: Arc<dyn BroadcastStore>,
+    pub(crate) caps: Arc<dyn CapStore>,
     /// Limits how many uploaded workbooks (spreadsheet files) are in memory at once.
-    workbook_slots: WorkbookSlots,
+    pub(crate) workbook_slots: WorkbookSlots,
 }
 
 /// The outcome of a request to create a broadcast.
@@ -84,19 +90,12 @@ impl BroadcastCommand {
 }
 
 impl BroadcastService {
-    #[must_use]
-    pub fn new(intake: Arc<Intake>, store: Arc<dyn BroadcastStore>, caps: Arc<dyn CapStore>) -> Self {
-        let workbook_slots = WorkbookSlots::default();
-        Self { rows: RowService::new(&intake), intake, store, caps, workbook_slots }
-    }
-
     pub(super) fn now(&self) -> UnixMs {
-        self.intake.deps.clock.now()
+        self.platform.clock.now()
     }
 
     fn emit_state_event(&self, broadcast: &Broadcast) {
-        self.intake
-            .deps
+        self.platform
             .telemetry
             .record(&TelemetryEvent::Broadcast { id: broadcast.id, event: BroadcastEvent::from_broadcast(broadcast) });
     }
@@ -112,7 +111,7 @@ impl BroadcastService {
         node: &Node<'_>,
     ) -> Result<(Broadcast, String), Vec<FieldProblem>> {
         let now = self.now();
-        let request = request::parse_create_request(&self.intake, (caller, brands, templates), node, now).await?;
+        let request = request::parse_create_request(self, (caller, brands, templates), node, now).await?;
         let new_broadcast = NewBroadcast {
             id: BroadcastId::from_idempotency_key(
                 &caller.tenant,
@@ -183,7 +182,7 @@ impl BroadcastService {
         if self.store.get_broadcast_content(&owner, id).await?.as_deref() != Some(request_json) {
             return Ok(None);
         }
-        self.intake.deps.deliveries.wait_until_durable().await?;
+        self.deliveries.wait_until_durable().await?;
         self.store.get_broadcast(&owner, id).await
     }
 
@@ -244,7 +243,7 @@ impl BroadcastService {
             };
             if updated == current {
                 // The state that was read may not be on disk yet; never report what a crash could still undo.
-                self.intake.deps.deliveries.wait_until_durable().await?;
+                self.deliveries.wait_until_durable().await?;
                 return Ok(Some(Ok((current, false))));
             }
             if self.store.write_broadcast(&updated).await? {

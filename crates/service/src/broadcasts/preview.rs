@@ -10,10 +10,10 @@ use belfry_domain::broadcast::{Broadcast, BroadcastError, MAX_REPORTED_ROWS, Row
 use belfry_domain::{NotificationId, State};
 
 use super::BroadcastService;
-use super::cap_check::{check_caps_full, first_unsuppressed_call};
 use super::columns::{ColumnUse, describe_columns};
 use super::row::{BroadcastContent, decode_chunk};
 use super::row_service::{PreparedRow, row_problem};
+use crate::cap_check::{check_caps_full, first_unsuppressed_call};
 
 /// Maximum number of audience chunks examined in one call.
 const MAX_PREVIEW_CHUNKS: u32 = 8;
@@ -59,12 +59,12 @@ impl BroadcastService {
         let content = self.store.get_broadcast_content(&broadcast_owner(broadcast), broadcast.id).await?;
         let content =
             BroadcastContent::from_stored(&content.ok_or_else(missing_audience_error)?, &broadcast.id.to_string())?;
-        let deadline = self.intake.deps.clock.monotonic() + PREVIEW_TIME_BUDGET;
+        let deadline = self.platform.clock.monotonic() + PREVIEW_TIME_BUDGET;
         let mut preview = BroadcastPreview::default();
         let end_chunk = audience.chunk_count.min(first_chunk.saturating_add(MAX_PREVIEW_CHUNKS));
         let mut seen_ids = BTreeSet::new();
         for chunk_index in first_chunk..end_chunk {
-            if chunk_index > first_chunk && self.intake.deps.clock.monotonic() >= deadline {
+            if chunk_index > first_chunk && self.platform.clock.monotonic() >= deadline {
                 preview.next_chunk = Some(chunk_index);
                 return Ok(Ok(preview));
             }
@@ -146,12 +146,12 @@ impl BroadcastService {
         // Discard the returned telemetry events, since this is only a preview.
         drop(self.intake.apply_suppressions(&mut batch).await);
         let is_capped = check_caps_full(
-            &(self.intake.deps.policy)(),
+            &(self.platform.policy)(),
             &*self.caps,
             batch.iter().map(first_unsuppressed_call).collect(),
         )
         .await?;
-        let policy = (self.intake.deps.policy)();
+        let policy = (self.platform.policy)();
         for (new_notification, ((zone, send_at), is_capped)) in
             batch.iter().zip(zones_and_send_times.into_iter().zip(is_capped))
         {
@@ -181,7 +181,7 @@ impl BroadcastService {
             .iter()
             .filter_map(|new_notification| new_notification.deliveries.first().map(|delivery| delivery.id))
             .collect();
-        let deliveries = self.intake.deps.deliveries.load(ids).await?;
+        let deliveries = self.deliveries.load(ids).await?;
         Ok(deliveries.into_iter().map(|delivery| delivery.notification).collect())
     }
 }

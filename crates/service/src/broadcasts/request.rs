@@ -10,8 +10,8 @@ use belfry_domain::zone::LocalTime;
 use belfry_templates::people::People;
 use serde::{Deserialize, Serialize};
 
+use super::BroadcastService;
 use super::row::{AudienceRow, BroadcastContent, NOTIFICATION_MEMBER, PER_ROW_MEMBERS};
-use crate::accept::Intake;
 use crate::accept::brands::LoadedBrands;
 use crate::accept::request::NewNotification;
 use crate::accept::send_window::local_time_text;
@@ -100,7 +100,7 @@ pub struct ParsedBroadcastRequest {
 /// # Errors
 /// Every invalid field.
 pub async fn parse_create_request(
-    intake: &Intake,
+    service: &BroadcastService,
     (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
     node: &Node<'_>,
     now: UnixMs,
@@ -109,7 +109,7 @@ pub async fn parse_create_request(
     let class = match NewBroadcast::read_fields(node, &mut Problems::default()).notification {
         Some(notification) => {
             let notification = Node::from(notification);
-            validate_notification(intake, (caller, brands, templates), &notification, &mut notification_problems).await
+            validate_notification(service, (caller, brands, templates), &notification, &mut notification_problems).await
         }
         None => None,
     };
@@ -131,7 +131,7 @@ pub async fn parse_create_request(
 
 /// Validates the parts of the notification that do not come from rows, and returns its class.
 async fn validate_notification(
-    intake: &Intake,
+    service: &BroadcastService,
     (caller, brands, templates): (&Caller, &LoadedBrands, &LoadedTemplates),
     node: &Node<'_>,
     problems: &mut Problems,
@@ -150,7 +150,8 @@ async fn validate_notification(
     let request = parse(request.as_bytes()).ok()?;
     let no_recipients = StoredRecipients::default();
     let uses_template = template.is_present();
-    for problem in intake
+    for problem in service
+        .intake
         .validate(RequestContext { caller, recipients: &no_recipients, brands, templates }, People::default(), &request)
         .await
     {
@@ -163,7 +164,7 @@ async fn validate_notification(
     }
     if let Some(name) = template.take(problems)
         && let Err(problem) =
-            templates.content_check(Some(&name), &*intake.deps.content_check).pin_template(&name, None)
+            templates.content_check(Some(&name), &*service.loader.content_check).pin_template(&name, None)
     {
         problems.add(problem.pointer, problem.detail);
     }
@@ -173,7 +174,7 @@ async fn validate_notification(
     if class.is_present() || !problems.is_empty() {
         return class.take(&mut Problems::default());
     }
-    let class = intake.resolve_category(&caller.owner(), None, &category.take(problems)?).await;
+    let class = service.directory.resolve_category(&caller.owner(), None, &category.take(problems)?).await;
     class.unwrap_or_else(|_| Err(unreadable::category())).map_err(|problem| problems.permanent.push(problem)).ok()
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
@@ -13,13 +14,15 @@ use belfry_domain::{Lane, NotificationId, UnixMs};
 use super::cells::interpret_cells;
 use super::row::{AudienceRow, BroadcastContent};
 use crate::accept::brands::LoadedBrands;
+use crate::accept::loader::ReferenceLoader;
 use crate::accept::plan::Arrival;
 use crate::accept::response::AcceptOutcome;
+use crate::accept::rollout::should_await_rollout;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
 use crate::accept::submission::Refusal;
 use crate::accept::templates::LoadedTemplates;
 use crate::accept::unreadable::missing_key;
-use crate::accept::{Candidate, Intake};
+use crate::accept::{Candidate, DerivedIntent, Intake};
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
 use crate::request::json::{Node, Value, parse};
@@ -63,16 +66,13 @@ pub(super) fn broadcast_caller(broadcast: &Broadcast) -> Caller {
 /// Prepares, accepts and cancels the rows of a broadcast.
 #[derive(Clone)]
 pub struct RowService {
-    intake: Arc<Intake>,
-    delivery_service: DeliveryService,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) loader: Arc<ReferenceLoader>,
+    pub(crate) delivery_service: DeliveryService,
 }
 
 impl RowService {
-    #[must_use]
-    pub fn new(intake: &Arc<Intake>) -> Self {
-        Self { intake: intake.clone(), delivery_service: DeliveryService::new(intake) }
-    }
-
     /// Loads the stored recipients that the rows refer to.
     ///
     /// # Errors
@@ -87,7 +87,7 @@ impl RowService {
         if recipient_ids.is_empty() {
             Ok(StoredRecipients::default())
         } else {
-            self.intake.load_stored_recipients(&broadcast_caller(broadcast), recipient_ids).await
+            self.loader.load_stored_recipients(&broadcast_caller(broadcast), recipient_ids).await
         }
     }
 
@@ -100,7 +100,7 @@ impl RowService {
         broadcast: &Broadcast,
         content: &BroadcastContent,
     ) -> Result<LoadedBrands, StoreError> {
-        self.intake.load_brands(&broadcast_caller(broadcast), content.brand.iter().cloned().collect()).await
+        self.loader.load_brands(&broadcast_caller(broadcast), content.brand.iter().cloned().collect()).await
     }
 
     /// Loads the current version of the broadcast's template, if the tenant has published one.
@@ -112,7 +112,7 @@ impl RowService {
         broadcast: &Broadcast,
         content: &BroadcastContent,
     ) -> Result<LoadedTemplates, StoreError> {
-        self.intake
+        self.loader
             .load_templates(&broadcast_caller(broadcast).owner(), content.template.iter().cloned().collect())
             .await
     }
@@ -131,7 +131,7 @@ impl RowService {
         deadline: Option<MonotonicTime>,
     ) -> Vec<PreparedRow> {
         let caller = broadcast_caller(broadcast);
-        let is_past = |deadline| self.intake.deps.clock.monotonic() >= deadline;
+        let is_past = |deadline| self.platform.clock.monotonic() >= deadline;
         let mut prepared_rows = Vec::with_capacity(rows.len());
         for (index, row) in rows.iter().enumerate() {
             if index > 0 && deadline.is_some_and(is_past) {
@@ -161,7 +161,7 @@ impl RowService {
             .flat_map(|row| row.candidate.problems())
             .find(|problem| SHARED_FIELDS.contains(&problem.pointer.as_str()))
             .cloned();
-        self.intake.should_await_rollout(shared_problem.as_slice()).await
+        should_await_rollout(&self.platform.format, shared_problem.as_slice()).await
     }
 
     /// Accepts up to [`MAX_BATCH_ITEMS`](belfry_core::ports::deliveries::MAX_BATCH_ITEMS) rows.
@@ -226,8 +226,9 @@ impl RowService {
         let legacy_request = legacy_request.as_ref().and_then(|request| parse(request.as_bytes()).ok());
         let cell_formats = layout.and_then(|layout| layout.cells.as_ref()).filter(|_| content.uses_template());
         let cells = cell_formats.map(|cell_formats| interpret_cells(row, cell_formats, content));
-        let candidate =
-            self.intake.prepare_row(id, context, &arrival, (&node, legacy_request.as_ref()), cells.as_ref()).await;
+        let intent =
+            DerivedIntent::Row { id, arrival: &arrival, legacy_node: legacy_request.as_ref(), cells: cells.as_ref() };
+        let candidate = self.intake.prepare_derived(intent, context, &node).await;
         PreparedRow { line: row.line, zone, send_at, id, candidate }
     }
 }

@@ -141,8 +141,12 @@ impl BroadcastService {
     ) -> Result<UploadSummary, UploadError> {
         let (mut cursor, mut row_number) = (None, 0);
         loop {
-            let page =
-                self.intake.deps.recipients.list_recipients(owner, cursor.as_deref(), MAX_RECIPIENT_PAGE_SIZE).await?;
+            let page = self
+                .directory
+                .recipients
+                .store
+                .list_recipients(owner, cursor.as_deref(), MAX_RECIPIENT_PAGE_SIZE)
+                .await?;
             for (recipient_id, _) in page.recipients.into_iter().filter(|(_, profile)| filter.matches(profile)) {
                 row_number += 1;
                 upload.add_row(&recipient_row(row_number, recipient_id)).await?;

@@ -108,7 +108,7 @@ impl BroadcastService {
         let upload = broadcast.upload.ok_or(UploadError::Refused(BroadcastError::UploadSuperseded))?;
         let Some(request_json) = self.store.get_broadcast_content(owner, id).await? else { return Ok(None) };
         let content = BroadcastContent::from_stored(&request_json, "none")?;
-        let row_id_deriver = RowIdDeriver::new(self.intake.secret(), id, &content.channels);
+        let row_id_deriver = RowIdDeriver::new(&self.platform.secret, id, &content.channels);
         Ok(Some(AudienceUpload {
             service: self,
             owner: owner.clone(),
@@ -153,7 +153,7 @@ impl AudienceUpload<'_> {
         self.acquire_workbook_permit()?;
         if let Some(workbook) = workbook {
             self.workbook =
-                Some(WorkbookStream::start(self.service.intake.sandbox(), &self.owner.tenant, workbook).await?);
+                Some(WorkbookStream::start(self.service.loader.sandbox(), &self.owner.tenant, workbook).await?);
         }
         Ok(())
     }
@@ -187,7 +187,7 @@ impl AudienceUpload<'_> {
             unreadable_row_count: self.unreadable_row_count,
         };
         let templates =
-            self.service.intake.load_templates(&self.owner, self.content.template.iter().cloned().collect()).await?;
+            self.service.loader.load_templates(&self.owner, self.content.template.iter().cloned().collect()).await?;
         let (row_problems, report) = (&self.row_problems, self.build_report(&templates));
         let update_result = self
             .service
@@ -217,7 +217,7 @@ impl AudienceUpload<'_> {
     /// about it.
     fn build_report(&self, templates: &LoadedTemplates) -> AudienceReport {
         let content_check =
-            templates.content_check(self.content.template.as_deref(), &*self.service.intake.deps.content_check);
+            templates.content_check(self.content.template.as_deref(), &*self.service.loader.content_check);
         let is_read_by_template = |column: &str| {
             self.content.template.as_deref().is_some_and(|name| content_check.template_reads_column(name, column))
         };

@@ -19,7 +19,7 @@ const ITEMS_PER_BATCH: usize = 128;
 pub(super) type WorkbookPermit = Arc<str>;
 
 #[derive(Default)]
-pub(super) struct WorkbookSlots(Mutex<Vec<Weak<str>>>);
+pub(crate) struct WorkbookSlots(Mutex<Vec<Weak<str>>>);
 
 impl WorkbookSlots {
     pub fn try_acquire(&self, tenant: &str) -> Option<WorkbookPermit> {

@@ -2,7 +2,6 @@
 //! not stored separately but derived from their records, so there is a single source of truth. Every fallible operation
 //! returns a [`StoreError`] and is safe to retry.
 
-mod events;
 mod redrives;
 mod steps;
 mod verdicts;
@@ -12,20 +11,20 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::{Notification, NotificationRecord};
 use belfry_domain::{Delivery, DeliveryId, Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use crate::accept::Intake;
-use crate::deliveries::DeliveryService;
-use crate::events::EventService;
-
-pub use self::events::{DeadEvent, DeadEventPayload};
 pub use self::redrives::{CreateRedriveResult, Redrive};
+use crate::deliveries::DeliveryService;
+use crate::directory::Directory;
+use crate::events::EventService;
+use crate::events::dead_events::{DeadEvent, DeadEventStore};
 
 type Result<T, E = StoreError> = std::result::Result<T, E>;
 
@@ -167,21 +166,15 @@ impl DeadLetterCursor {
 /// Stores, lists and redrives dead letters.
 #[derive(Clone)]
 pub struct DeadLetterService {
-    intake: Arc<Intake>,
-    delivery_service: DeliveryService,
-    event_service: EventService,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) dead_events: DeadEventStore,
+    pub(crate) delivery_service: DeliveryService,
+    pub(crate) event_service: EventService,
 }
 
 impl DeadLetterService {
-    #[must_use]
-    pub fn new(intake: &Arc<Intake>) -> Self {
-        Self {
-            intake: intake.clone(),
-            delivery_service: DeliveryService::new(intake),
-            event_service: EventService::new(intake),
-        }
-    }
-
     /// Returns a page of about 100 dead letters and the next cursor. An empty page may still have a next cursor.
     pub async fn list(
         &self,
@@ -195,7 +188,7 @@ impl DeadLetterService {
         }
         if let Some(DeadLetterCursor::Events(after)) = next_cursor {
             let (events, next_event_key) =
-                if filter.includes_events() { self.list_dead_events(owner, after).await? } else { (Vec::new(), None) };
+                if filter.includes_events() { self.dead_events.list(owner, after).await? } else { (Vec::new(), None) };
             dead_letters.extend(events.into_iter().map(DeadLetter::Event));
             next_cursor = next_event_key
                 .map(|_| DeadLetterCursor::Events(next_event_key))
@@ -203,8 +196,6 @@ impl DeadLetterService {
         }
         while let (Some(DeadLetterCursor::Deliveries(state_index, after)), ..100) = (next_cursor, dead_letters.len()) {
             let page = self
-                .intake
-                .deps
                 .deliveries
                 .search(SearchQuery {
                     state: DEAD_LETTER_STATES.get(state_index).copied(),
@@ -226,10 +217,8 @@ impl DeadLetterService {
 
     pub async fn get(&self, owner: &Owner, id: DeadLetterId) -> Result<Option<DeadLetter>> {
         Ok(match id {
-            DeadLetterId::Event(id) => self.get_dead_event(owner, id).await?.map(DeadLetter::Event),
+            DeadLetterId::Event(id) => self.dead_events.get(owner, id).await?.map(DeadLetter::Event),
             DeadLetterId::Delivery(delivery_id) => self
-                .intake
-                .deps
                 .deliveries
                 .read_by_delivery(owner, delivery_id)
                 .await?

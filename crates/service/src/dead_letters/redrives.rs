@@ -80,7 +80,7 @@ impl DeadLetterService {
         filter: DeadLetterFilter,
         options: RedriveOptions,
     ) -> Result<CreateRedriveResult> {
-        let (owner, now) = (caller.owner(), self.intake.deps.clock.now());
+        let (owner, now) = (caller.owner(), self.platform.clock.now());
         let new_redrive = Redrive {
             id: format!("rdr_{}", owner.document_key("redrive", &[&caller.namespace, key])),
             created_by: caller.key_id.clone(),
@@ -119,8 +119,7 @@ impl DeadLetterService {
 
     pub async fn list_redrives(&self, owner: &Owner) -> Result<Vec<Redrive>> {
         Ok(self
-            .intake
-            .deps
+            .platform
             .vault
             .get(redrives_document_key(owner).key)
             .await?
@@ -142,7 +141,7 @@ impl DeadLetterService {
         };
         let result = self.update_redrives(&caller.owner(), apply_command).await?;
         if let Some((true, redrive)) = &result {
-            self.intake.deps.telemetry.record(&TelemetryEvent::Redrive {
+            self.platform.telemetry.record(&TelemetryEvent::Redrive {
                 id: redrive.id.clone(),
                 state: redrive.progress.state.name(),
                 actor: Some(caller.key_id.clone()),
@@ -160,11 +159,11 @@ impl DeadLetterService {
         let update_document = |stored: &mut Option<OwnerRedrives>| {
             let (Owner { tenant, environment }, mut redrives) =
                 (owner.clone(), stored.take().map_or_else(Vec::new, |stored| stored.redrives));
-            redrives.retain(|redrive| self.intake.deps.clock.now().since(redrive.created_at) < REDRIVE_RETENTION);
+            redrives.retain(|redrive| self.platform.clock.now().since(redrive.created_at) < REDRIVE_RETENTION);
             let result = update(&mut redrives);
             *stored = (!redrives.is_empty()).then_some(OwnerRedrives { tenant, environment, redrives });
             result
         };
-        self.intake.deps.vault.update(redrives_document_key(owner), update_document).await
+        self.platform.vault.update(redrives_document_key(owner), update_document).await
     }
 }

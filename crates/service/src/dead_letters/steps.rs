@@ -14,12 +14,11 @@ use belfry_domain::{Key, UnixMs};
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 
-use super::DeadLetterService;
 use super::redrives::{OwnerRedrives, REDRIVE_RETENTION, list_key};
 use super::verdicts::MAX_CONCURRENT_DEAD_LETTERS;
-use super::{DeadLetter, DeadLetterCursor, DeadLetterId, Redrive, Result};
+use super::{DeadLetter, DeadLetterCursor, DeadLetterId, DeadLetterService, Redrive, Result};
 use crate::deliveries::{ActionOutcome, action_key};
-use crate::events::{EventOutcome, background_caller};
+use crate::events::EventOutcome;
 use crate::request::caller::Caller;
 
 /// Lease duration of one step.
@@ -60,9 +59,9 @@ impl DeadLetterService {
     pub async fn step_redrives(&self, caps: &dyn CapStore, holds: &dyn HoldStore) -> Result<bool> {
         let (mut cursor, mut has_more_work, mut result) = (None, false, Ok(()));
         loop {
-            let (page, next_cursor) = self.intake.deps.vault.list_readable_page(list_key(), cursor, 100).await?;
+            let (page, next_cursor) = self.platform.vault.list_readable_page(list_key(), cursor, 100).await?;
             for OwnerRedrives { tenant, environment, redrives } in page {
-                let (owner, now) = (Owner { tenant, environment }, self.intake.deps.clock.now());
+                let (owner, now) = (Owner { tenant, environment }, self.platform.clock.now());
                 for redrive in redrives {
                     // Only previews run during a post-restore hold: restored dead letters may have been sent since the
                     // backup was taken.
@@ -83,7 +82,7 @@ impl DeadLetterService {
 
     /// Claims a redrive, runs its next preview or redrive step, and stores the progress.
     async fn step_redrive(&self, caps: &dyn CapStore, owner: &Owner, id: &str) -> Result<()> {
-        let started_at = self.intake.deps.clock.now();
+        let started_at = self.platform.clock.now();
         let claim_step = |redrives: &mut Vec<Redrive>| {
             let redrive = redrives
                 .iter_mut()
@@ -97,7 +96,7 @@ impl DeadLetterService {
             _ => {
                 self.redrive_next_batch(
                     caps,
-                    &background_caller(owner, &claimed_redrive.created_by),
+                    &Caller::background(owner, &claimed_redrive.created_by),
                     &mut claimed_redrive,
                 )
                 .await?
@@ -116,7 +115,7 @@ impl DeadLetterService {
             (!redrive.is_active()).then_some(redrive.progress.state.name())
         };
         if let Some(state) = self.update_redrives(owner, save_step_result).await? {
-            self.intake.deps.telemetry.record(&TelemetryEvent::Redrive { id: id.into(), state, actor: None });
+            self.platform.telemetry.record(&TelemetryEvent::Redrive { id: id.into(), state, actor: None });
         }
         Ok(())
     }
@@ -145,8 +144,7 @@ impl DeadLetterService {
             });
         }
         let chunk = self
-            .intake
-            .deps
+            .platform
             .vault
             .update(redrive.chunk_key(owner).into(), |stored: &mut Option<PreviewChunk>| {
                 stored.get_or_insert_with(|| chunk.clone()).clone()
@@ -167,7 +165,7 @@ impl DeadLetterService {
     ) -> Result<RedriveCounts> {
         let (owner, mut counts) = (caller.owner(), RedriveCounts::default());
         let Some(PreviewChunk { selected_dead_letters, .. }) =
-            self.intake.deps.vault.get(redrive.chunk_key(&owner)).await?
+            self.platform.vault.get(redrive.chunk_key(&owner)).await?
         else {
             // The store has lost the chunk; the remaining dead letters stay in the queue.
             return Ok(RedriveCounts {
@@ -259,7 +257,7 @@ impl DeadLetterService {
                 );
             }
         };
-        let Some((event, rules)) = self.restore_dead_event(&owner, &dead_event).await? else {
+        let Some((event, rules)) = self.dead_events.restore(&owner, &dead_event).await? else {
             return Ok(one_skipped);
         };
         let counts = match self.event_service.accept(&dead_event.source, &rules, &[event]).await.as_deref() {
@@ -270,6 +268,6 @@ impl DeadLetterService {
         };
         // Delete only after the accept: a crash in between leaves a dead letter whose redrive is recognised as a
         // duplicate.
-        self.delete_dead_event(&owner, dead_event.id).await.map(|()| counts)
+        self.dead_events.delete(&owner, dead_event.id).await.map(|()| counts)
     }
 }

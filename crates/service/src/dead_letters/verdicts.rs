@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use belfry_core::policy::consent::{self, ConsentQuery};
+use belfry_core::policy::consent::ConsentQuery;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::Owner;
@@ -15,7 +15,7 @@ use belfry_templates::inputs::RenderInputs;
 use futures::future::try_join_all;
 
 use super::{DeadEvent, DeadLetter, DeadLetterService, Result};
-use crate::broadcasts::cap_check::check_caps_full;
+use crate::cap_check::check_caps_full;
 use crate::events::is_expired;
 
 /// Number of dead letters processed concurrently. Each may hold its content in memory.
@@ -43,7 +43,7 @@ impl DeadLetterService {
             .flat_map(|(_, calls)| calls)
             .map(|(delivery, notification)| Some((delivery, notification)))
             .collect();
-        let mut cap_full_flags = check_caps_full(&(self.intake.deps.policy)(), caps, calls).await?.into_iter();
+        let mut cap_full_flags = check_caps_full(&(self.platform.policy)(), caps, calls).await?.into_iter();
         let all_verdicts = evaluations.into_iter().map(|(mut verdicts, calls)| {
             verdicts.extend(
                 cap_full_flags.by_ref().take(calls.len()).filter(|is_full| *is_full).map(|_| RedriveVerdict::OverCap),
@@ -59,11 +59,9 @@ impl DeadLetterService {
             DeadLetter::Delivery(delivery, notification) => {
                 let conditions = [
                     (delivery.may_have_arrived(), RedriveVerdict::MayRepeat),
-                    (delivery.expires_at <= self.intake.deps.clock.now(), RedriveVerdict::Expired),
+                    (delivery.expires_at <= self.platform.clock.now(), RedriveVerdict::Expired),
                 ];
                 match self
-                    .intake
-                    .deps
                     .deliveries
                     .get_inputs(notification.id)
                     .await?
@@ -88,7 +86,7 @@ impl DeadLetterService {
     }
 
     async fn evaluate_dead_event(&self, owner: &Owner, dead_event: &DeadEvent) -> Result<DeadLetterEvaluation> {
-        let Some((event, rules)) = self.restore_dead_event(owner, dead_event).await? else {
+        let Some((event, rules)) = self.dead_events.restore(owner, dead_event).await? else {
             return Ok(single_verdict(RedriveVerdict::Impossible));
         };
         let preview = match self.event_service.preview(&dead_event.source, &rules, &event).await {
@@ -104,7 +102,7 @@ impl DeadLetterService {
         for (new_notification, event_time) in preview.notifications {
             let notification = new_notification.notification;
             let due_at = event_time.max(notification.send_at);
-            let has_expired = (self.intake.deps.policy)()
+            let has_expired = (self.platform.policy)()
                 .classes
                 .get(&notification.class)
                 .is_some_and(|class| is_expired(class, due_at, notification.created_at));
@@ -115,15 +113,13 @@ impl DeadLetterService {
     }
 
     async fn is_blocked_by_consent(&self, delivery: &Delivery, notification: &Notification) -> Result<bool> {
-        let (deps, policy) = (&self.intake.deps, (self.intake.deps.policy)());
+        let policy = (self.platform.policy)();
         let Some(class) = policy.classes.get(&notification.class) else { return Ok(false) };
-        let consent = consent::load_consent(
-            (&*deps.suppressions, &*deps.preferences),
-            Some(self.intake.defaults()),
-            vec![ConsentQuery::new(delivery, notification, class.required)],
-        )
-        .await
-        .remove(0)?;
+        let consent = self
+            .directory
+            .load_consent(vec![ConsentQuery::new(delivery, notification, class.required)])
+            .await
+            .remove(0)?;
         let subject = CallSubject::from_delivery(delivery, notification, class);
         let admission = AdmissionContext {
             subject,
@@ -135,7 +131,7 @@ impl DeadLetterService {
             time_zone: None,
             pauses: &[],
         };
-        Ok(admission.block_reason(deps.clock.now()).is_some())
+        Ok(admission.block_reason(self.platform.clock.now()).is_some())
     }
 }
 

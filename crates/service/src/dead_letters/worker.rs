@@ -29,7 +29,7 @@ impl RedriveWorker {
                 continue;
             }
             delay = RETRY_DELAY;
-            if let Err(error) = self.dead_letters.sweep_dead_events(&mut sweep_progress).await.and(has_more_work) {
+            if let Err(error) = self.dead_letters.dead_events.sweep(&mut sweep_progress).await.and(has_more_work) {
                 self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "dead_letters", error });
             }
         }

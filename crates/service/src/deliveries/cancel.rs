@@ -153,7 +153,7 @@ impl DeliveryService {
         let newly_cancelled_count = summary.cancelled_count - summary.already_cancelled_count;
         if !dry_run && newly_cancelled_count + summary.in_flight_count > 0 {
             let (actor, in_flight_count) = (caller.key_id.clone(), summary.in_flight_count);
-            self.telemetry.record(&TelemetryEvent::BulkCancelled {
+            self.platform.telemetry.record(&TelemetryEvent::BulkCancelled {
                 actor,
                 cancelled_count: newly_cancelled_count,
                 in_flight_count,

@@ -25,8 +25,8 @@ impl DeliveryService {
             return Ok(ReceiptOutcome::Ignored);
         }
         // Version 0.2 would drop the engagement at its next write.
-        if let Err(blocker) = self.format.raise(StoreFormat::V0_3).await? {
-            self.telemetry.record(&TelemetryEvent::TrackingSkipped { cause: blocker.message() });
+        if let Err(blocker) = self.platform.format.raise(StoreFormat::V0_3).await? {
+            self.platform.telemetry.record(&TelemetryEvent::TrackingSkipped { cause: blocker.message() });
             return Ok(ReceiptOutcome::Ignored);
         }
         if let Some(accepted) = implied_acceptance(&delivery, engagement) {

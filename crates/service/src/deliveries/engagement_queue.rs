@@ -75,7 +75,7 @@ impl EngagementQueue {
         let mut writes = FuturesUnordered::new();
         let mut due = Vec::from_iter(self.lock().all.keys().copied());
         let mut failed = Vec::new();
-        let mut retry_at = service.clock.monotonic();
+        let mut retry_at = service.platform.clock.monotonic();
         loop {
             while writes.len() < concurrency {
                 let may_retry = writes.len() < concurrency / 2;
@@ -84,9 +84,9 @@ impl EngagementQueue {
             }
             tokio::select! {
                 biased;
-                () = service.clock.sleep_until(retry_at), if due.is_empty() && !failed.is_empty() => {
+                () = service.platform.clock.sleep_until(retry_at), if due.is_empty() && !failed.is_empty() => {
                     due = std::mem::take(&mut failed);
-                    retry_at = service.clock.monotonic() + RETRY_INTERVAL;
+                    retry_at = service.platform.clock.monotonic() + RETRY_INTERVAL;
                 }
                 Some(retry) = writes.next() => failed.extend(retry),
                 () = context.idle(self.added.notified()) => {}

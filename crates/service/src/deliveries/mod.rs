@@ -10,16 +10,13 @@ pub mod search;
 pub mod seen;
 mod waiters;
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::Arc;
 
-use belfry_core::crypto::secret::Secret;
-use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
-use belfry_core::policy::PolicySource;
+use belfry_core::observe::TelemetryEvent;
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
-use belfry_core::store_format::{FormatGate, StoreFormat};
+use belfry_core::store_format::StoreFormat;
 use belfry_core::wake_queue::WakeQueue;
 use belfry_domain::delivery::StateName;
 use belfry_domain::endpoint::Endpoint;
@@ -32,10 +29,9 @@ use belfry_domain::{
 };
 use belfry_templates::inputs::RenderInputs;
 
-use crate::accept::Intake;
+use crate::endpoints::EndpointRegistry;
 use crate::request::caller::Caller;
-use crate::webhook_endpoints::cache::read_endpoint;
-use crate::workflows::Workflows;
+use crate::workflows::WorkflowHandle;
 
 /// Maximum number of compare-and-set attempts on a delivery that keeps changing concurrently.
 pub(super) const MAX_CAS_ATTEMPTS: u32 = 16;
@@ -70,36 +66,14 @@ pub(super) enum TransitionOutcome {
 /// Changes stored deliveries, for callers and for the other services.
 #[derive(Clone)]
 pub struct DeliveryService {
-    deliveries: Arc<dyn DeliveryStore>,
-    vault: Arc<Vault>,
-    clock: Arc<dyn Clock>,
-    rng: Arc<dyn Rng>,
-    telemetry: Arc<dyn TelemetrySink>,
-    policy: PolicySource,
-    secret: Secret,
-    format: Arc<FormatGate>,
-    workflows: Arc<OnceLock<Weak<dyn Workflows>>>,
-    wake_queue: Arc<WakeQueue>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) endpoints: Arc<EndpointRegistry>,
+    pub(crate) workflows: WorkflowHandle,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) wake_queue: Arc<WakeQueue>,
 }
 
 impl DeliveryService {
-    /// Creates the service over the same dependencies as the accept path.
-    #[must_use]
-    pub fn new(intake: &Intake) -> Self {
-        Self {
-            deliveries: intake.deps.deliveries.clone(),
-            vault: intake.deps.vault.clone(),
-            clock: intake.deps.clock.clone(),
-            rng: intake.deps.rng.clone(),
-            telemetry: intake.deps.telemetry.clone(),
-            policy: intake.deps.policy.clone(),
-            secret: intake.secret().clone(),
-            format: intake.format().clone(),
-            workflows: intake.workflows.clone(),
-            wake_queue: intake.wake_queue().clone(),
-        }
-    }
-
     /// Performs an action on one delivery. `key` is the idempotency key.
     ///
     /// # Errors
@@ -135,10 +109,10 @@ impl DeliveryService {
         Ok(match self.apply_delivery_event(rebound_delivery.unwrap_or_else(|| delivery.clone()), &event).await? {
             TransitionOutcome::Written(delivery) => ActionOutcome::Done { delivery, replayed: false },
             TransitionOutcome::Rejected(StepError::Duplicate, delivery) => {
-                let age = self.clock.now().since(delivery.created_at);
+                let age = self.platform.clock.now().since(delivery.created_at);
                 let window = record.notification.dedup_until.since(record.notification.created_at);
                 let notification = record.notification.id;
-                self.telemetry.record(&TelemetryEvent::DuplicateDetected {
+                self.platform.telemetry.record(&TelemetryEvent::DuplicateDetected {
                     notification,
                     hop: EntryPoint::Action,
                     age,
@@ -148,7 +122,9 @@ impl DeliveryService {
             }
             TransitionOutcome::Rejected(StepError::KeyReused { action_name: verb, differing_fields }, _) => {
                 let notification = record.notification.id;
-                self.telemetry.record(&TelemetryEvent::FingerprintMismatch { notification, hop: EntryPoint::Action });
+                self.platform
+                    .telemetry
+                    .record(&TelemetryEvent::FingerprintMismatch { notification, hop: EntryPoint::Action });
                 ActionOutcome::KeyReused { verb, differing_fields }
             }
             TransitionOutcome::Rejected(StepError::OutdatedSend { current_send }, _) => {
@@ -170,7 +146,7 @@ impl DeliveryService {
         delivery: &Delivery,
     ) -> Result<Option<Delivery>, StoreError> {
         let Some(name) = delivery.endpoint_name() else { return Ok(None) };
-        let Some(Endpoint { generation, .. }) = read_endpoint(&self.vault, owner, name).await? else {
+        let Some(Endpoint { generation, .. }) = self.endpoints.get(owner, name).await? else {
             return Ok(None);
         };
         Ok(self
@@ -181,19 +157,19 @@ impl DeliveryService {
 
     /// Runs the state machine on `delivery` and `event`. Nothing is stored.
     pub(super) fn decide_transition(&self, delivery: &Delivery, event: DeliveryEvent) -> Result<Transition, StepError> {
-        let policy = (self.policy)();
+        let policy = (self.platform.policy)();
         let configured_class = policy.classes.get(&delivery.class).cloned();
         let class = configured_class.unwrap_or_else(|| Class::unconfigured(&delivery.class, delivery.lease));
         let provider = policy.providers.get(&delivery.lane.provider);
         let step_context = StepContext {
-            now: self.clock.now(),
-            jitter: self.rng.next_u64(),
+            now: self.platform.clock.now(),
+            jitter: self.platform.rng.next_u64(),
             expects_receipts: provider.is_some_and(|provider| provider.adapter.sends_receipts()),
             duplicate_protection: provider
                 .map_or(DuplicateProtection::None, |provider| provider.adapter.duplicate_protection()),
         };
         let mut transition = step(delivery, &class, event, step_context)?;
-        if !transition.reached.is_empty() && self.format.is_known_to_allow(StoreFormat::V0_3) {
+        if !transition.reached.is_empty() && self.platform.format.is_known_to_allow(StoreFormat::V0_3) {
             transition.next.engagement_nonce = u32::try_from(step_context.jitter >> 32).ok();
         }
         Ok(transition)
@@ -205,10 +181,10 @@ impl DeliveryService {
 
     /// Reports a transition that was written.
     fn emit_transition(&self, Transition { next, telemetry, reached }: &Transition) {
-        self.telemetry.count_stages(next, *reached, None);
+        self.platform.telemetry.count_stages(next, *reached, None);
         for event in telemetry {
-            self.telemetry.tracer().inspect(|tracer| tracer.record_transition(next, event));
-            self.telemetry.record(&TelemetryEvent::transition(next, event.clone()));
+            self.platform.telemetry.tracer().inspect(|tracer| tracer.record_transition(next, event));
+            self.platform.telemetry.record(&TelemetryEvent::transition(next, event.clone()));
         }
     }
 

@@ -37,7 +37,7 @@ impl DeliveryService {
     /// Returns the token that a delivery's payloads carry: 32 hex digits.
     #[must_use]
     pub fn seen_token(&self, id: DeliveryId) -> String {
-        derive_seen_token(&self.secret, id)
+        derive_seen_token(&self.platform.secret, id)
     }
 
     /// Records that the delivery was seen, without changing its state. Idempotent.

@@ -1,6 +1,5 @@
 //! Wakes the workflow runs that wait for a change to a delivery.
 
-use std::sync::Weak;
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
@@ -20,10 +19,11 @@ impl DeliveryService {
     pub(super) async fn write_and_wake(&self, deliveries: Vec<Delivery>) -> Result<Vec<WriteResult>, StoreError> {
         let runs = Vec::from_iter(deliveries.iter().filter_map(Delivery::run_to_wake));
         if !runs.is_empty()
-            && let Some(workflows) = self.workflows.get().and_then(Weak::upgrade)
-            && let Err(error) = with_store_timeout(&*self.clock, WAKE_TIMEOUT, workflows.wake_runs(&runs)).await
+            && let Ok(workflows) = self.workflows.get()
+            && let Err(error) =
+                with_store_timeout(&*self.platform.clock, WAKE_TIMEOUT, workflows.wake_runs(&runs)).await
         {
-            self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "workflows", error });
+            self.platform.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "workflows", error });
         }
         let results = self.deliveries.apply(deliveries).await;
         self.wake_queue.add(runs);

@@ -12,7 +12,7 @@ use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use crate::accept::Intake;
+use super::DestinationService;
 
 #[derive(Serialize, Deserialize)]
 struct Generation(u64);
@@ -56,14 +56,15 @@ impl BrandGenerations {
     }
 }
 
-impl Intake {
+impl DestinationService {
     /// Call this before deleting a brand.
-    pub async fn disable_brand_destinations(&self, owner: &Owner, brand: &str) -> Result<()> {
-        if !self.format().allows(StoreFormat::V0_3).await? || matches!(self.brands().read(owner, brand).await, Ok(None))
+    pub async fn disable_for_brand(&self, owner: &Owner, brand: &str) -> Result<()> {
+        if !self.platform.format.allows(StoreFormat::V0_3).await?
+            || matches!(self.brands.read(owner, brand).await, Ok(None))
         {
             return Ok(());
         }
-        let renew = |stored: &mut Option<Generation>| *stored = Some(Generation(self.deps.rng.next_u64()));
-        self.deps.vault.replace(DocumentKey::from(key(owner, brand)).logged(), renew).await
+        let renew = |stored: &mut Option<Generation>| *stored = Some(Generation(self.platform.rng.next_u64()));
+        self.platform.vault.replace(DocumentKey::from(key(owner, brand)).logged(), renew).await
     }
 }

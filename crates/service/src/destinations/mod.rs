@@ -3,18 +3,21 @@
 pub(crate) mod brand_generations;
 pub mod request;
 
+use std::sync::Arc;
+
+use belfry_core::brand::store::BrandStore;
 use belfry_core::destination::{Destination, DestinationMap, MAX_BYTES, MAX_PER_BRAND};
+use belfry_core::platform::Platform;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
-use belfry_core::ports::recipients::{Profile, ProfileSwap};
+use belfry_core::ports::recipients::{Profile, ProfileSwap, RecipientStore};
 use belfry_core::records::Result;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::endpoint::ENDPOINT_PREFIX;
 
 use self::brand_generations::BrandGenerations;
-use crate::accept::Intake;
-use crate::accept::endpoint_binding::UNKNOWN_ENDPOINT;
 use crate::brands::UNKNOWN_BRAND;
+use crate::endpoints::{EndpointRegistry, UNKNOWN_ENDPOINT};
 use crate::request::fields::FieldProblem;
 
 pub enum PutDestinationResult {
@@ -35,21 +38,28 @@ fn exceeds_limits(destinations: &DestinationMap, brand: Option<&str>) -> bool {
         || serde_json::to_vec(destinations).is_ok_and(|json| json.len() > MAX_BYTES)
 }
 
-impl Intake {
-    pub async fn destinations(&self, owner: &Owner, recipient: &str) -> Result<DestinationMap> {
-        let mut destinations = self.stored_destinations(owner, recipient).await?;
-        let generations = BrandGenerations::load(&self.deps.vault, owner, destinations.values().collect()).await?;
+pub struct DestinationService {
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) recipients: Arc<dyn RecipientStore>,
+    pub(crate) brands: Arc<BrandStore>,
+    pub(crate) endpoints: Arc<EndpointRegistry>,
+}
+
+impl DestinationService {
+    pub async fn list(&self, owner: &Owner, recipient: &str) -> Result<DestinationMap> {
+        let mut destinations = self.list_stored(owner, recipient).await?;
+        let generations = BrandGenerations::load(&self.platform.vault, owner, destinations.values().collect()).await?;
         generations.remove_outdated(&mut destinations);
         Ok(destinations)
     }
 
-    /// Like [`Self::destinations`], but includes those of deleted brands.
-    pub(crate) async fn stored_destinations(&self, owner: &Owner, recipient: &str) -> Result<DestinationMap> {
-        Ok(self.deps.vault.get(owner.destinations_key(recipient)).await?.unwrap_or_default())
+    /// Like [`Self::list`], but includes those of deleted brands.
+    pub(crate) async fn list_stored(&self, owner: &Owner, recipient: &str) -> Result<DestinationMap> {
+        Ok(self.platform.vault.get(owner.destinations_key(recipient)).await?.unwrap_or_default())
     }
 
     /// Creates or replaces a destination. The store must have [`StoreFormat::V0_3`].
-    pub async fn put_destination(
+    pub async fn put(
         &self,
         owner: &Owner,
         recipient: &str,
@@ -57,16 +67,16 @@ impl Intake {
         destination: &Destination,
         may_replace: impl Fn(&Destination) -> bool + Send + Sync,
     ) -> Result<PutDestinationResult> {
-        let existing = self.stored_destinations(owner, recipient).await?;
+        let existing = self.list_stored(owner, recipient).await?;
         let all = existing.values().chain([destination]).collect();
-        let generations = BrandGenerations::load(&self.deps.vault, owner, all).await?;
+        let generations = BrandGenerations::load(&self.platform.vault, owner, all).await?;
         if let Some(problem) = self.find_unknown_reference(owner, destination).await? {
             return Ok(PutDestinationResult::Invalid(problem));
         }
         // The recipient is created first, because audiences, resets and erasures by address list recipients.
         let create =
             ProfileSwap { recipient: recipient.to_owned(), expected: Profile::default(), new: Profile::default() };
-        self.deps.recipients.swap_profiles(owner, vec![create]).await?;
+        self.recipients.swap_profiles(owner, vec![create]).await?;
         let upsert = |stored: &mut Option<DestinationMap>| {
             let mut destinations = stored.clone().unwrap_or_default();
             generations.remove_outdated(&mut destinations);
@@ -89,21 +99,21 @@ impl Intake {
             *stored = Some(destinations);
             result
         };
-        self.deps.vault.update(document_key(owner, recipient), upsert).await
+        self.platform.vault.update(document_key(owner, recipient), upsert).await
     }
 
     async fn find_unknown_reference(&self, owner: &Owner, destination: &Destination) -> Result<Option<FieldProblem>> {
         if let Some(brand) = &destination.brand
-            && self.brands().read(owner, brand).await?.is_none()
+            && self.brands.read(owner, brand).await?.is_none()
         {
             return Ok(Some(FieldProblem::new("/brand", UNKNOWN_BRAND)));
         }
         let Some(name) = destination.address.0.strip_prefix(ENDPOINT_PREFIX) else { return Ok(None) };
-        Ok(self.endpoint(owner, name).await?.is_none().then(|| FieldProblem::new("/endpoint", UNKNOWN_ENDPOINT)))
+        Ok(self.endpoints.get(owner, name).await?.is_none().then(|| FieldProblem::new("/endpoint", UNKNOWN_ENDPOINT)))
     }
 
     /// Deletes the destinations that `matches` selects by their id and value.
-    pub async fn remove_destinations(
+    pub async fn remove(
         &self,
         owner: &Owner,
         recipient: &str,
@@ -114,13 +124,13 @@ impl Intake {
             destinations.retain(|id, destination| !matches(id, destination));
             *stored = (!destinations.is_empty()).then_some(destinations);
         };
-        self.deps.vault.update(document_key(owner, recipient), remove).await
+        self.platform.vault.update(document_key(owner, recipient), remove).await
     }
 
     /// Deletes all of a recipient's destinations, even if their key is lost. Call it before deleting the profile.
-    pub async fn clear_destinations(&self, owner: &Owner, recipient: &str) -> Result<()> {
-        if self.format().allows(StoreFormat::V0_3).await? {
-            self.deps.vault.remove(document_key(owner, recipient)).await?;
+    pub async fn clear(&self, owner: &Owner, recipient: &str) -> Result<()> {
+        if self.platform.format.allows(StoreFormat::V0_3).await? {
+            self.platform.vault.remove(document_key(owner, recipient)).await?;
         }
         Ok(())
     }

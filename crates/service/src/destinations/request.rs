@@ -3,13 +3,13 @@
 use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::destination::Destination;
 use belfry_core::message::Address;
+use belfry_core::platform::Platform;
 use belfry_core::policy::DeviceScope;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::slack::{ADDRESS_PREFIX, SlackAddress};
 use belfry_domain::ChannelKind;
 use belfry_domain::endpoint::ENDPOINT_PREFIX;
 
-use crate::accept::Intake;
 use crate::request::address;
 use crate::request::fields::Problems;
 use crate::request::object::request;
@@ -94,12 +94,12 @@ impl SlackTarget {
 }
 
 impl NewDestination {
-    pub fn validate(self, intake: &Intake, owner: &Owner, problems: &mut Problems) -> Option<Destination> {
+    pub fn validate(self, platform: &Platform, owner: &Owner, problems: &mut Problems) -> Option<Destination> {
         let endpoint = self.endpoint.map(|name| Address(format!("{ENDPOINT_PREFIX}{name}")));
         let fields = [("chat", self.chat), ("webhook", self.webhook), ("endpoint", endpoint), ("slack", self.slack)];
         let (field, target) = exactly_one(fields, problems)?;
         let channel = if matches!(field, "chat" | "slack") { ChannelKind::Chat } else { ChannelKind::Webhook };
-        let policy = (intake.deps().policy)();
+        let policy = (platform.policy)();
         if field != "endpoint"
             && let Ok(name) = policy.route(
                 channel,
@@ -124,7 +124,7 @@ impl NewDestination {
             previous_hashes: Vec::new(),
             first_hash: None,
             channel,
-            hash: address::hash(intake.secret(), channel, &target.0),
+            hash: address::hash(&platform.secret, channel, &target.0),
             mask: address::mask(channel, &target),
             address: target,
         })

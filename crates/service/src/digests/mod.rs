@@ -10,10 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use belfry_core::observe::TelemetryEvent;
+use belfry_core::platform::Platform;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{AcceptResult, NewNotification, Owner, WriteResult};
-use belfry_core::ports::digests::DueSlot;
+use belfry_core::ports::deliveries::{AcceptResult, DeliveryStore, NewNotification, Owner, WriteResult};
+use belfry_core::ports::digests::{DigestStore, DueSlot};
 use belfry_domain::digest::{DigestSlot, MERGE_GRACE_PERIOD};
 use belfry_domain::notification::{Fingerprint, NotificationRecord};
 use belfry_domain::outcome::DuplicateProtection;
@@ -31,11 +32,12 @@ use crate::accept::Intake;
 use crate::accept::address_slot::AddressSlot;
 use crate::accept::content_check::ContentCheck;
 use crate::accept::digest_items::{FrozenItem, build_digest_data, extract_item};
-use crate::accept::links::LinkContext;
+use crate::accept::links::{LinkContext, LinkSealer};
+use crate::accept::loader::ReferenceLoader;
 use crate::accept::plan::{Arrival, PlanContext, plan};
 use crate::accept::submission::Submission;
 use crate::deliveries::DeliveryService;
-use crate::events::background_caller;
+use crate::request::caller::Caller;
 
 /// Number of records read concurrently.
 const MAX_CONCURRENT_READS: usize = 16;
@@ -98,16 +100,16 @@ impl DigestItem {
 /// Builds and stores the digests of due slots.
 #[derive(Clone)]
 pub struct DigestService {
-    intake: Arc<Intake>,
-    delivery_service: DeliveryService,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) loader: Arc<ReferenceLoader>,
+    pub(crate) link_sealer: Arc<LinkSealer>,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) digests: Arc<dyn DigestStore>,
+    pub(crate) delivery_service: DeliveryService,
 }
 
 impl DigestService {
-    #[must_use]
-    pub fn new(intake: &Arc<Intake>) -> Self {
-        Self { intake: intake.clone(), delivery_service: DeliveryService::new(intake) }
-    }
-
     /// Builds the digests of a due slot and ends their items. Safe to repeat and to run concurrently.
     ///
     /// # Errors
@@ -117,10 +119,10 @@ impl DigestService {
         let mut part_index = 0;
         for _ in 0..MAX_PARTS_PER_PASS {
             let scan = self.scan_slot(due_slot).await?;
-            self.intake.deps.digests.leave_digest_slot(slot, scan.ids_to_remove).await?;
+            self.digests.leave_digest_slot(slot, scan.ids_to_remove).await?;
             // A slot that filled up before its end time waits for items that have joined but are not stored yet;
             // otherwise its digest would be split.
-            let should_wait = scan.has_pending_accepts && self.intake.deps.clock.now() < slot.ends_at;
+            let should_wait = scan.has_pending_accepts && self.platform.clock.now() < slot.ends_at;
             if scan.items.is_empty() || should_wait {
                 return Ok(if scan.has_claimed_items || scan.has_pending_accepts {
                     FlushOutcome::RetryLater
@@ -128,7 +130,7 @@ impl DigestService {
                     FlushOutcome::Complete
                 });
             }
-            let policy = (self.intake.deps.policy)();
+            let policy = (self.platform.policy)();
             let Some(class) = policy.classes.get(&scan.items[0].record.notification.class) else {
                 return Ok(FlushOutcome::RetryLater);
             };
@@ -171,17 +173,17 @@ impl DigestService {
         owner: &Owner,
         id: NotificationId,
     ) -> Result<Option<BTreeSet<NotificationId>>, StoreError> {
-        if let Some(record) = self.intake.deps.deliveries.read(owner, id).await? {
+        if let Some(record) = self.deliveries.read(owner, id).await? {
             return Ok(Some(record.notification.digest_items.into_iter().collect()));
         }
         // A tombstone has no member list, but none of its members can still be waiting.
-        Ok(self.intake.deps.deliveries.get_tombstone(id).await?.map(|_| BTreeSet::new()))
+        Ok(self.deliveries.get_tombstone(id).await?.map(|_| BTreeSet::new()))
     }
 
     async fn scan_slot(&self, due_slot: &DueSlot) -> Result<SlotScan, StoreError> {
-        let ids = self.intake.deps.digests.digest_slot_items(due_slot.slot).await?;
+        let ids = self.digests.digest_slot_items(due_slot.slot).await?;
         let read_item = |id: DeliveryId| async move {
-            let deliveries = &self.intake.deps.deliveries;
+            let deliveries = &self.deliveries;
             let Some(record) = deliveries.without_history().read_by_delivery(&due_slot.owner, id).await? else {
                 if deliveries.live_store().is_none() {
                     return Ok::<_, StoreError>((id, None));
@@ -200,7 +202,7 @@ impl DigestService {
         };
         let mut reads = stream::iter(ids).map(read_item).buffer_unordered(MAX_CONCURRENT_READS);
         let mut scan = SlotScan::default();
-        let now = self.intake.deps.clock.now();
+        let now = self.platform.clock.now();
         while let Some(stored_item) = reads.next().await {
             let (id, stored_item) = stored_item?;
             scan.classify(due_slot.slot, id, stored_item, now);
@@ -227,7 +229,7 @@ impl DigestService {
         while item_count > 0 {
             // If the items do not fit in one message, retry with half of them; the rest go into later parts.
             let template = items[item_count - 1].record.notification.template.as_ref();
-            let content_check = self.intake.frozen_content_check(&due_slot.owner.tenant, template).await?;
+            let content_check = self.loader.frozen_content_check(&due_slot.owner.tenant, template).await?;
             let people = self.people_of(&items[..item_count]).await?;
             match self.plan_digest(due_slot, id, people, (&items[..item_count], &*content_check), (policy, class)).await
             {
@@ -247,7 +249,7 @@ impl DigestService {
         let mut people =
             People::merge(&Vec::from_iter(items.iter().map(|item| *read(&item.inputs_json).unwrap_or_default())));
         if let Some(people) = &mut people {
-            self.intake.deps.vault.open_actors(&mut people.actors).await?;
+            self.platform.vault.open_actors(&mut people.actors).await?;
         }
         Ok(people)
     }
@@ -257,7 +259,7 @@ impl DigestService {
         let events = self.intake.apply_suppressions(&mut batch).await.pop().unwrap_or_default();
         let notification = batch[0].notification.clone();
         let item_count = notification.digest_items.len();
-        match self.intake.deps.deliveries.accept(batch).await?.pop() {
+        match self.deliveries.accept(batch).await?.pop() {
             Some(AcceptResult::Created) => {
                 let created_event = TelemetryEvent::DigestCreated {
                     notification: notification.id,
@@ -265,9 +267,7 @@ impl DigestService {
                     item_count,
                     part,
                 };
-                std::iter::once(&created_event)
-                    .chain(&events)
-                    .for_each(|event| self.intake.deps.telemetry.record(event));
+                std::iter::once(&created_event).chain(&events).for_each(|event| self.platform.telemetry.record(event));
                 Ok(notification.digest_items.into_iter().collect())
             }
             // Another worker stored the digest first, so its member list applies.
@@ -305,11 +305,11 @@ impl DigestService {
             }
         }
         if !writes.is_empty() {
-            let write_results = self.intake.deps.deliveries.apply(writes).await?;
+            let write_results = self.deliveries.apply(writes).await?;
             for ((item, transition), write_result) in pending_items.into_iter().zip(write_results) {
                 if write_result == WriteResult::Done {
                     transition.telemetry.into_iter().for_each(|event| {
-                        self.intake.deps.telemetry.record(&TelemetryEvent::transition(&transition.next, event))
+                        self.platform.telemetry.record(&TelemetryEvent::transition(&transition.next, event))
                     });
                     marked_items.push(item);
                 }
@@ -340,14 +340,14 @@ impl DigestService {
             false => DeliveryEvent::MergeAborted { digest_id: id },
         };
         self.delivery_service.apply_event_to_all(affected_deliveries, event_for).await?;
-        self.intake.deps.digests.leave_digest_slot(slot, ids_to_remove).await
+        self.digests.leave_digest_slot(slot, ids_to_remove).await
     }
 
     fn step_context(&self) -> StepContext {
-        let now = self.intake.deps.clock.now();
+        let now = self.platform.clock.now();
         StepContext {
             now,
-            jitter: self.intake.deps.rng.next_u64(),
+            jitter: self.platform.rng.next_u64(),
             expects_receipts: false,
             duplicate_protection: DuplicateProtection::None,
         }
@@ -366,9 +366,9 @@ impl DigestService {
             return DigestPlan::Unrenderable;
         };
         let Some((inputs, slot)) = digest_inputs(newest_item, items) else { return DigestPlan::Unrenderable };
-        let caller = background_caller(&due_slot.owner, "");
+        let caller = Caller::background(&due_slot.owner, "");
         let category = &newest_item.record.notification.category;
-        let now = self.intake.deps.clock.now();
+        let now = self.platform.clock.now();
         let slots = vec![slot];
         let link_context = LinkContext {
             id: Some(id),
@@ -380,7 +380,7 @@ impl DigestService {
             template_uses_links: content_check.inputs_use_links(&inputs),
             now,
         };
-        let links = self.intake.link_sealer().create_links(policy, link_context);
+        let links = self.link_sealer.create_links(policy, link_context);
         let inputs = RenderInputs { people, links, ..inputs };
         let requester = Requester::new(&caller.tenant, Purpose::Background);
         let content_hashes = match content_check.render_and_hash(requester, &inputs, &slots, &mut |_, _| {}).await {
@@ -413,7 +413,7 @@ impl DigestService {
         };
         let members: Vec<NotificationId> = items.iter().map(DigestItem::id).collect();
         let arrival = Arrival { key: String::new(), via: EntryPoint::Digest, traceparent: None };
-        let plan_context = PlanContext { policy, secret: self.intake.secret(), caller: &caller, now };
+        let plan_context = PlanContext { policy, secret: &self.platform.secret, caller: &caller, now };
         let mut digest = plan(submission, id, &arrival, self.digest_fingerprint(&members), plan_context);
         digest.notification.digest_items = members;
         inherit_destination(&mut digest, newest_item.delivery());
@@ -423,7 +423,7 @@ impl DigestService {
     fn digest_fingerprint(&self, members: &[NotificationId]) -> Fingerprint {
         let member_id_bytes: Vec<&[u8]> = members.iter().map(|id| id.0.as_bytes().as_slice()).collect();
         Fingerprint {
-            request_hash: hex(&self.intake.secret().hash(&member_id_bytes)),
+            request_hash: hex(&self.platform.secret.hash(&member_id_bytes)),
             field_hashes: BTreeMap::new().into(),
         }
     }

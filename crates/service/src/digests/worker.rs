@@ -73,7 +73,7 @@ impl DigestWorker {
         let start_index = usize::try_from(self.rng.next_u64() % slots.len() as u64).unwrap_or(0);
         slots.rotate_left(start_index);
         let is_full_page = slots.len() == usize::from(MAX_SLOTS_PER_POLL);
-        let mut fits_budget = self.service.intake.sandbox().round_budget(TENANT_ROUND_BUDGET);
+        let mut fits_budget = self.service.loader.sandbox().round_budget(TENANT_ROUND_BUDGET);
         let flushes = slots.into_iter().map(|due_slot: DueSlot| {
             let is_held = restored_at.is_some_and(|restored_at| due_slot.slot.ends_at <= restored_at);
             let should_postpone = is_held || !fits_budget(&due_slot.owner.tenant);

@@ -19,9 +19,9 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::plural;
 use futures::FutureExt;
 
+use super::dead_events::DeadEventStore;
 use super::{EventOutcome, EventService};
 use crate::background::{RETRY_DELAY, catch_panic, sleep};
-use crate::dead_letters::DeadLetterService;
 
 /// How often a batch's acknowledgement deadline is extended. Well below the shortest `ack_wait` that a source can be
 /// configured with.
@@ -34,7 +34,7 @@ const MAX_BATCH_HOLD: Duration = Duration::from_secs(30);
 pub struct Consumer {
     pub source_name: String,
     pub event_service: EventService,
-    pub dead_letters: DeadLetterService,
+    pub dead_events: DeadEventStore,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub policy: PolicySource,
     pub clock: Arc<dyn Clock>,
@@ -174,12 +174,7 @@ impl Consumer {
                 *outcome = EventOutcome::DeadLetter(format!("{attempts} failed (max_deliver): {reason}"));
             }
             if let EventOutcome::DeadLetter(reason) = outcome {
-                dead_letter_writes.push(self.dead_letters.store_dead_event(
-                    &rules.owner,
-                    &self.source_name,
-                    event,
-                    reason,
-                ));
+                dead_letter_writes.push(self.dead_events.store(&rules.owner, &self.source_name, event, reason));
             }
         }
         futures::future::try_join_all(dead_letter_writes).await?;

@@ -2,6 +2,7 @@
 //! published. Every operation of [`EventService`] that returns a [`StoreError`] is safe to retry.
 
 pub mod consumer;
+pub mod dead_events;
 mod inbound;
 mod outbound;
 mod pauses;
@@ -12,29 +13,29 @@ mod triggers;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use belfry_core::platform::Platform;
 use belfry_core::policy::event_routes::SourceRules;
 use belfry_core::policy::regions::ForeignEvents;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification, Owner};
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification};
 use belfry_core::ports::events::ReceivedMessage;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Class, UnixMs};
 
-use crate::accept::canonical::fingerprint;
+pub use self::pauses::SourcePause;
+pub use self::route::{RoutedEvent, route_event};
+use crate::accept::loader::ReferenceLoader;
 use crate::accept::plan::{Arrival, PlanContext};
 use crate::accept::regions::find_home_region;
 use crate::accept::response::AcceptOutcome;
 use crate::accept::stored_recipients::RequestContext;
-use crate::accept::submission::{Refusal, ValidationContext, validate_request};
-use crate::accept::unreadable;
-use crate::accept::{Candidate, Intake};
+use crate::accept::submission::{Refusal, ValidationContext};
+use crate::accept::{Candidate, Intake, unreadable};
 use crate::request::caller::Caller;
+use crate::request::canonical::fingerprint;
 use crate::request::fields::{FieldProblem, summarize_problems};
 use crate::request::json;
-use crate::workflows::DerivedOutcome;
-
-pub use self::pauses::SourcePause;
-pub use self::route::{RoutedEvent, route_event};
+use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -120,15 +121,13 @@ pub(super) struct EventPreview {
 /// Turns events into notifications and triggers, and pauses and resumes their sources.
 #[derive(Clone)]
 pub struct EventService {
-    intake: Arc<Intake>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) loader: Arc<ReferenceLoader>,
+    pub(crate) workflows: WorkflowHandle,
 }
 
 impl EventService {
-    #[must_use]
-    pub fn new(intake: &Arc<Intake>) -> Self {
-        Self { intake: intake.clone() }
-    }
-
     /// Routes and accepts events. Accepted events are durable when this returns; the caller must store the dead
     /// letters.
     pub async fn accept(
@@ -154,13 +153,13 @@ impl EventService {
         let rules = &*self.in_current_generation(rules).await?;
         let (mut outcomes, mut routed_events) = (vec![EventOutcome::Unrouted; events.len()], Vec::new());
         for (index, event) in events.iter().enumerate() {
-            match route_event(event, source, rules, self.intake.deps.clock.now()) {
+            match route_event(event, source, rules, self.platform.clock.now()) {
                 Ok(routed) => routed_events.extend(routed.into_iter().map(|routed_event| (index, routed_event))),
                 Err(outcome) => outcomes[index] = outcome,
             }
         }
         let (caller, foreign_events) =
-            (background_caller(&rules.owner, source), (self.intake.deps.policy)().regions.foreign_events);
+            (Caller::background(&rules.owner, source), (self.platform.policy)().regions.foreign_events);
         let (triggers, routed_events): (Vec<_>, Vec<_>) =
             routed_events.into_iter().partition(|(_, routed_event)| routed_event.trigger.is_some());
         for (index, outcome) in self.accept_triggers(&caller, rules, &triggers).await? {
@@ -189,10 +188,10 @@ impl EventService {
         event: &ReceivedMessage,
     ) -> Result<Option<EventPreview>> {
         let rules = &*self.in_current_generation(rules).await?;
-        let Ok(routed_events) = route_event(event, source, rules, self.intake.deps.clock.now()) else {
+        let Ok(routed_events) = route_event(event, source, rules, self.platform.clock.now()) else {
             return Ok(None);
         };
-        let (caller, mut preview) = (background_caller(&rules.owner, source), EventPreview::default());
+        let (caller, mut preview) = (Caller::background(&rules.owner, source), EventPreview::default());
         let (triggers, routed_events): (Vec<_>, Vec<_>) =
             routed_events.into_iter().partition(|routed_event| routed_event.trigger.is_some());
         for routed_event in &triggers {
@@ -218,7 +217,7 @@ impl EventService {
     }
 
     async fn in_current_generation<'r>(&self, rules: &'r SourceRules) -> Result<Cow<'r, SourceRules>> {
-        let owner = rules.owner.current(&self.intake.deps.vault).await?;
+        let owner = rules.owner.current(&self.platform.vault).await?;
         Ok(if owner == rules.owner { Cow::Borrowed(rules) } else { Cow::Owned(SourceRules { owner, ..rules.clone() }) })
     }
 
@@ -229,17 +228,17 @@ impl EventService {
         routed_events: Vec<&RoutedEvent>,
     ) -> Result<Vec<Candidate>> {
         let recipients = self
-            .intake
+            .loader
             .load_stored_recipients(
                 caller,
                 routed_events.iter().filter_map(|routed_event| routed_event.recipient.clone()).collect(),
             )
             .await?;
         let brand_ids = routed_events.iter().filter_map(|routed_event| routed_event.brand.clone()).collect();
-        let brands = &self.intake.load_brands(caller, brand_ids).await?;
+        let brands = &self.loader.load_brands(caller, brand_ids).await?;
         let routes = routed_events.iter().filter_map(|routed_event| rules.routes.get(&routed_event.route_name));
         let template_names = routes.map(|route| route.template.clone()).collect();
-        let templates = &self.intake.load_templates(&caller.owner(), template_names).await?;
+        let templates = &self.loader.load_templates(&caller.owner(), template_names).await?;
         let mut candidates = Vec::with_capacity(routed_events.len());
         for group in routed_events.chunks(8) {
             let context = RequestContext { caller, recipients: &recipients, brands, templates };
@@ -260,20 +259,19 @@ impl EventService {
     ) -> Result<Candidate> {
         // Parsing cannot fail: this text is part of an event that was just parsed, and is nested no deeper.
         let fingerprint_of = |json_text: &str| match json::parse(json_text.as_bytes()) {
-            Ok(node) => Ok(fingerprint(self.intake.secret(), &node, None)),
+            Ok(node) => Ok(fingerprint(&self.platform.secret, &node, None)),
             Err(_) => Err(StoreError::Corrupt("invalid event JSON".into())),
         };
         let event_fingerprint = fingerprint_of(&routed_event.fingerprint_json)?;
         let legacy_fingerprint = routed_event.legacy_fingerprint_json.as_deref().map(fingerprint_of).transpose()?;
-        let (policy, now) = ((self.intake.deps.policy)(), self.intake.deps.clock.now());
+        let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
         let to_refusal = |problem| Refusal { too_old: false, transient: true, errors: vec![problem] };
         let planned = async {
             let json_text = routed_event.request.as_ref().map_err(|problem| to_refusal(problem.clone()))?;
             let node = json::parse(json_text.as_bytes())
                 .map_err(|_| to_refusal(FieldProblem::new("/data", "is nested too deeply")))?;
             let validation = self.intake.validation_context(&policy, context, now);
-            let submission =
-                validate_request(&node, None, ValidationContext { id: Some(routed_event.id), ..validation }).await?;
+            let submission = ValidationContext { id: Some(routed_event.id), ..validation }.validate(&node).await?;
             // Reject expired events; otherwise yesterday's login codes would be sent when an outage or a pause ends.
             if !rules.accepts_expired && is_expired(submission.class, routed_event.time.max(submission.send_at), now) {
                 return Err(to_refusal(FieldProblem::new(
@@ -284,7 +282,7 @@ impl EventService {
             let arrival =
                 Arrival { key: String::new(), via: EntryPoint::Queue, traceparent: routed_event.traceparent.clone() };
             let plan_context =
-                PlanContext { policy: &policy, secret: self.intake.secret(), caller: context.caller, now };
+                PlanContext { policy: &policy, secret: &self.platform.secret, caller: context.caller, now };
             let mut new_notification =
                 self.intake.plan(submission, routed_event.id, &arrival, event_fingerprint.clone(), plan_context);
             new_notification.notification.event_id.clone_from(&routed_event.event_id);
@@ -304,12 +302,6 @@ fn take_size_limited_group(events: &[ReceivedMessage]) -> &[ReceivedMessage] {
         total_bytes > MAX_GROUP_BYTES
     });
     &events[..first_excess_index.map_or(events.len(), |index| index.max(1))]
-}
-
-/// Builds a caller that acts for an owner without an API request. `name` appears in timelines.
-pub(super) fn background_caller(owner: &Owner, name: &str) -> Caller {
-    let Owner { tenant, environment } = owner.clone();
-    Caller { tenant, environment, namespace: String::new(), key_id: name.to_owned() }
 }
 
 /// Whether the class's expiry has passed since the time at which the message would have been sent, had the event

@@ -25,17 +25,17 @@ fn pause_key(owner: &Owner, source: &str) -> Key {
 
 impl EventService {
     pub async fn source_pause(&self, owner: &Owner, source: &str) -> Result<Option<SourcePause>> {
-        self.intake.deps.vault.get(pause_key(owner, source)).await
+        self.platform.vault.get(pause_key(owner, source)).await
     }
 
     pub async fn pause_source(&self, owner: &Owner, source: &str, by: &str) -> Result<()> {
         let pause = |stored: &mut Option<SourcePause>| {
-            stored.get_or_insert(SourcePause { since: self.intake.deps.clock.now(), by: by.into() });
+            stored.get_or_insert(SourcePause { since: self.platform.clock.now(), by: by.into() });
         };
-        self.intake.deps.vault.update(pause_key(owner, source).into(), pause).await
+        self.platform.vault.update(pause_key(owner, source).into(), pause).await
     }
 
     pub async fn resume_source(&self, owner: &Owner, source: &str) -> Result<()> {
-        self.intake.deps.vault.remove(pause_key(owner, source).into()).await
+        self.platform.vault.remove(pause_key(owner, source).into()).await
     }
 }

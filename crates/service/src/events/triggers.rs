@@ -56,7 +56,7 @@ impl EventService {
             written_at: None,
             dry_run,
         };
-        self.intake.workflows()?.submit_trigger(caller, trigger).await
+        self.workflows.get()?.submit_trigger(caller, trigger).await
     }
 }
 

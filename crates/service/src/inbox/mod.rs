@@ -8,11 +8,10 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::records::Result;
 use belfry_domain::timeline::ReceiptKind;
 use belfry_domain::{ChannelKind, DeliveryEvent, DeliveryId, Key, NotificationId, UnixMs};
-use belfry_inbox::{Message, RecordInboxes, SeenRecorder, WithdrawalScope};
+use belfry_inbox::{Inboxes, Message, RecordInboxes, SeenRecorder, WithdrawalScope};
 use belfry_templates::inputs::INBOX_SLOT;
 use serde_json::Value;
 
-use crate::accept::Intake;
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
 
@@ -25,18 +24,14 @@ fn message_ids(notification: NotificationId, sends: u32) -> Vec<Key> {
     (1..=sends).map(|send| delivery.send_key(send)).collect()
 }
 
+#[derive(Clone)]
 pub struct InboxService {
-    delivery_service: DeliveryService,
-    deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) inboxes: Option<Arc<Inboxes>>,
+    pub(crate) delivery_service: DeliveryService,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
 }
 
 impl InboxService {
-    /// Creates the service over the same dependencies as the accept path.
-    #[must_use]
-    pub fn new(intake: &Intake) -> Self {
-        Self { delivery_service: DeliveryService::new(intake), deliveries: intake.deps.deliveries.clone() }
-    }
-
     /// Withdraws a notification's inbox messages and cancels its waiting deliveries. Returns whether all are removed.
     pub async fn withdraw(&self, inboxes: &RecordInboxes, caller: &Caller, id: NotificationId) -> Result<bool> {
         let owner = caller.owner();
@@ -63,36 +58,31 @@ impl SeenRecorder for InboxService {
     }
 }
 
-impl Intake {
+impl InboxService {
     /// Returns when the recipient first saw a notification in their inbox.
-    pub async fn inbox_seen_at(&self, recipient: &RecipientRef, id: NotificationId) -> Result<Option<UnixMs>> {
-        let Some(inboxes) = self.inboxes() else { return Ok(None) };
+    pub async fn seen_at(&self, recipient: &RecipientRef, id: NotificationId) -> Result<Option<UnixMs>> {
+        let Some(inboxes) = &self.inboxes else { return Ok(None) };
         inboxes.seen_at(recipient, &message_ids(id, SEARCHED_SENDS)).await
     }
 
     /// Returns those of a notification's inbox messages that have `actor` as a whole word.
-    pub async fn inbox_messages_with_actor(
+    pub async fn messages_with_actor(
         &self,
         recipient: &RecipientRef,
         id: NotificationId,
         actor: &str,
     ) -> Result<Vec<Message>> {
-        let Some(inboxes) = self.inboxes() else { return Ok(Vec::new()) };
+        let Some(inboxes) = &self.inboxes else { return Ok(Vec::new()) };
         let mut messages = inboxes.find(recipient, &message_ids(id, SEARCHED_SENDS)).await?;
         messages
             .retain(|message| serde_json::from_str(&message.payload).is_ok_and(|payload| mentions(&payload, actor)));
         Ok(messages)
     }
 
-    /// Deletes the [`Self::inbox_messages_with_actor`].
-    pub async fn erase_actor_from_inbox(
-        &self,
-        recipient: &RecipientRef,
-        id: NotificationId,
-        actor: &str,
-    ) -> Result<()> {
-        let Some(inboxes) = self.inboxes() else { return Ok(()) };
-        for message in self.inbox_messages_with_actor(recipient, id, actor).await? {
+    /// Deletes the [`Self::messages_with_actor`].
+    pub async fn erase_actor(&self, recipient: &RecipientRef, id: NotificationId, actor: &str) -> Result<()> {
+        let Some(inboxes) = &self.inboxes else { return Ok(()) };
+        for message in self.messages_with_actor(recipient, id, actor).await? {
             inboxes.erase(recipient, &message).await?;
         }
         Ok(())

@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::platform::Platform;
 use belfry_core::policy::integrations::Destination;
 use belfry_core::ports::StoreError;
 use belfry_domain::timeline::EntryPoint;
@@ -20,11 +21,11 @@ use belfry_domain::{ChannelKind, hex, sha256};
 use serde_json::{Map, Value, json};
 
 use self::dedup_window::DedupWindows;
-use crate::accept::canonical::fingerprint;
 use crate::accept::plan::{Arrival, derive_notification_id};
 use crate::accept::stored_recipients::RequestContext;
 use crate::accept::{Candidate, Intake};
 use crate::request::caller::Caller;
+use crate::request::canonical::fingerprint;
 use crate::request::fields::FieldProblem;
 use crate::request::{address, json};
 
@@ -138,15 +139,11 @@ impl InboundMessage {
 /// Prepares the notifications for a message that an integration received.
 #[derive(Clone)]
 pub struct IntegrationService {
-    intake: Arc<Intake>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
 }
 
 impl IntegrationService {
-    #[must_use]
-    pub fn new(intake: &Arc<Intake>) -> Self {
-        Self { intake: intake.clone() }
-    }
-
     /// Validates and plans the copy for one destination. Does no I/O.
     ///
     /// # Errors
@@ -160,14 +157,15 @@ impl IntegrationService {
         let (kind, destination) = addressee.normalized_destination();
         // The hash is keyed, so that nobody can test guessed addresses against a notification id.
         let destination_hash =
-            hex(&self.intake.secret().hash(&[b"destination", kind.as_bytes(), destination.as_bytes()]));
+            hex(&self.platform.secret.hash(&[b"destination", kind.as_bytes(), destination.as_bytes()]));
         // The key contains a space, so it cannot collide with an Idempotency-Key.
         let key = format!("{} {destination_hash}", message.key);
         let arrival = Arrival { key, via: message.via, traceparent: message.traceparent.clone() };
         let request = message.to_request(addressee).to_string();
         let parse =
             |text| json::parse(text).map_err(|_| StoreError::Corrupt("an integration built an invalid request".into()));
-        let message_fingerprint = fingerprint(self.intake.secret(), &parse(message.fingerprint_json.as_bytes())?, None);
+        let message_fingerprint =
+            fingerprint(&self.platform.secret, &parse(message.fingerprint_json.as_bytes())?, None);
         let mut candidate = self.intake.prepare(context, &arrival, &parse(request.as_bytes())?, None).await;
         if let Some(reason) = message.rejection_reason {
             candidate.refuse(FieldProblem::new("", reason));
@@ -197,18 +195,18 @@ impl IntegrationService {
         window: Duration,
     ) -> Result<String, StoreError> {
         let [subject, content] =
-            [subject, content].map(|text| hex(&self.intake.secret().hash(&[b"occasion", text.as_bytes()])));
+            [subject, content].map(|text| hex(&self.platform.secret.hash(&[b"occasion", text.as_bytes()])));
         let (document_key, now) =
-            (caller.owner().document_key("occasions", &[&caller.namespace, &subject]), self.intake.deps.clock.now());
+            (caller.owner().document_key("occasions", &[&caller.namespace, &subject]), self.platform.clock.now());
         let find_window_start =
             |stored: &mut Option<DedupWindows>| stored.get_or_insert_default().find_or_open(&content, now, window);
-        Ok(format!("{content}/{}", self.intake.deps.vault.update(document_key.into(), find_window_start).await?.0))
+        Ok(format!("{content}/{}", self.platform.vault.update(document_key.into(), find_window_start).await?.0))
     }
 
     /// Returns a random key, for a message that cannot be deduplicated.
     #[must_use]
     pub fn random_idempotency_key(&self) -> String {
-        format!("once {:016x}{:016x}", self.intake.deps.rng.next_u64(), self.intake.deps.rng.next_u64())
+        format!("once {:016x}{:016x}", self.platform.rng.next_u64(), self.platform.rng.next_u64())
     }
 }
 

@@ -3,12 +3,15 @@
 
 mod request;
 
+use crate::request::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::timeout::with_timeout;
 use belfry_domain::delivery::StopRequest;
 use belfry_domain::login_code::{
@@ -19,17 +22,19 @@ use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Key, NotificationId, U
 use self::request::CodeRequest;
 pub use self::request::{CodeAddresses, CodeHolder, CodeScope, NewCode, scope_part};
 use crate::accept::brands::find_brand_id;
-use crate::accept::canonical::fingerprint;
+use crate::accept::loader::ReferenceLoader;
 use crate::accept::plan::{Arrival, PlanContext, derive_notification_id, plan};
 use crate::accept::response::AcceptOutcome;
+use crate::accept::rollout::newer_channel_refusal;
 use crate::accept::stored_recipients::RequestContext;
-use crate::accept::submission::{self, Refusal, Submission, ValidationContext};
+use crate::accept::submission::{Refusal, Submission, ValidationContext};
 use crate::accept::templates::find_template_name;
 use crate::accept::{Candidate, Intake};
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
+use crate::request::canonical::fingerprint;
 use crate::request::fields::FieldProblem;
-use crate::request::json::{self, Node};
+use crate::request::json::Node;
 
 const CODE_CLASS: &str = "code";
 /// Maximum time a code check spends cancelling notifications whose code is no longer valid.
@@ -61,16 +66,14 @@ fn validation_error(errors: Vec<FieldProblem>) -> SendCodeError {
 /// Sends and checks login codes.
 #[derive(Clone)]
 pub struct OtpService {
-    intake: Arc<Intake>,
-    delivery_service: DeliveryService,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) loader: Arc<ReferenceLoader>,
+    pub(crate) delivery_service: DeliveryService,
 }
 
 impl OtpService {
-    #[must_use]
-    pub fn new(intake: &Arc<Intake>) -> Self {
-        Self { intake: intake.clone(), delivery_service: DeliveryService::new(intake) }
-    }
-
     /// Sends the currently valid code, or a new one. A duplicate request sends nothing and does not count towards any
     /// limit.
     ///
@@ -98,15 +101,15 @@ impl OtpService {
     ) -> Result<AcceptOutcome, SendCodeError> {
         let request = CodeRequest::parse(node).map_err(validation_error)?;
         let (id, request_fingerprint) =
-            (derive_notification_id(caller, &arrival.key, None), fingerprint(self.intake.secret(), node, None));
+            (derive_notification_id(caller, &arrival.key, None), fingerprint(&self.platform.secret, node, None));
         if let Some(outcome) = self.intake.respond_if_duplicate(caller, id, &request_fingerprint).await? {
             return Ok(outcome);
         }
-        let recipients = self.intake.load_stored_recipients(caller, [request.scope.recipient.clone()].into()).await?;
-        let brands = &self.intake.load_brands(caller, find_brand_id(node.source()).into_iter().collect()).await?;
+        let recipients = self.loader.load_stored_recipients(caller, [request.scope.recipient.clone()].into()).await?;
+        let brands = &self.loader.load_brands(caller, find_brand_id(node.source()).into_iter().collect()).await?;
         let template_name = find_template_name(node.source()).unwrap_or_else(|| "login_code".to_owned());
-        let templates = &self.intake.load_templates(&caller.owner(), [template_name].into()).await?;
-        let (policy, now) = ((self.intake.deps.policy)(), self.intake.deps.clock.now());
+        let templates = &self.loader.load_templates(&caller.owner(), [template_name].into()).await?;
+        let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
         let fallback = request.fallback_escalation(&policy);
         let request_context = RequestContext { caller, recipients: &recipients, brands, templates };
         let context = self.intake.validation_context(&policy, request_context, now);
@@ -129,7 +132,7 @@ impl OtpService {
             code_state.get_or_insert_default().issue(id, &address_hashes, &new_code, &rules, now)
         };
         let code =
-            self.intake.deps.vault.update(document_key.into(), issue_code).await?.map_err(SendCodeError::Throttled)?;
+            self.platform.vault.update(document_key.into(), issue_code).await?.map_err(SendCodeError::Throttled)?;
 
         let valid_until = format_time_of_day(code.expires_at, trial_submission.inputs.time_zone.as_deref());
         let mut submission =
@@ -137,14 +140,14 @@ impl OtpService {
         let digest_class_error =
             || validation_error(vec![FieldProblem::new("", "cannot be sent: classes.code is a digest class")]);
         submission.inputs = submission.inputs.with_code(None).ok_or_else(digest_class_error)?;
-        submission.inputs.code = Some(self.intake.deps.vault.seal_token(id.0, &code.digits));
+        submission.inputs.code = Some(self.platform.vault.seal_token(id.0, &code.digits));
         submission.expires_at = Some(code.expires_at);
         let new_notification = plan(
             submission,
             id,
             arrival,
             request_fingerprint.clone(),
-            PlanContext { policy: &policy, secret: self.intake.secret(), caller, now },
+            PlanContext { policy: &policy, secret: &self.platform.secret, caller, now },
         );
         let outcome = self
             .intake
@@ -160,7 +163,9 @@ impl OtpService {
     /// Refuses early what accept would refuse after the request has used up a limit.
     async fn require_format(&self, submission: &Submission<'_>) -> Result<(), SendCodeError> {
         let channel = ChannelKind::find_newer(submission.slots.iter().map(|slot| slot.channel));
-        self.intake.newer_channel_refusal(channel).await?.map_or(Ok(()), |refusal| Err(SendCodeError::Refused(refusal)))
+        newer_channel_refusal(&self.platform.format, channel)
+            .await?
+            .map_or(Ok(()), |refusal| Err(SendCodeError::Refused(refusal)))
     }
 
     /// Returns the hashes of the addresses whose ownership a code can prove: all except push devices.
@@ -168,12 +173,12 @@ impl OtpService {
         let slots = submission.slots.iter().filter(|slot| !ChannelKind::PUSH.contains(&slot.channel));
         // Phone channels share one entry, or a code sent to one number by SMS would verify another on WhatsApp.
         let entry = |channel: ChannelKind| if channel.uses_phone() { ChannelKind::Sms } else { channel };
-        slots.map(|slot| (entry(slot.channel), slot.hash(self.intake.secret()))).collect()
+        slots.map(|slot| (entry(slot.channel), slot.hash(&self.platform.secret))).collect()
     }
 
     fn generate_code(&self, document_key: Key, rules: &CodeRules, now: UnixMs) -> LoginCode {
         // The modulo bias is below one in a billion.
-        let number = self.intake.deps.rng.next_u64() % 10_u64.pow(rules.digits.into());
+        let number = self.platform.rng.next_u64() % 10_u64.pow(rules.digits.into());
         let digits = format!("{number:0width$}", width = rules.digits.into());
         LoginCode {
             mac: self.code_mac(document_key, &digits),
@@ -184,7 +189,7 @@ impl OtpService {
     }
 
     fn code_mac(&self, document_key: Key, digits: &str) -> Key {
-        let hash = self.intake.secret().hash(&[b"code", document_key.as_bytes(), digits.as_bytes()]);
+        let hash = self.platform.secret.hash(&[b"code", document_key.as_bytes(), digits.as_bytes()]);
         Key::from_bytes(std::array::from_fn(|index| hash[index]))
     }
 
@@ -200,7 +205,7 @@ impl OtpService {
         scope: &CodeScope,
         entered_code: &str,
     ) -> Result<CodeCheckResponse, StoreError> {
-        let (document_key, rules) = (scope.document_key(caller), (self.intake.deps.policy)().login_code_rules);
+        let (document_key, rules) = (scope.document_key(caller), (self.platform.policy)().login_code_rules);
         // Ignore spaces and hyphens, since users type the code as it is displayed: "482 913".
         let guess_mac = self.code_mac(
             document_key,
@@ -208,18 +213,18 @@ impl OtpService {
         );
         let attempt_key = derive_notification_id(caller, key, None).0;
         let check = |stored_state: &mut Option<LoginCodeState>| {
-            let (state, now) = (stored_state.get_or_insert_default(), self.intake.deps.clock.now());
+            let (state, now) = (stored_state.get_or_insert_default(), self.platform.clock.now());
             let result = (state.check(attempt_key, guess_mac, &rules, now), state.take_obsolete_notifications(now));
             stored_state.take_if(|stored_state| stored_state.retain_until().is_none());
             result
         };
-        let (response, obsolete_ids) = self.intake.deps.vault.update(document_key.into(), check).await?;
+        let (response, obsolete_ids) = self.platform.vault.update(document_key.into(), check).await?;
         if let CodeCheckResponse::First(check_result) = response {
-            self.intake.deps.telemetry.record(&TelemetryEvent::CodeChecked { reason: check_result.verdict });
+            self.platform.telemetry.record(&TelemetryEvent::CodeChecked { reason: check_result.verdict });
             // Cancelling obsolete codes is best effort: a login must not wait long for it or fail because of it. At
             // worst, a code that is no longer valid is sent.
             let cancel = self.cancel_obsolete_codes(caller, obsolete_ids, check_result.verdict);
-            with_timeout(&*self.intake.deps.clock, CANCEL_TIMEOUT, cancel).await;
+            with_timeout(&*self.platform.clock, CANCEL_TIMEOUT, cancel).await;
         }
         Ok(response)
     }
@@ -243,8 +248,6 @@ impl OtpService {
         };
         for id in obsolete_ids {
             let deliveries = self
-                .intake
-                .deps
                 .deliveries
                 .without_history()
                 .read(&caller.owner(), id)
@@ -267,9 +270,8 @@ impl OtpService {
     /// # Errors
     /// [`StoreError`].
     pub async fn status(&self, caller: &Caller, scope: &CodeScope) -> Result<LoginCodeStatus, StoreError> {
-        let code_state: LoginCodeState =
-            self.intake.deps.vault.get(scope.document_key(caller)).await?.unwrap_or_default();
-        Ok(code_state.status(&(self.intake.deps.policy)().login_code_rules, self.intake.deps.clock.now()))
+        let code_state: LoginCodeState = self.platform.vault.get(scope.document_key(caller)).await?.unwrap_or_default();
+        Ok(code_state.status(&(self.platform.policy)().login_code_rules, self.platform.clock.now()))
     }
 
     /// Ends a lockout by resetting the wrong guesses and the request limit.
@@ -281,8 +283,8 @@ impl OtpService {
             code_state.iter_mut().for_each(LoginCodeState::unlock);
             code_state.take_if(|code_state| code_state.retain_until().is_none());
         };
-        self.intake.deps.vault.update(scope.document_key(caller).into(), unlock).await?;
-        self.intake.deps.telemetry.record(&TelemetryEvent::CodesUnlocked { actor: caller.key_id.clone() });
+        self.platform.vault.update(scope.document_key(caller).into(), unlock).await?;
+        self.platform.telemetry.record(&TelemetryEvent::CodesUnlocked { actor: caller.key_id.clone() });
         Ok(())
     }
 
@@ -291,12 +293,12 @@ impl OtpService {
     /// # Errors
     /// [`StoreError`]: safe to retry.
     pub async fn lift_cap(&self, caller: &Caller, scope: &CodeScope) -> Result<(), StoreError> {
-        let rules = (self.intake.deps.policy)().login_code_rules;
+        let rules = (self.platform.policy)().login_code_rules;
         let lift = |code_state: &mut Option<LoginCodeState>| {
-            code_state.iter_mut().for_each(|state| state.allow_one_more_request(&rules, self.intake.deps.clock.now()));
+            code_state.iter_mut().for_each(|state| state.allow_one_more_request(&rules, self.platform.clock.now()));
             code_state.take_if(|code_state| code_state.retain_until().is_none());
         };
-        self.intake.deps.vault.update(scope.document_key(caller).into(), lift).await
+        self.platform.vault.update(scope.document_key(caller).into(), lift).await
     }
 }
 
@@ -307,7 +309,7 @@ async fn parse_notification<'a>(
     let invalid_request_error = |detail| validation_error(vec![FieldProblem::new("", detail)]);
     let node = json::parse(request_json.as_bytes())
         .map_err(|_| invalid_request_error("cannot be converted to a notification"))?;
-    let parsed = submission::validate_request(&node, None, context).await.map_err(SendCodeError::Refused)?;
+    let parsed = context.validate(&node).await.map_err(SendCodeError::Refused)?;
     if parsed.slots.iter().any(|slot| slot.channel == ChannelKind::Inbox) {
         return Err(invalid_request_error(
             "must specify channels: classes.code includes the inbox, which API keys can read",

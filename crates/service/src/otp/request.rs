@@ -6,7 +6,8 @@ use belfry_domain::escalation::{Escalation, EscalationStep, SkipCondition};
 use serde_json::Value as Json;
 
 use super::CODE_CLASS;
-use crate::accept::channels::{ALL_PUSH_CHANNELS, login_code_channels, parse_channel};
+use crate::accept::channels::parse_channel;
+use crate::request::closed_sets::{ALL_PUSH_CHANNELS, login_code_channels};
 use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::{Node, RawJson};
 use crate::request::object::{RequestObject as _, check_fields, members, request};

@@ -6,21 +6,27 @@ pub mod request;
 pub mod snapshot;
 mod subscriptions;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use belfry_core::crypto::links::{LinkPayload, LinkedAddress};
 use belfry_core::observe::TelemetryEvent;
+use belfry_core::platform::Platform;
+use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
+use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, PreferenceStore, RecipientRef};
+use belfry_core::ports::recipients::RecipientStore;
+use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::{Preferences, Settings};
+use belfry_domain::{ChannelKind, Class, DeliveryId};
 
-use crate::accept::Intake;
-use crate::workflows::WorkflowChannels;
+use crate::reset_index::ResetIndex;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -30,6 +36,15 @@ const MAX_WRITE_ATTEMPTS: usize = 16;
 pub const MAX_WORKSPACE_BYTES: usize = 64 * 1024;
 /// Default lifetime of a link to a recipient's preferences page.
 pub const DEFAULT_LINK_TTL: Duration = Duration::from_secs(24 * 3600);
+
+/// Is told of the email through whose link someone opted out.
+pub type UnsubscribeListener = Arc<dyn Fn(DeliveryId) + Send + Sync>;
+
+#[async_trait]
+pub trait WorkflowChannels: Send + Sync + 'static {
+    /// Returns the channels on which the owner's current workflows send messages of `category`, which is in `class`.
+    async fn category_channels(&self, owner: &Owner, class: &Class, category: &str) -> Result<BTreeSet<ChannelKind>>;
+}
 
 /// Whose preferences, and which level of them.
 pub struct PreferenceScope {
@@ -76,17 +91,19 @@ pub enum ChangeOutcome {
 }
 
 /// Stores and reads recipients' preferences. Every fallible method fails with a [`StoreError`] and is safe to retry.
+#[derive(Clone)]
 pub struct PreferenceService {
-    intake: Arc<Intake>,
-    workflows: Option<Arc<dyn WorkflowChannels>>,
+    pub store: Arc<dyn PreferenceStore>,
+    pub(crate) on_unsubscribe: UnsubscribeListener,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) recipients: Arc<dyn RecipientStore>,
+    pub(crate) suppressions: Arc<dyn SuppressionStore>,
+    pub(crate) defaults: DefaultsSource,
+    pub(crate) reset_index: ResetIndex,
+    pub(crate) workflows: Option<Arc<dyn WorkflowChannels>>,
 }
 
 impl PreferenceService {
-    #[must_use]
-    pub const fn new(intake: Arc<Intake>) -> Self {
-        Self { intake, workflows: None }
-    }
-
     /// Makes the effective preferences include the channels that workflows send on.
     #[must_use]
     pub fn with_workflows(self, workflows: Arc<dyn WorkflowChannels>) -> Self {
@@ -95,14 +112,14 @@ impl PreferenceService {
 
     /// Raises the store's format for `feature`, or logs why it cannot be stored.
     async fn try_raise_format(&self, feature: &'static str) -> Result<bool> {
-        let Err(blocker) = self.intake.format().raise(StoreFormat::V0_3).await? else { return Ok(true) };
-        self.intake.deps.telemetry.record(&TelemetryEvent::FormatBlocked { feature, blocker });
+        let Err(blocker) = self.platform.format.raise(StoreFormat::V0_3).await? else { return Ok(true) };
+        self.platform.telemetry.record(&TelemetryEvent::FormatBlocked { feature, blocker });
         Ok(false)
     }
 
     async fn load(&self, scope: &PreferenceScope) -> PreferenceLookup {
         let Some(recipient) = scope.recipient_ref() else { return Ok(None) };
-        self.intake.deps.preferences.get_preferences(vec![recipient]).await.pop().unwrap_or(Ok(None))
+        self.store.get_preferences(vec![recipient]).await.pop().unwrap_or(Ok(None))
     }
 
     /// Applies `change` to the stored preferences; an identical result changes nothing. `actor` identifies who made the
@@ -128,7 +145,7 @@ impl PreferenceService {
         };
         match (self.swap(scope, actor, clear).await, scope.recipient_ref()) {
             (Err(StoreError::Corrupt(_) | StoreError::Newer(_)), Some(recipient)) if scope.workspace.is_none() => {
-                self.intake.deps.preferences.remove_preferences(&recipient).await
+                self.store.remove_preferences(&recipient).await
             }
             (result, _) => result.map(drop),
         }
@@ -141,7 +158,6 @@ impl PreferenceService {
         change: impl Fn(Preferences) -> Option<Preferences> + Send + Sync,
     ) -> Result<ChangeOutcome> {
         let Some(recipient) = scope.recipient_ref() else { return Ok(ChangeOutcome::NotStored) };
-        let deps = &self.intake.deps;
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let previous = self.load(scope).await?;
             let current = previous.as_ref().map(|stored| stored.preferences.clone()).unwrap_or_default();
@@ -152,12 +168,12 @@ impl PreferenceService {
             }
             let record = updated.map(|preferences| match &previous {
                 Some(stored) if stored.preferences == preferences => stored.clone(),
-                _ => PreferenceRecord { preferences, changed_at: deps.clock.now(), set_by: actor.to_owned() },
+                _ => PreferenceRecord { preferences, changed_at: self.platform.clock.now(), set_by: actor.to_owned() },
             });
             if record.is_some() {
-                self.intake.index_for_reset(&scope.owner, &recipient.recipient).await?;
+                self.reset_index.add(&scope.owner, &recipient.recipient).await?;
             }
-            if deps.preferences.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
+            if self.store.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
                 return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });
             }
         }
@@ -169,7 +185,7 @@ fn is_too_large(preferences: &Preferences) -> bool {
     serde_json::to_vec(&preferences.workspaces).is_ok_and(|json| json.len() > MAX_WORKSPACE_BYTES)
 }
 
-impl Intake {
+impl PreferenceService {
     /// Returns how often each recipient wants messages of this kind, from one read. An unavailable shard fails only its
     /// own recipients.
     pub async fn frequencies(
@@ -178,10 +194,10 @@ impl Intake {
         kind: MessageKind<'_>,
         recipients: &[String],
     ) -> Result<Vec<Result<Frequency>>> {
-        let defaults = self.defaults().load_for_sending(owner, kind.brand, kind.category != kind.class).await?;
+        let defaults = self.defaults.load_for_sending(owner, kind.brand, kind.category != kind.class).await?;
         let to_ref = |recipient: &String| RecipientRef { owner: owner.clone(), recipient: recipient.clone() };
-        let lookups = self.deps.preferences.get_preferences(recipients.iter().map(to_ref).collect()).await;
-        let policy = (self.deps.policy)();
+        let lookups = self.store.get_preferences(recipients.iter().map(to_ref).collect()).await;
+        let policy = (self.platform.policy)();
         let to_frequency = |record: Option<PreferenceRecord>| {
             Precedence {
                 kind,

@@ -8,7 +8,6 @@ use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
-use belfry_domain::engagement::Engagement;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::precedence::MessageKind;
 use belfry_domain::preferences::{Preferences, Settings};
@@ -233,7 +232,7 @@ impl PreferenceService {
 
     /// Unsubscribes the link's address, which needs no read, or else the recipient's stored one.
     pub async fn unsubscribe(&self, link: &LinkPayload, extent: Extent) -> Result<()> {
-        let policy = (self.intake.deps.policy)();
+        let policy = (self.platform.policy)();
         // A suppression would have no effect on a required class.
         let is_required = |kind: MessageKind<'_>| policy.classes.get(kind.class).is_some_and(|class| class.required);
         if extent == Extent::Category && linked_kind(link).is_none_or(is_required) {
@@ -272,15 +271,14 @@ impl PreferenceService {
     /// Notes the opt-out on the email that contained the link.
     fn attribute_opt_out(&self, link: &LinkPayload) {
         if let Some(delivery) = link.delivery {
-            self.intake.engagement_queue().push(delivery, Engagement::Unsubscribed);
+            (self.on_unsubscribe)(delivery);
         }
     }
 
     /// Counts by class, because categories would make the metric's labels unbounded.
     fn count(&self, link: &LinkPayload, resubscribed: bool) {
         if let Some(kind) = linked_kind(link) {
-            self.intake
-                .deps
+            self.platform
                 .telemetry
                 .record(&TelemetryEvent::Unsubscribed { class: kind.class.to_owned(), resubscribed });
         }

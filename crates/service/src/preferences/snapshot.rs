@@ -31,12 +31,11 @@ pub struct Snapshot<'a> {
 
 impl PreferenceService {
     pub async fn snapshot<'a>(&self, scope: &'a PreferenceScope) -> Result<Snapshot<'a>> {
-        let deps = &self.intake.deps;
-        let defaults = self.intake.defaults().load(&scope.owner, scope.workspace.as_deref());
+        let defaults = self.defaults.load(&scope.owner, scope.workspace.as_deref());
         let (record, profile, defaults) =
             futures::future::try_join3(self.load(scope), self.load_profile(scope), defaults).await?;
         let addresses = self.addresses(scope, &profile);
-        let now = deps.clock.now();
+        let now = self.platform.clock.now();
         let mut suppressions = Vec::new();
         if !addresses.is_empty() {
             let to_addressee = |address: &LinkedAddress| Addressee {
@@ -44,14 +43,17 @@ impl PreferenceService {
                 channel: address.channel,
                 address_hash: address.hash.clone(),
             };
-            for entries in deps.suppressions.find_suppressions(addresses.iter().map(to_addressee).collect()).await {
+            for entries in self.suppressions.find_suppressions(addresses.iter().map(to_addressee).collect()).await {
                 suppressions.extend(entries?.into_iter().filter(|entry| !entry.is_expired(now)));
             }
         }
         suppressions.sort_by_key(|entry| (entry.kind, entry.since));
         Ok(Snapshot {
             scope,
-            catalog: Catalog { policy: (deps.policy)(), categories: defaults.categories.clone().unwrap_or_default() },
+            catalog: Catalog {
+                policy: (self.platform.policy)(),
+                categories: defaults.categories.clone().unwrap_or_default(),
+            },
             last_change: record.as_ref().map(|record| (record.changed_at, record.set_by.clone())),
             preferences: record.map(|record| record.preferences).unwrap_or_default(),
             time_zone: profile.time_zone,
@@ -66,8 +68,7 @@ impl PreferenceService {
         if scope.recipient.is_none() {
             return Ok(Profile::default());
         }
-        let mut recipients =
-            self.intake.deps.recipients.get_recipients(&scope.owner, scope.recipient.as_slice()).await?;
+        let mut recipients = self.recipients.get_recipients(&scope.owner, scope.recipient.as_slice()).await?;
         Ok(recipients.pop().flatten().map(|recipient| recipient.profile).unwrap_or_default())
     }
 
@@ -78,7 +79,7 @@ impl PreferenceService {
             .filter_map(|channel| Some((channel, profile.phone.as_ref()?)));
         for (channel, stored) in email.into_iter().chain(phone) {
             if scope.address.as_ref().is_none_or(|linked| linked.channel != channel) {
-                let hashes = address::all_hashes(self.intake.secret(), channel, &stored.0).into_iter();
+                let hashes = address::all_hashes(&self.platform.secret, channel, &stored.0).into_iter();
                 addresses.extend(hashes.map(|hash| LinkedAddress {
                     channel,
                     hash,

@@ -100,7 +100,7 @@ impl PreferenceService {
         if !entries.is_empty() {
             self.record_consent(scope, actor, channel, scope.workspace.as_deref(), kind.category).await?;
         }
-        let store = &self.intake.deps.suppressions;
+        let store = &self.suppressions;
         let Categories { live, deleted } = &*snapshot.catalog.categories;
         // A deleted category can be created again, and keeps its opt-outs.
         let covers_others = live.values().chain(deleted.values()).any(|category| category.class == kind.category);
@@ -114,7 +114,7 @@ impl PreferenceService {
             let is_within_scope = entry.brand.is_some() || scope.workspace.is_none();
             if entry.category.as_deref() == Some(kind.category) && is_within_scope && !covers_others {
                 store.remove_suppression(&scope.owner, entry.id(&scope.owner)).await?;
-            } else if self.intake.format().allows(StoreFormat::V0_3).await? {
+            } else if self.platform.format.allows(StoreFormat::V0_3).await? {
                 update_entry(&**store, &scope.owner, entry, add_exception).await?;
             } else {
                 self.split_by_class(snapshot, &entry, kind.class).await?;
@@ -125,7 +125,7 @@ impl PreferenceService {
 
     /// Replaces an unsubscribe from everything with one for each other class, for a store that version 0.2 may read.
     async fn split_by_class(&self, snapshot: &Snapshot<'_>, entry: &SuppressionEntry, wanted: &str) -> Result<()> {
-        let store = &self.intake.deps.suppressions;
+        let store = &self.suppressions;
         let owner = &snapshot.scope.owner;
         for class in snapshot.catalog.policy.classes.values() {
             let part = SuppressionEntry { category: Some(class.name.clone()), ..entry.clone() };
@@ -143,7 +143,7 @@ impl PreferenceService {
     pub(super) async fn lift(&self, scope: &PreferenceScope, entry: &SuppressionEntry) -> Result<()> {
         let category = entry.category.as_deref().unwrap_or(ALL_CATEGORIES);
         self.record_consent(scope, SET_ON_PREFERENCES_PAGE, entry.channel, entry.brand.as_deref(), category).await?;
-        self.intake.deps.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
+        self.suppressions.remove_suppression(&scope.owner, entry.id(&scope.owner)).await
     }
 
     async fn record_consent(
@@ -156,7 +156,7 @@ impl PreferenceService {
     ) -> Result<()> {
         if self.try_raise_format("consent records").await? {
             let consent = ConsentRecord {
-                at: self.intake.deps.clock.now(),
+                at: self.platform.clock.now(),
                 by: actor.to_owned(),
                 category: category.to_owned(),
                 channel,
@@ -190,12 +190,12 @@ impl PreferenceService {
             brand: brand.map(str::to_owned),
             except: Vec::new(),
             sender: None,
-            since: self.intake.deps.clock.now(),
+            since: self.platform.clock.now(),
             until: None,
             origin: SET_ON_PREFERENCES_PAGE.to_owned(),
             note: None,
         };
-        match write_or_widen(&*self.intake.deps.suppressions, &scope.owner, entry, OnConflict::Replace).await? {
+        match write_or_widen(&*self.suppressions, &scope.owner, entry, OnConflict::Replace).await? {
             PutSuppressionResult::Stored(_) => Ok(()),
             PutSuppressionResult::TooMany => {
                 Err(StoreError::Unavailable("the address has reached its limit of suppressions".into()))

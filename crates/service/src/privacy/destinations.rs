@@ -13,13 +13,13 @@ impl ErasureStep<'_> {
         if self.erased_at.is_some() {
             return Ok(());
         }
-        let stored = match self.privacy.intake.stored_destinations(&self.owner, recipient).await {
+        let stored = match self.privacy.directory.destinations.list_stored(&self.owner, recipient).await {
             Err(error @ StoreError::Unavailable(_)) => return Err(error),
             readable => readable.unwrap_or_default(),
         };
         let addresses = stored.iter().map(|(id, stored)| concealed_address(recipient, id, &stored.address).0).collect();
         self.clear_outbox(addresses).await?;
-        self.privacy.intake.clear_destinations(&self.owner, recipient).await
+        self.privacy.directory.destinations.clear(&self.owner, recipient).await
     }
 
     /// Deletes the destinations of these recipients that have one of the requested addresses.
@@ -35,11 +35,11 @@ impl ErasureStep<'_> {
                     .is_some_and(|(_, member)| hashes.contains(&privacy.hash_address(member)))
         };
         let keys = recipients.iter().map(|recipient| self.owner.destinations_key(recipient)).collect();
-        let documents = privacy.intake.deps.vault.get_each::<DestinationMap>(keys).await;
+        let documents = privacy.platform.vault.get_each::<DestinationMap>(keys).await;
         for (recipient, document) in recipients.into_iter().zip(documents) {
             match document {
                 Ok(Some(stored)) if stored.iter().any(|(id, destination)| is_requested(id, destination)) => {
-                    privacy.intake.remove_destinations(&self.owner, &recipient, is_requested).await?;
+                    privacy.directory.destinations.remove(&self.owner, &recipient, is_requested).await?;
                 }
                 Ok(_) => continue,
                 Err(error @ StoreError::Unavailable(_)) => return Err(error),

@@ -143,8 +143,8 @@ impl PrivacyService {
     /// cannot be found from the recipient id alone.
     pub async fn erase(&self, caller: &Caller, subject: &DataSubject, purposes: &[String]) -> Result<ErasureReport> {
         self.ensure_all_records_are_visible().await?;
-        let (owner, deps) = (caller.owner(), &self.intake.deps);
-        let (stored_recipient, now) = (self.load_recipient(&owner, subject).await?, deps.clock.now());
+        let owner = caller.owner();
+        let (stored_recipient, now) = (self.load_recipient(&owner, subject).await?, self.platform.clock.now());
         let hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
         let document_key = owner.document_key("erasure", &[&self.erasure_id(subject)]).into();
         let start_or_resume = |saved_state: &mut Option<ErasureState>| {
@@ -155,7 +155,7 @@ impl PrivacyService {
             }
             state.clone()
         };
-        let previous_state = deps.vault.update(document_key, start_or_resume).await?;
+        let previous_state = self.platform.vault.update(document_key, start_or_resume).await?;
         let mut step = ErasureStep {
             privacy: self,
             caller,
@@ -170,7 +170,7 @@ impl PrivacyService {
         if stage == ErasureStage::Done {
             self.retention.log_erasure(step.to_completed(purposes)).await?;
         }
-        if let Some(home) = (deps.policy)().regions.intent_home(&caller.tenant, subject.recipient.as_deref()) {
+        if let Some(home) = (self.platform.policy)().regions.intent_home(&caller.tenant, subject.recipient.as_deref()) {
             step.report.note_retained(format!("region {}", home.region));
         }
         let report = ErasureReport { is_done: stage == ErasureStage::Done, ..step.report };
@@ -178,7 +178,7 @@ impl PrivacyService {
             address_hashes: step.address_hashes,
             stage,
             report: report.clone(),
-            updated_at: deps.clock.now(),
+            updated_at: self.platform.clock.now(),
             actor_cursor: step.next_actor_cursor,
         };
         // If two callers erase the same person concurrently, the first to finish a step advances the state.
@@ -187,9 +187,9 @@ impl PrivacyService {
                 *saved_state = Some(next_state.clone()).filter(|_| !report.is_done);
             }
         };
-        deps.vault.update(document_key, save_next_state).await?;
+        self.platform.vault.update(document_key, save_next_state).await?;
         if report.is_done {
-            deps.telemetry.record(&TelemetryEvent::Maintenance(MaintenanceEvent::Erased {
+            self.platform.telemetry.record(&TelemetryEvent::Maintenance(MaintenanceEvent::Erased {
                 actor: caller.key_id.clone(),
                 notification_count: report.notification_count,
                 cancelled_count: report.cancelled_count,
@@ -205,7 +205,7 @@ impl PrivacyService {
             subject.addresses.iter().map(|address| self.hash_address(address)).collect();
         let recipient = subject.recipient.as_deref().unwrap_or_default();
         let parts = [recipient].into_iter().chain(address_hashes.iter().map(String::as_str));
-        hex(&self.intake.secret().hash(&Vec::from_iter(parts.map(str::as_bytes))))
+        hex(&self.platform.secret.hash(&Vec::from_iter(parts.map(str::as_bytes))))
     }
 }
 
@@ -223,7 +223,7 @@ impl ErasureStep<'_> {
             requested_hashes: self.address_hashes.from_request.clone(),
             profile_hashes: self.address_hashes.from_profile.clone(),
             purposes: purposes.to_vec(),
-            at: self.privacy.intake.deps.clock.now(),
+            at: self.privacy.platform.clock.now(),
         }
     }
 
@@ -265,7 +265,7 @@ impl ErasureStep<'_> {
             return Ok(if needs_another_pass { FIRST_RECORDS_STAGE } else { ErasureStage::Profiles(None) });
         };
         let query = SearchQuery { after, limit: PAGE_SIZE, ..query };
-        let page = self.privacy.intake.deps.deliveries.search_including_expired(query).await?;
+        let page = self.privacy.deliveries.search_including_expired(query).await?;
         let mut records = page.records;
         records.retain(|record| !self.address_hashes.subject_deliveries(self.subject, record).is_empty());
         records.retain(|record| self.erased_at.is_none_or(|erased_at| record.notification.created_at <= erased_at));

@@ -54,7 +54,7 @@ impl ErasureStep<'_> {
             self.erase_name(recipient_id, stored_recipient.as_ref()).await?;
             self.erase_destinations(recipient_id).await?;
             // Remove even if no recipient was found, to complete an interrupted removal.
-            self.privacy.intake.deps.recipients.remove_recipient(&self.owner, recipient_id).await?;
+            self.privacy.directory.recipients.store.remove_recipient(&self.owner, recipient_id).await?;
         }
         self.report.profile_count += u32::from(stored_recipient.is_some());
         self.report.device_count += stored_recipient.as_ref().map_or(0, |recipient| recipient.devices.len() as u32);
@@ -62,7 +62,7 @@ impl ErasureStep<'_> {
         if let (Some(runs), Some(recipient_id)) = (&self.privacy.runs, &self.subject.recipient)
             && stored_recipient.is_some()
             && self.erased_at.is_none()
-            && self.privacy.intake.format().allows(StoreFormat::V0_3).await?
+            && self.privacy.platform.format.allows(StoreFormat::V0_3).await?
         {
             store_deadline::renew();
             if !runs.erase_runs(&self.owner, recipient_id, &*self.privacy.retention).await? {
@@ -129,7 +129,7 @@ impl ErasureStep<'_> {
 
     /// Removes the requested addresses from any profile that has them. There is no index, so all profiles are scanned.
     pub async fn erase_profile_addresses(&mut self, mut after: Option<String>) -> Result<ErasureStage> {
-        let store = &self.privacy.intake.deps.recipients;
+        let store = &self.privacy.directory.recipients.store;
         for _ in 0..PROFILE_PAGES_PER_STEP {
             if self.address_hashes.from_request.is_empty() {
                 return Ok(ErasureStage::DeadTokens(None));
@@ -146,7 +146,7 @@ impl ErasureStep<'_> {
                 if !patch.is_empty() {
                     let people = vec![(String::new(), InlineRecipient { id: recipient_id.clone(), patch })];
                     // A removal cannot exceed a limit, so it is never refused.
-                    drop(self.privacy.intake.merge_profiles(&self.owner, people).await?);
+                    drop(self.privacy.directory.recipients.merge_profiles(&self.owner, people).await?);
                     self.report.profile_count += 1;
                     self.report.note_retained(format!("recipient {recipient_id}"));
                 }
@@ -160,7 +160,7 @@ impl ErasureStep<'_> {
     }
 
     pub async fn erase_dead_tokens(&mut self, after: Option<String>) -> Result<ErasureStage> {
-        let store = &self.privacy.intake.deps.recipients;
+        let store = &self.privacy.directory.recipients.store;
         let page = store
             .list_dead_tokens(&self.owner, belfry_domain::UnixMs(0), after.as_deref(), MAX_DEAD_TOKEN_PAGE_SIZE)
             .await?;
@@ -180,10 +180,10 @@ impl ErasureStep<'_> {
     /// Deletes events that contain one of the person's addresses. Events that contain only the recipient id are
     /// retained, since an id such as "42" could match unrelated data.
     pub async fn erase_dead_letters(&mut self, after: Option<Key>) -> Result<ErasureStage> {
-        let dead_letters = &self.privacy.dead_letters;
-        let (dead_events, next_cursor) = dead_letters.list_dead_events(&self.owner, after).await?;
+        let store = &self.privacy.dead_events;
+        let (dead_events, next_cursor) = store.list(&self.owner, after).await?;
         for dead_event in dead_events {
-            let Some(payload) = dead_letters.get_dead_event_payload(&self.owner, dead_event.id).await? else {
+            let Some(payload) = store.get_payload(&self.owner, dead_event.id).await? else {
                 continue;
             };
             // Search as plain text: many events are dead letters because they are not JSON.
@@ -193,7 +193,7 @@ impl ErasureStep<'_> {
                 |word: &&str| word.len() <= 2_048 && (word.contains(['@', ':']) || word.starts_with('+'));
             let mut candidates = words().filter(may_be_address).filter(|word| instant::parse(word).is_none());
             if candidates.any(|word| self.address_hashes.contains(&self.privacy.hash_address(word))) {
-                dead_letters.delete_dead_event(&self.owner, dead_event.id).await?;
+                store.delete(&self.owner, dead_event.id).await?;
                 self.report.dead_letter_count += 1;
             } else if words().any(|word| Some(word) == self.subject.recipient.as_deref()) {
                 self.report.note_retained(DeadLetterId::Event(dead_event.id).to_string());
@@ -213,9 +213,8 @@ impl ErasureStep<'_> {
                 return Ok(ErasureStage::RemainingData);
             }
         }
-        let deps = &self.privacy.intake.deps;
         if let Some(recipient_id) = &self.subject.recipient {
-            if let Some(inboxes) = self.privacy.intake.inboxes() {
+            if let Some(inboxes) = self.privacy.inboxes.as_deref() {
                 let recipient = RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() };
                 match self.erased_at {
                     Some(erased_at) => inboxes.repeat_clear(&recipient, erased_at).await?,
@@ -225,12 +224,12 @@ impl ErasureStep<'_> {
             // This deletion has its own entry in the change log, which yields to newer preferences.
             if self.erased_at.is_none() {
                 let recipient = RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() };
-                deps.preferences.remove_preferences(&recipient).await?;
+                self.privacy.directory.preferences.store.remove_preferences(&recipient).await?;
             }
             self.privacy.topics.erase_recipient_topics(&self.owner, recipient_id).await?;
             for purpose in purposes {
                 let scope = CodeScope { recipient: recipient_id.clone(), purpose: purpose.clone() };
-                deps.vault.remove(scope.document_key(self.caller).into()).await?;
+                self.privacy.platform.vault.remove(scope.document_key(self.caller).into()).await?;
             }
         }
         self.clear_outbox(self.subject.addresses.iter().chain(&self.subject.recipient).cloned().collect()).await?;
@@ -272,7 +271,7 @@ impl ErasureStep<'_> {
                     entry.address_mask = REDACTED_ADDRESS.into();
                     entry.note = None;
                 };
-                update_entry(&*self.privacy.intake.deps.suppressions, &self.owner, entry, redact).await?;
+                update_entry(&*self.privacy.directory.suppressions.store, &self.owner, entry, redact).await?;
                 self.report.kept_suppression_count += 1;
             }
         }

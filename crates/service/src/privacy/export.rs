@@ -52,15 +52,15 @@ impl PrivacyService {
     ) -> Result<TopicPage<(RecipientTopic, TopicDetails)>> {
         let Some(recipient_id) = &subject.recipient else { return Ok(TopicPage::default()) };
         let recipient = RecipientRef { owner: owner.clone(), recipient: recipient_id.clone() };
-        self.intake
-            .topic_details()
+        self.directory
+            .topic_details
             .list_for_recipient(&*self.topics, &recipient, None, Some(after), MAX_TOPIC_PAGE_SIZE)
             .await
     }
 
     /// Returns a page of the person's inbox messages.
     pub async fn export_inbox(&self, owner: &Owner, subject: &DataSubject, cursor: Option<u64>) -> Result<Page> {
-        let Some((inboxes, recipient)) = self.intake.inboxes().zip(subject.recipient.clone()) else {
+        let Some((inboxes, recipient)) = self.inboxes.as_deref().zip(subject.recipient.clone()) else {
             return Ok(Page::default());
         };
         inboxes.export(&RecipientRef { owner: owner.clone(), recipient }, cursor).await
@@ -68,23 +68,30 @@ impl PrivacyService {
 
     pub async fn export(&self, owner: &Owner, subject: &DataSubject, cursor: ExportCursor) -> Result<SubjectExport> {
         self.ensure_all_records_are_visible().await?;
-        let (intake, stored_recipient) = (&self.intake, self.load_recipient(owner, subject).await?);
+        let stored_recipient = self.load_recipient(owner, subject).await?;
         let address_hashes = self.collect_address_hashes(subject, stored_recipient.as_ref());
         let (mut page, mut suppression_hashes) = (SubjectExport::default(), BTreeSet::new());
         if cursor == ExportCursor::default() {
             suppression_hashes.extend(address_hashes.all().cloned());
             if let Some(recipient_id) = &subject.recipient {
                 let recipient_ref = RecipientRef { owner: owner.clone(), recipient: recipient_id.clone() };
-                page.destinations = intake.stored_destinations(owner, recipient_id).await?;
-                page.preferences =
-                    intake.deps.preferences.get_preferences(vec![recipient_ref]).await.pop().transpose()?.flatten();
+                page.destinations = self.directory.destinations.list_stored(owner, recipient_id).await?;
+                page.preferences = self
+                    .directory
+                    .preferences
+                    .store
+                    .get_preferences(vec![recipient_ref])
+                    .await
+                    .pop()
+                    .transpose()?
+                    .flatten();
             }
             page.recipient = stored_recipient;
         }
         let (ExportCursor(query_index, after), queries) =
             (cursor, self.record_queries(owner, subject, &address_hashes));
         let Some(query) = queries.get(query_index).cloned() else { return Ok(page) };
-        let search_page = intake.deps.deliveries.search(SearchQuery { after, limit: PAGE_SIZE, ..query }).await?;
+        let search_page = self.deliveries.search(SearchQuery { after, limit: PAGE_SIZE, ..query }).await?;
         for record in search_page.records {
             let deliveries: Vec<_> = address_hashes.subject_deliveries(subject, &record).into_iter().cloned().collect();
             if !deliveries.is_empty()
@@ -121,7 +128,7 @@ impl PrivacyService {
         let inputs_json = if is_code || notification.keep_content_ms == 0 {
             None
         } else {
-            self.intake.deps.deliveries.get_inputs(notification.id).await?
+            self.deliveries.get_inputs(notification.id).await?
         };
         let inputs = match inputs_json.as_deref().map(RenderInputs::from_stored).transpose() {
             Err(StoreError::Corrupt(_)) => None,

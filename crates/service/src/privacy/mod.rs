@@ -7,15 +7,15 @@ mod export;
 mod names;
 mod replay;
 mod reset;
-mod reset_index;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use belfry_core::history_status::HistoryFault;
 use belfry_core::history_usage::HistoryUsage;
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::recipients::{Profile, Recipient};
 use belfry_core::ports::retention::RetentionStore;
@@ -26,18 +26,18 @@ use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::RunEraser;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, Delivery};
+use belfry_inbox::Inboxes;
 use serde::{Deserialize, Serialize};
 
-use crate::accept::Intake;
-use crate::dead_letters::DeadLetterService;
+pub use self::erasure::ErasureReport;
+pub use self::export::{ExportCursor, ExportedRecord, SubjectExport};
 use crate::deliveries::DeliveryService;
+use crate::directory::Directory;
+use crate::events::dead_events::DeadEventStore;
 use crate::request::fields::Problems;
 use crate::request::object::Field;
 use crate::request::rules::{Reader, Rule};
 use crate::request::{address, rules};
-
-pub use self::erasure::ErasureReport;
-pub use self::export::{ExportCursor, ExportedRecord, SubjectExport};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -121,43 +121,25 @@ impl AddressHashes {
 }
 
 pub struct PrivacyService {
-    intake: Arc<Intake>,
-    delivery_service: DeliveryService,
-    dead_letters: DeadLetterService,
-    retention: Arc<dyn RetentionStore>,
-    outbox: Arc<dyn OutboxStore>,
-    schedules: Arc<dyn ScheduleStore>,
-    topics: Arc<dyn TopicStore>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) inboxes: Option<Arc<Inboxes>>,
+    pub(crate) dead_events: DeadEventStore,
+    pub(crate) delivery_service: DeliveryService,
+    pub(crate) retention: Arc<dyn RetentionStore>,
+    pub(crate) outbox: Arc<dyn OutboxStore>,
+    pub(crate) schedules: Arc<dyn ScheduleStore>,
+    pub(crate) topics: Arc<dyn TopicStore>,
     /// `None` in an application without workflows.
-    runs: Option<Arc<dyn RunEraser>>,
+    pub(crate) runs: Option<Arc<dyn RunEraser>>,
 }
 
 impl PrivacyService {
-    #[must_use]
-    pub fn new(
-        intake: Arc<Intake>,
-        retention: Arc<dyn RetentionStore>,
-        outbox: Arc<dyn OutboxStore>,
-        schedules: Arc<dyn ScheduleStore>,
-        topics: Arc<dyn TopicStore>,
-        runs: Option<Arc<dyn RunEraser>>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            delivery_service: DeliveryService::new(&intake),
-            dead_letters: DeadLetterService::new(&intake),
-            intake,
-            retention,
-            outbox,
-            schedules,
-            topics,
-            runs,
-        })
-    }
-
     /// Fails on a node without a history store if records have moved to one, because it would miss them.
     async fn ensure_all_records_are_visible(&self) -> Result<()> {
-        let deps = &self.intake.deps;
-        if deps.deliveries.live_store().is_none() && HistoryUsage::load(&deps.vault, deps.clock.now()).await?.is_some()
+        if self.deliveries.live_store().is_none()
+            && HistoryUsage::load(&self.platform.vault, self.platform.clock.now()).await?.is_some()
         {
             return Err(HistoryFault::NotConfigured.error("an erasure or export would be incomplete"));
         }
@@ -165,17 +147,17 @@ impl PrivacyService {
     }
 
     fn hash_address(&self, address: &str) -> String {
-        address::hash_inferring_channel(self.intake.secret(), address)
+        address::hash_inferring_channel(&self.platform.secret, address)
     }
 
     async fn load_recipient(&self, owner: &Owner, subject: &DataSubject) -> Result<Option<Recipient>> {
         let Some(recipient_id) = &subject.recipient else { return Ok(None) };
-        self.intake.deps.recipients.get_recipient(owner, recipient_id).await
+        self.directory.recipients.store.get_recipient(owner, recipient_id).await
     }
 
     fn collect_address_hashes(&self, subject: &DataSubject, stored_recipient: Option<&Recipient>) -> AddressHashes {
         let all_hashes = |address: &str| {
-            let secret = self.intake.secret();
+            let secret = &self.platform.secret;
             address::all_hashes_inferring_channel(secret, address)
                 .into_iter()
                 .chain(address::slack_hash(secret, address))
@@ -195,7 +177,7 @@ impl PrivacyService {
     /// Returns the queries that together find the person's records. A record may match several.
     fn record_queries(&self, owner: &Owner, subject: &DataSubject, hashes: &AddressHashes) -> Vec<SearchQuery> {
         let by_recipient_id = subject.recipient.clone().map(|name| {
-            let hash = address::recipient_hash(self.intake.secret(), owner, &name);
+            let hash = address::recipient_hash(&self.platform.secret, owner, &name);
             SearchQuery { recipient: Some(NamedRecipient { name, hash }), ..SearchQuery::for_owner(owner.clone()) }
         });
         let by_address =
@@ -214,7 +196,7 @@ impl PrivacyService {
         }
         let mut entries = Vec::new();
         for batch in addressees.chunks(belfry_core::ports::deliveries::MAX_BATCH_ITEMS) {
-            for lookup_result in self.intake.deps.suppressions.find_suppressions(batch.to_vec()).await {
+            for lookup_result in self.directory.suppressions.store.find_suppressions(batch.to_vec()).await {
                 entries.extend(lookup_result?);
             }
         }

@@ -13,9 +13,9 @@ use belfry_core::store_deadline;
 use belfry_domain::Key;
 use futures::future::try_join_all;
 
-use super::reset_index::{self, IndexedRecipient};
 use super::{PrivacyService, Result};
 use crate::request::caller::Caller;
+use crate::reset_index::{self, IndexedRecipient};
 use crate::topic_details;
 
 const PAGE_SIZE: u16 = 100;
@@ -58,7 +58,7 @@ impl PrivacyService {
         if first != *owner {
             self.delete_person(RecipientRef { owner: first, recipient: recipient.to_owned() }).await?;
         }
-        self.intake.deps.vault.remove(reset_index::document_key(owner, recipient)).await
+        self.platform.vault.remove(reset_index::document_key(owner, recipient)).await
     }
 
     async fn delete_schedules(&self, owner: &Owner, after: Option<String>) -> Result<Option<String>> {
@@ -76,7 +76,7 @@ impl PrivacyService {
         let query = SearchQuery { after, ..SearchQuery::for_owner(caller.owner()) };
         self.delivery_service.cancel_page(caller, query.clone(), &[], "the test environment was reset", false).await?;
         store_deadline::renew();
-        let page = self.intake.deps.deliveries.search_including_expired(query).await?;
+        let page = self.deliveries.search_including_expired(query).await?;
         let people = page.records.iter().filter_map(|record| record.notification.recipient.clone()).collect();
         self.delete_people(&caller.owner(), people).await?;
         self.retention.tombstone_records(page.records.iter().map(RecordVersion::from_record).collect()).await?;
@@ -84,7 +84,7 @@ impl PrivacyService {
     }
 
     async fn delete_profiles(&self, owner: &Owner, after: Option<String>) -> Result<Option<String>> {
-        let page = self.intake.deps.recipients.list_recipients(owner, after.as_deref(), PAGE_SIZE).await?;
+        let page = self.directory.recipients.store.list_recipients(owner, after.as_deref(), PAGE_SIZE).await?;
         self.delete_people(owner, page.recipients.into_iter().map(|(id, _)| id).collect()).await?;
         Ok(page.next_cursor)
     }
@@ -106,13 +106,13 @@ impl PrivacyService {
     async fn delete_indexed_people(&self, owner: &Owner, after: Option<Key>) -> Result<Option<Key>> {
         let list = reset_index::list_key(owner);
         let (people, next_cursor) =
-            self.intake.deps.vault.list_readable_page::<IndexedRecipient>(list, after, PAGE_SIZE).await?;
+            self.platform.vault.list_readable_page::<IndexedRecipient>(list, after, PAGE_SIZE).await?;
         self.delete_people(owner, people.into_iter().map(|person| person.id).collect()).await?;
         Ok(next_cursor)
     }
 
     async fn delete_documents(&self, list: Key, after: Option<Key>) -> Result<Option<Key>> {
-        let vault = &self.intake.deps.vault;
+        let vault = &self.platform.vault;
         let keys = vault.documents.list_document_keys(list, after, PAGE_SIZE).await?;
         let removals: Vec<_> = keys.iter().map(|key| vault.remove(DocumentKey::in_list(list, *key))).collect();
         try_join_all(removals).await?;
@@ -120,7 +120,7 @@ impl PrivacyService {
     }
 
     async fn delete_suppressions(&self, owner: &Owner, after: Option<String>) -> Result<Option<String>> {
-        let store = &self.intake.deps.suppressions;
+        let store = &self.directory.suppressions.store;
         let page = store.list_suppressions(owner, after.as_deref(), PAGE_SIZE).await?;
         let removals: Vec<_> =
             page.entries.iter().map(|entry| store.remove_suppression(owner, entry.id(owner))).collect();
@@ -134,18 +134,18 @@ impl PrivacyService {
     }
 
     async fn delete_person(&self, person: RecipientRef) -> Result<()> {
-        if let Some(inboxes) = self.intake.inboxes() {
+        if let Some(inboxes) = self.inboxes.as_deref() {
             inboxes.clear(&person).await?;
         }
         store_deadline::renew();
-        self.intake.deps.preferences.remove_preferences(&person).await?;
+        self.directory.preferences.store.remove_preferences(&person).await?;
         store_deadline::renew();
         self.topics.erase_recipient_topics(&person.owner, &person.recipient).await?;
         store_deadline::renew();
-        self.intake.deps.vault.remove(person.owner.actor_key(&person.recipient).into()).await?;
-        self.intake.clear_destinations(&person.owner, &person.recipient).await?;
+        self.platform.vault.remove(person.owner.actor_key(&person.recipient).into()).await?;
+        self.directory.destinations.clear(&person.owner, &person.recipient).await?;
         store_deadline::renew();
-        self.intake.deps.recipients.remove_recipient(&person.owner, &person.recipient).await?;
+        self.directory.recipients.store.remove_recipient(&person.owner, &person.recipient).await?;
         store_deadline::renew();
         Ok(())
     }

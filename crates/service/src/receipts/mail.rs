@@ -46,7 +46,8 @@ impl ReceiptService {
         let key = Owner { tenant: String::new(), environment: String::new() }
             .document_key("receipt token", &[&single_use.token]);
         let first_use = || UsedReceiptToken(single_use.content_hash.clone(), single_use.expires_at);
-        self.vault
+        self.platform
+            .vault
             .update(key.into(), |used_token: &mut Option<UsedReceiptToken>| {
                 used_token.get_or_insert_with(first_use).0 == single_use.content_hash
             })
@@ -68,12 +69,13 @@ impl ReceiptService {
     }
 
     pub fn emit_receipt_event(&self, provider: &str, event: ReceiptEvent) {
-        self.telemetry
+        self.platform
+            .telemetry
             .record(&TelemetryEvent::Provider { provider: provider.to_owned(), event: ProviderEvent::Receipts(event) });
     }
 
     async fn apply_mail_receipt(&self, provider: &str, receipt: &MailReceipt) -> Result<ReceiptOutcome, StoreError> {
-        let Some(mark) = receipt.mark.filter(|mark| self.vault.mark_key.verify(mark)) else {
+        let Some(mark) = receipt.mark.filter(|mark| self.platform.vault.mark_key.verify(mark)) else {
             return Ok(ReceiptOutcome::Unmarked);
         };
         if receipt.statuses.is_empty() {
@@ -99,7 +101,7 @@ impl ReceiptService {
         let has_response =
             !delivery.maybe_sent && matches!(delivery.state, State::Accepted | State::Delivered | State::Bounced);
         let accepted_event = (!has_response).then(|| report_event(ReportStatus::Accepted, Reason::new(ReasonCode::Ok)));
-        let new_entry = |kind| SuppressionEntry::from_delivery(&delivery, kind, self.clock.now());
+        let new_entry = |kind| SuppressionEntry::from_delivery(&delivery, kind, self.platform.clock.now());
         let bounce_entry = |reason: &Reason, until| SuppressionEntry {
             note: reason.detail.clone(),
             until,
@@ -113,7 +115,8 @@ impl ReceiptService {
                 (Some(report_event(self.bounce_status(&delivery, &provider_ref, &reason), reason)), suppression)
             }
             MailStatus::AddressUnresolved(reason) => {
-                let suppression = bounce_entry(&reason, Some(self.clock.now().plus(UNRESOLVED_ADDRESS_SUPPRESSION)));
+                let suppression =
+                    bounce_entry(&reason, Some(self.platform.clock.now().plus(UNRESOLVED_ADDRESS_SUPPRESSION)));
                 (Some(report_event(ReportStatus::Bounced, reason)), Some(suppression))
             }
             MailStatus::Opened => return self.record_engagement(&delivery, Engagement::Opened, accepted_event).await,
@@ -167,7 +170,7 @@ impl ReceiptService {
         let entry = SuppressionEntry {
             category: Some(notification.category().to_owned()),
             brand: workspace.map(|brand| brand.id.clone()),
-            ..SuppressionEntry::from_delivery(delivery, SuppressionKind::Unsubscribe, self.clock.now())
+            ..SuppressionEntry::from_delivery(delivery, SuppressionKind::Unsubscribe, self.platform.clock.now())
         };
         self.suppress_delivery_address(delivery, &entry).await?;
         self.record_engagement(delivery, Engagement::Unsubscribed, accepted_event).await?;
@@ -182,7 +185,7 @@ impl ReceiptService {
         let has_failed_before = delivery.reports().any(DeliveryReport::is_failure);
         if reason.code.is_account_or_sender_error()
             && (is_same_id || has_failed_before)
-            && self.format.all_nodes_support(StoreFormat::V0_3)
+            && self.platform.format.all_nodes_support(StoreFormat::V0_3)
         {
             ReportStatus::Undelivered
         } else {
@@ -235,7 +238,7 @@ impl ReceiptService {
 
     async fn find_notification(&self, delivery: &Delivery) -> Result<Option<Notification>, StoreError> {
         // A delivery does not record its environment, so try each environment that really sends.
-        let configured_environments: Vec<String> = (self.policy)().environments.keys().cloned().collect();
+        let configured_environments: Vec<String> = (self.platform.policy)().environments.keys().cloned().collect();
         for environment in ["live".to_owned()].into_iter().chain(configured_environments) {
             let owner = Owner { tenant: delivery.tenant.clone(), environment };
             if let Some(record) = self.deliveries.read(&owner, delivery.notification).await? {
@@ -249,8 +252,10 @@ impl ReceiptService {
     /// verdict on the address it was forwarded to.
     fn verdict_for_delivery(&self, delivery: &Delivery, receipt: &MailReceipt) -> Option<MailStatus> {
         let is_own_address = |entry: &&RecipientStatus| {
-            let hash =
-                entry.recipient.as_ref().map(|recipient| address::hash(&self.secret, ChannelKind::Email, &recipient.0));
+            let hash = entry
+                .recipient
+                .as_ref()
+                .map(|recipient| address::hash(&self.platform.secret, ChannelKind::Email, &recipient.0));
             // A complaint matches regardless of its address, because reports omit or falsify the complainant's address
             // to protect them.
             entry.status == MailStatus::Complained || hash.is_none_or(|hash| hash == delivery.address_hash)
@@ -276,7 +281,9 @@ impl ReceiptService {
         let result = write_or_widen(&*self.suppressions, &owner, entry.clone(), OnConflict::KeepLonger).await?;
         if matches!(result, PutSuppressionResult::TooMany) {
             let event = ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::TooManySuppressions };
-            self.telemetry.record(&TelemetryEvent::Provider { provider: delivery.lane.provider.clone(), event });
+            self.platform
+                .telemetry
+                .record(&TelemetryEvent::Provider { provider: delivery.lane.provider.clone(), event });
         }
         Ok(())
     }

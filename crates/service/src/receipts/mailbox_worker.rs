@@ -5,6 +5,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::platform::Platform;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::mail_receipts::{BounceMailbox, MailboxError, ReceiptEvent, ReceiptOutcome};
 use belfry_core::ports::provider::Provider;
@@ -19,7 +20,7 @@ use crate::background::sleep;
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(5);
 
 pub async fn run(receipts: Arc<ReceiptService>, context: WorkerContext) {
-    let ReceiptService { policy, clock, .. } = &*receipts;
+    let Platform { policy, clock, .. } = &*receipts.platform;
     let mut polls = FuturesUnordered::new();
     // Per provider: whether a poll or the pause after it is in progress, and the result of the last poll (`None` before
     // the first, `Some(None)` after a success).

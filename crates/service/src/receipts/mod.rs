@@ -9,57 +9,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::brand::store::BrandStore;
-use belfry_core::crypto::secret::Secret;
-use belfry_core::crypto::vault::Vault;
-use belfry_core::observe::{ProviderEvent, TelemetryEvent, TelemetrySink};
-use belfry_core::policy::PolicySource;
+use belfry_core::observe::{ProviderEvent, TelemetryEvent};
+use belfry_core::platform::Platform;
 use belfry_core::policy::sender_refusals::{SenderRefusal, SenderRefusals};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::callback::{Callback, CallbackEvent, CallbackReport, UnverifiedCallbackError};
-use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, SmsSummary};
 use belfry_core::ports::suppressions::{PutSuppressionResult, SuppressionEntry, SuppressionStore};
-use belfry_core::store_format::FormatGate;
 use belfry_domain::step::StepError;
 use belfry_domain::timeline::{EntryPoint, ReceiptKind};
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, Priority, ReasonCode};
 
-use crate::accept::Intake;
 use crate::deliveries::{DeliveryService, TransitionOutcome};
 
 /// Verifies and records what providers report about deliveries.
 #[derive(Clone)]
 pub struct ReceiptService {
-    delivery_service: DeliveryService,
-    deliveries: Arc<dyn DeliveryStore>,
-    suppressions: Arc<dyn SuppressionStore>,
-    vault: Arc<Vault>,
-    brands: Arc<BrandStore>,
-    clock: Arc<dyn Clock>,
-    telemetry: Arc<dyn TelemetrySink>,
-    policy: PolicySource,
-    secret: Secret,
-    format: Arc<FormatGate>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) delivery_service: DeliveryService,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) suppressions: Arc<dyn SuppressionStore>,
+    pub(crate) brands: Arc<BrandStore>,
 }
 
 impl ReceiptService {
-    /// Creates the service over the same dependencies as the accept path.
-    #[must_use]
-    pub fn new(intake: &Intake) -> Self {
-        Self {
-            delivery_service: DeliveryService::new(intake),
-            deliveries: intake.deps.deliveries.clone(),
-            suppressions: intake.deps.suppressions.clone(),
-            vault: intake.deps.vault.clone(),
-            brands: intake.defaults().brands.clone(),
-            clock: intake.deps.clock.clone(),
-            telemetry: intake.deps.telemetry.clone(),
-            policy: intake.deps.policy.clone(),
-            secret: intake.secret().clone(),
-            format: intake.format().clone(),
-        }
-    }
-
     /// Verifies that a callback comes from `provider`, and returns its content.
     ///
     /// # Errors
@@ -69,7 +42,12 @@ impl ReceiptService {
         provider: &str,
         callback: &Callback<'_>,
     ) -> Result<CallbackEvent, UnverifiedCallbackError> {
-        (self.policy)().providers.get(provider).ok_or(UnverifiedCallbackError)?.adapter.parse_callback(callback)
+        (self.platform.policy)()
+            .providers
+            .get(provider)
+            .ok_or(UnverifiedCallbackError)?
+            .adapter
+            .parse_callback(callback)
     }
 
     /// Records a status report from `provider`. Reports on a delivery that is not stored, or that belongs to another
@@ -138,22 +116,23 @@ impl ReceiptService {
         for sender in senders {
             let high_priority_tenant =
                 (refused_delivery.lane.priority == Priority::High).then(|| refused_delivery.tenant.clone());
-            let at = self.clock.now();
+            let at = self.platform.clock.now();
             let refusal = SenderRefusal { provider: provider.to_owned(), sender, cause, at, high_priority_tenant };
-            SenderRefusals::record(&self.vault, refusal).await?;
+            SenderRefusals::record(&self.platform.vault, refusal).await?;
         }
         Ok(())
     }
 
     fn emit_account_error(&self, provider: &str, reason: ReasonCode) {
         let event = ProviderEvent::Misconfigured { reason };
-        self.telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
+        self.platform.telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
     }
 
     pub(super) fn emit_duplicate_receipt(&self, delivery: &Delivery) {
-        let window = (self.policy)().classes.get(&delivery.class).map_or(Duration::ZERO, |class| class.dedup_window);
-        let age = self.clock.now().since(delivery.created_at);
-        self.telemetry.record(&TelemetryEvent::DuplicateDetected {
+        let window =
+            (self.platform.policy)().classes.get(&delivery.class).map_or(Duration::ZERO, |class| class.dedup_window);
+        let age = self.platform.clock.now().since(delivery.created_at);
+        self.platform.telemetry.record(&TelemetryEvent::DuplicateDetected {
             notification: delivery.notification,
             hop: EntryPoint::Receipt,
             age,
@@ -163,10 +142,10 @@ impl ReceiptService {
 
     /// Stores an SMS STOP: suppresses messages from `sender` to the delivery's phone number.
     async fn store_stop(&self, owner: &Owner, sms: SmsSummary, sender: &str) -> Result<(), StoreError> {
-        let entry = SuppressionEntry::from_stop(sms, sender, self.clock.now());
+        let entry = SuppressionEntry::from_stop(sms, sender, self.platform.clock.now());
         if self.suppressions.put_suppression(owner, &entry).await? == PutSuppressionResult::TooMany {
             let effect = "an SMS STOP was not stored, because the number has too many suppressions";
-            self.telemetry.record(&TelemetryEvent::LimitReached { effect });
+            self.platform.telemetry.record(&TelemetryEvent::LimitReached { effect });
         }
         Ok(())
     }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Document;
 use belfry_core::message::Address;
 use belfry_core::observe::TelemetryEvent;
+use belfry_core::platform::Platform;
 use belfry_core::policy::OUTBOX_PROVIDER;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::ApiKeyStore;
@@ -26,7 +27,6 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::ReceiptService;
-use crate::accept::Intake;
 use crate::background::sleep;
 use crate::request::address;
 
@@ -123,8 +123,8 @@ pub struct OptOutService {
 
 impl OptOutService {
     #[must_use]
-    pub fn new(intake: &Intake, api_keys: Arc<dyn ApiKeyStore>) -> Self {
-        Self { receipts: ReceiptService::new(intake), api_keys }
+    pub fn new(receipts: ReceiptService, api_keys: Arc<dyn ApiKeyStore>) -> Self {
+        Self { receipts, api_keys }
     }
 
     /// Returns the keyword that was written last, counting this reply. A STOP wins a tie.
@@ -133,7 +133,7 @@ impl OptOutService {
     /// [`StoreError`]: safe to retry.
     pub async fn newest_keyword(&self, reply: &KeywordReply, keyword: SmsKeyword) -> Result<SmsKeyword> {
         let Some(sent_at) = reply.sent_at else { return Ok(keyword) };
-        let ReceiptService { vault, clock, secret, .. } = &self.receipts;
+        let Platform { vault, clock, secret, .. } = &*self.receipts.platform;
         let hash = address::hash(secret, ChannelKind::Sms, &reply.phone_number.0);
         let key = document_key(&format!("{hash} {}", reply.senders.join(" ")));
         let keep_newest = |stored: &mut Option<NewestReply>| {
@@ -155,7 +155,7 @@ impl OptOutService {
         senders: &[String],
         keyword: SmsKeyword,
     ) -> Result<Option<LeasedReplies>> {
-        let ReceiptService { vault, clock, secret, .. } = &self.receipts;
+        let Platform { vault, clock, secret, .. } = &*self.receipts.platform;
         let mut hashes = address::all_hashes(secret, ChannelKind::Sms, &number.0);
         // An Argentine reply has the mobile prefix, even if the message went to the number without it.
         if let Some(national) = number.0.strip_prefix("+549")
@@ -179,9 +179,9 @@ impl OptOutService {
         tokio::select! {
             biased;
             result = self.apply_until_done(key, replies) => self.report_store_error(result),
-            () = sleep(&*self.receipts.clock, timeout) => {
+            () = sleep(&*self.receipts.platform.clock, timeout) => {
                 let effect = "an SMS STOP or START has not reached every tenant yet; it continues in the background";
-                self.receipts.telemetry.record(&TelemetryEvent::LimitReached { effect });
+                self.receipts.platform.telemetry.record(&TelemetryEvent::LimitReached { effect });
             }
         }
     }
@@ -194,7 +194,7 @@ impl OptOutService {
     pub async fn apply_abandoned(&self, report_progress: impl Fn() + Send) -> Result<()> {
         let (list_key, mut cursor) = (pending_list_key(), None);
         loop {
-            let keys = self.receipts.vault.documents.list_document_keys(list_key, cursor, PAGE_SIZE).await?;
+            let keys = self.receipts.platform.vault.documents.list_document_keys(list_key, cursor, PAGE_SIZE).await?;
             for key in &keys {
                 // One number's failure must not block the others.
                 let result = self.apply_if_abandoned(DocumentKey::in_list(list_key, *key)).await;
@@ -221,7 +221,7 @@ impl OptOutService {
     /// Backfills the phone number index with records that an earlier release stored, so that a STOP need not wait for
     /// the backfill.
     async fn update_phone_index(&self) -> Result<()> {
-        let policy = (self.receipts.policy)();
+        let policy = (self.receipts.platform.policy)();
         let is_unused = |channel| policy.channel_providers(channel).all(|route| route.provider == OUTBOX_PROVIDER);
         if ChannelKind::matching(ChannelKind::uses_phone).all(is_unused) {
             return Ok(());
@@ -229,12 +229,12 @@ impl OptOutService {
         tokio::select! {
             biased;
             result = self.receipts.deliveries.update_phone_index() => result,
-            () = sleep(&*self.receipts.clock, WORKER_TIMEOUT) => Ok(()),
+            () = sleep(&*self.receipts.platform.clock, WORKER_TIMEOUT) => Ok(()),
         }
     }
 
     async fn apply_if_abandoned(&self, key: DocumentKey) -> Result<()> {
-        let ReceiptService { vault, clock, .. } = &self.receipts;
+        let Platform { vault, clock, .. } = &*self.receipts.platform;
         let take_lease = |stored: &mut Option<PendingReplies>| stored.as_mut()?.try_lease(clock.now(), WORKER_TIMEOUT);
         if let Some(replies) = vault.update(key, take_lease).await? {
             self.apply(LeasedReplies { key, replies, timeout: WORKER_TIMEOUT }).await;
@@ -257,7 +257,7 @@ impl OptOutService {
                 stored.take_if(|pending| *pending == replies);
                 stored.clone().filter(|pending| pending.leased_until == replies.leased_until)
             };
-            let Some(newer_replies) = self.receipts.vault.update(key, delete_if_unchanged).await? else {
+            let Some(newer_replies) = self.receipts.platform.vault.update(key, delete_if_unchanged).await? else {
                 return Ok(());
             };
             replies = newer_replies;
@@ -276,7 +276,7 @@ impl OptOutService {
                 id: DeliveryId(document_key(address_hash)),
                 address_hash: address_hash.to_owned(),
                 address_mask: "…".into(),
-                created_at: self.receipts.clock.now(),
+                created_at: self.receipts.platform.clock.now(),
             };
             self.receipts.store_stop(&shared_stop_owner(), summary, sender).await?;
         }
@@ -309,13 +309,13 @@ impl OptOutService {
         }
         let channels: BTreeSet<_> = senders.iter().map(|sender| ChannelKind::of_sender(sender)).collect();
         let key_owners = self.api_keys.list_owners().await?;
-        let owners = (self.receipts.policy)().owners(key_owners).into_iter();
+        let owners = (self.receipts.platform.policy)().owners(key_owners).into_iter();
         let shared = senders.iter().any(|sender| is_enforced_by_belfry(sender)).then(shared_stop_owner);
         let owners: Vec<Owner> =
             owners.map(|(tenant, environment)| Owner { tenant, environment }).chain(shared).collect();
         let mut result = Ok(());
         for owners in owners.chunks(MAX_BATCH_ITEMS / channels.len()) {
-            let reads: Vec<_> = owners.iter().map(|owner| owner.current(&self.receipts.vault)).collect();
+            let reads: Vec<_> = owners.iter().map(|owner| owner.current(&self.receipts.platform.vault)).collect();
             let mut batch = Vec::with_capacity(owners.len());
             for owner in join_all(reads).await {
                 match owner {
@@ -349,7 +349,7 @@ impl OptOutService {
 
     fn report_store_error(&self, result: Result<()>) {
         if let Err(error) = result {
-            self.receipts.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "opt_outs", error });
+            self.receipts.platform.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "opt_outs", error });
         }
     }
 }

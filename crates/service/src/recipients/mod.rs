@@ -1,6 +1,7 @@
 //! Stored recipients. Their data is validated as in a notification request, and device tokens are stored under the same
 //! hash that deliveries to them use.
 
+mod erasure_marker;
 pub mod patch;
 pub mod preview;
 pub mod profiles;
@@ -9,9 +10,8 @@ pub mod tokens;
 
 use std::sync::Arc;
 
-use belfry_core::crypto::secret::Secret;
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{
     DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Recipient, RecipientStore, RegisterDeviceResult,
@@ -34,27 +34,21 @@ pub struct Upserted<T> {
 }
 
 pub struct RecipientService {
-    recipients: Arc<dyn RecipientStore>,
-    clock: Arc<dyn Clock>,
-    secret: Secret,
+    pub(crate) platform: Arc<Platform>,
+    pub store: Arc<dyn RecipientStore>,
 }
 
 impl RecipientService {
-    #[must_use]
-    pub fn new(recipients: Arc<dyn RecipientStore>, clock: Arc<dyn Clock>, secret: &[u8; 32]) -> Self {
-        Self { recipients, clock, secret: Secret::new(secret) }
-    }
-
     /// # Errors
     /// [`StoreError`]: this and every other method here is safe to retry.
     pub async fn get_recipient(&self, owner: &Owner, id: &str) -> Result<Option<Recipient>, StoreError> {
-        self.recipients.get_recipient(owner, id).await
+        self.store.get_recipient(owner, id).await
     }
 
     /// # Errors
     /// As [`Self::get_recipient`].
     pub async fn remove_recipient(&self, owner: &Owner, id: &str) -> Result<bool, StoreError> {
-        self.recipients.remove_recipient(owner, id).await
+        self.store.remove_recipient(owner, id).await
     }
 
     /// Registers a device. Returns `None` if the recipient already has the maximum number of other devices.
@@ -67,19 +61,25 @@ impl RecipientService {
         device_ref: &DeviceRef,
         device: inputs::Device,
     ) -> Result<Option<Upserted<Device>>, StoreError> {
-        let existing_device = self.recipients.get_device(owner, device_ref).await?;
+        let existing_device = self.store.get_device(owner, device_ref).await?;
         let new_device = self.new_device(&device_ref.device, device);
-        Ok(match self.recipients.register_device(owner, &device_ref.recipient, &new_device, self.clock.now()).await? {
-            RegisterDeviceResult::Stored(stored) => {
-                Some(Upserted { value: *stored, is_new: existing_device.is_none() })
-            }
-            RegisterDeviceResult::TooMany => None,
-        })
+        Ok(
+            match self
+                .store
+                .register_device(owner, &device_ref.recipient, &new_device, self.platform.clock.now())
+                .await?
+            {
+                RegisterDeviceResult::Stored(stored) => {
+                    Some(Upserted { value: *stored, is_new: existing_device.is_none() })
+                }
+                RegisterDeviceResult::TooMany => None,
+            },
+        )
     }
 
     fn new_device(&self, id: &str, device: inputs::Device) -> NewDevice {
         let inputs::Device { kind, token, app, environment, id: _ } = device;
-        let hash = address::hash(&self.secret, kind, &token.0);
+        let hash = address::hash(&self.platform.secret, kind, &token.0);
         let mask = address::mask(kind, &token);
         NewDevice { id: id.to_owned(), kind, app, environment, token: DeviceToken { token, hash, mask } }
     }
@@ -87,13 +87,13 @@ impl RecipientService {
     /// # Errors
     /// As [`Self::get_recipient`].
     pub async fn get_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<Option<Device>, StoreError> {
-        self.recipients.get_device(owner, device_ref).await
+        self.store.get_device(owner, device_ref).await
     }
 
     /// # Errors
     /// As [`Self::get_recipient`].
     pub async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<bool, StoreError> {
-        self.recipients.remove_device(owner, device_ref).await
+        self.store.remove_device(owner, device_ref).await
     }
 
     /// # Errors
@@ -105,7 +105,7 @@ impl RecipientService {
         after: Option<&str>,
         limit: u16,
     ) -> Result<DeadTokensPage, StoreError> {
-        self.recipients.list_dead_tokens(owner, since, after, limit).await
+        self.store.list_dead_tokens(owner, since, after, limit).await
     }
 }
 

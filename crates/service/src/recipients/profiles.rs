@@ -14,10 +14,9 @@ use belfry_domain::UnixMs;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 
-use super::Upserted;
 use super::patch::{ALL_FIELDS, ProfilePatch};
 use super::request::InlineRecipient;
-use crate::accept::Intake;
+use super::{RecipientService, Upserted};
 use crate::request::fields::FieldProblem;
 
 /// Triggers that repeat a stored value rewrite the profile at most this often.
@@ -45,10 +44,10 @@ pub struct PlannedMerge {
 /// The merges of one request, or why it is refused.
 pub type MergePlan = std::result::Result<Vec<PlannedMerge>, Vec<FieldProblem>>;
 
-impl Intake {
+impl RecipientService {
     /// Creates or replaces a profile.
     pub async fn replace_profile(&self, owner: &Owner, id: &str, fields: &ProfilePatch) -> Result<Upserted<Recipient>> {
-        let stored = self.deps.recipients.get_recipient(owner, id).await?;
+        let stored = self.store.get_recipient(owner, id).await?;
         let is_new = stored.is_none();
         let stored = stored.unwrap_or_default();
         let write = ProfileWrite {
@@ -58,9 +57,9 @@ impl Intake {
             is_new,
         };
         let mut profile = self.merge(owner, &write, Profile::default())?;
-        let keeps_times = self.format().allows(StoreFormat::V0_3).await?;
+        let keeps_times = self.platform.format.allows(StoreFormat::V0_3).await?;
         profile.written_at = keeps_times.then(|| (ALL_FIELDS.to_owned(), write.at)).into_iter().collect();
-        self.deps.recipients.put_profile(owner, id, &profile).await?;
+        self.store.put_profile(owner, id, &profile).await?;
         Ok(Upserted { value: Recipient { profile, ..stored }, is_new })
     }
 
@@ -102,7 +101,7 @@ impl Intake {
 
     /// Applies planned merges, each atomically. They are durable on return.
     pub async fn write_profiles(&self, owner: &Owner, mut writes: Vec<ProfileWrite>) -> Result<()> {
-        let keeps_times = self.format().allows(StoreFormat::V0_3).await?;
+        let keeps_times = self.platform.format.allows(StoreFormat::V0_3).await?;
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let ids: Vec<String> = writes.iter().map(|write| write.id.clone()).collect();
             let mut attempted = Vec::new();
@@ -123,7 +122,7 @@ impl Intake {
                 swaps.push(ProfileSwap { recipient: write.id.clone(), expected, new });
                 attempted.push(write);
             }
-            let results = self.deps.recipients.swap_profiles(owner, swaps).await?;
+            let results = self.store.swap_profiles(owner, swaps).await?;
             writes =
                 attempted.into_iter().zip(results).filter(|(_, is_done)| !is_done).map(|(write, _)| write).collect();
             if writes.is_empty() {
@@ -144,18 +143,17 @@ impl Intake {
 
     /// Returns one result per id, in order.
     pub(crate) async fn read_recipients(&self, owner: &Owner, ids: &[String]) -> Result<Vec<Option<Recipient>>> {
-        let reads: Vec<_> =
-            ids.chunks(MAX_BATCH_ITEMS).map(|ids| self.deps.recipients.get_recipients(owner, ids)).collect();
+        let reads: Vec<_> = ids.chunks(MAX_BATCH_ITEMS).map(|ids| self.store.get_recipients(owner, ids)).collect();
         Ok(try_join_all(reads).await?.into_iter().flatten().collect())
     }
 
     /// Returns a time after every write of the profile, even if another node's clock is ahead.
     fn next_write_time(&self, profile: &Profile) -> UnixMs {
-        profile.written_at.values().map(|at| UnixMs(at.0 + 1)).fold(self.deps.clock.now(), UnixMs::max)
+        profile.written_at.values().map(|at| UnixMs(at.0 + 1)).fold(self.platform.clock.now(), UnixMs::max)
     }
 
     fn merge(&self, owner: &Owner, write: &ProfileWrite, mut profile: Profile) -> Result<Profile> {
-        let vault = &self.deps.vault;
+        let vault = &self.platform.vault;
         if !write.patch.touches_identity() {
             write.patch.apply(&mut profile, &mut Identity::default(), write.at);
             return Ok(profile);

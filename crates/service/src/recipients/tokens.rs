@@ -13,8 +13,6 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
 
-use crate::accept::Intake;
-
 /// Prefix of a token that lists its scopes.
 const RECIPIENT_TOKEN_PREFIX: &str = "rcp_";
 /// Prefix of an inbox token, which has the scope [`TokenScope::Inbox`] and no other.
@@ -64,17 +62,11 @@ pub fn is_recipient_token(token: &str) -> bool {
 
 /// Issues and verifies recipients' tokens.
 pub struct RecipientTokens {
-    vault: Arc<Vault>,
-    clock: Arc<dyn Clock>,
+    pub(crate) vault: Arc<Vault>,
+    pub(crate) clock: Arc<dyn Clock>,
 }
 
 impl RecipientTokens {
-    /// Creates the service over the same dependencies as the accept path.
-    #[must_use]
-    pub fn new(intake: &Intake) -> Self {
-        Self { vault: intake.deps.vault.clone(), clock: intake.deps.clock.clone() }
-    }
-
     #[must_use]
     pub fn issue(&self, recipient: &str, TokenGrant { owner, scopes, brand, expires_at }: &TokenGrant) -> String {
         let claims = (&owner.tenant, &owner.environment, expires_at, scopes);
@@ -127,4 +119,15 @@ fn brand_token_key(recipient: &str) -> Key {
 
 fn inbox_token_key(recipient: &str) -> Key {
     derive_key(KeyKind::Document, &[b"inbox token", recipient.as_bytes()])
+}
+
+/// The OpenAPI schema, which has the name of the enum.
+pub mod schema {
+    use crate::closed_set;
+    use crate::request::closed_sets::variant_names;
+
+    closed_set!(
+        /// A part of a recipient's data that a token can read and change.
+        TokenScope = variant_names(&super::TokenScope::ALL, super::TokenScope::name)
+    );
 }

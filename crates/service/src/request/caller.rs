@@ -24,6 +24,13 @@ impl Caller {
         }
     }
 
+    /// Builds a caller that acts for an owner without an API request. `name` appears in timelines.
+    #[must_use]
+    pub fn background(owner: &Owner, name: &str) -> Self {
+        let Owner { tenant, environment } = owner.clone();
+        Self { tenant, environment, namespace: String::new(), key_id: name.to_owned() }
+    }
+
     /// Whether the caller is Belfry itself. Internal namespaces contain a space, which an API key's namespace never
     /// does.
     #[must_use]

@@ -2,7 +2,6 @@
 
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::suppressions::supports_suppression;
-use belfry_domain::ChannelKind;
 use belfry_domain::broadcast::HaltReason;
 use belfry_domain::delivery::StateName;
 use belfry_domain::device::{SkipReason, TokenRejection};
@@ -12,24 +11,22 @@ use belfry_domain::login_code::CodeVerdict;
 use belfry_domain::outcome::{OutcomeKind, ReasonCode};
 use belfry_domain::suppression::SuppressionKind as DomainSuppressionKind;
 use belfry_domain::timeline::Resolution;
-use belfry_domain::{engagement, frequency};
+use belfry_domain::{ChannelKind, engagement, frequency};
 use utoipa::openapi::schema::{ObjectBuilder, Type};
 
-use crate::accept::channels::{ALL_PUSH_CHANNELS, login_code_channels};
-use crate::recipients::tokens;
-use crate::request::schema::named_schema;
-use crate::schedules::request::MISSED_POLICIES;
-use crate::suppressions::SETTABLE_KINDS;
-
 /// Declares a unit struct whose OpenAPI schema is a string enum with the given values.
+#[macro_export]
 macro_rules! closed_set {
     ($(#[$doc:meta])* $name:ident = $values:expr $(, $description:literal)?) => {
-        named_schema!($(#[$doc])* $name = |_| {
-            let values: Vec<&str> = $values;
-            let schema = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(values));
-            schema$(.description(Some($description)))?.build()
+        $crate::request::schema::named_schema!($(#[$doc])* $name = |_| {
+            $crate::request::closed_sets::string_enum($values)$(.description(Some($description)))?.build()
         });
     };
+}
+
+#[must_use]
+pub fn string_enum(values: Vec<&str>) -> ObjectBuilder {
+    ObjectBuilder::new().schema_type(Type::String).enum_values(Some(values))
 }
 
 /// Returns the JSON name of a unit variant. The views that the CLI reads hold names rather than enums, so that it can
@@ -38,14 +35,20 @@ pub fn json_name(variant: impl serde::Serialize) -> String {
     serde_json::json!(variant).as_str().unwrap_or_default().to_owned()
 }
 
-fn variant_names<T: Copy>(variants: &[T], name: fn(T) -> &'static str) -> Vec<&'static str> {
+/// The value in `channels` that selects every device, whatever its kind.
+pub const ALL_PUSH_CHANNELS: &str = "push";
+
+/// Returns the channels that can send a login code, apart from [`ALL_PUSH_CHANNELS`].
+pub fn login_code_channels() -> Vec<&'static str> {
+    ChannelKind::matching(|channel| channel.spec().sends_login_codes && !channel.is_push())
+        .map(ChannelKind::name)
+        .collect()
+}
+
+pub fn variant_names<T: Copy>(variants: &[T], name: fn(T) -> &'static str) -> Vec<&'static str> {
     variants.iter().map(|variant| name(*variant)).collect()
 }
 
-closed_set!(
-    /// A part of a recipient's data that a token can read and change.
-    TokenScope = variant_names(&tokens::TokenScope::ALL, tokens::TokenScope::name)
-);
 closed_set!(
     /// The states of a broadcast.
     BroadcastState = belfry_domain::broadcast::BroadcastState::NAMES.to_vec()
@@ -94,10 +97,7 @@ closed_set!(
     /// The origin of a suppression.
     SuppressionKind = variant_names(DomainSuppressionKind::ALL, DomainSuppressionKind::name)
 );
-closed_set!(
-    /// The suppression kinds that can be set through the API.
-    SuppressionAsked = variant_names(SETTABLE_KINDS, DomainSuppressionKind::name)
-);
+
 closed_set!(
     /// Why a stored device was skipped: the provider reported that its token is no longer in use, or rejects it.
     LeftOutWhy = variant_names(SkipReason::ALL, SkipReason::name)
@@ -131,10 +131,7 @@ closed_set!(
     DeviceKind = variant_names(&ChannelKind::PUSH, ChannelKind::name)
 );
 closed_set!(Permission = variant_names(&KeyPermission::ALL, KeyPermission::name), "A permission of an API key.");
-closed_set!(
-    MissedPolicy = MISSED_POLICIES.to_vec(),
-    "`skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again."
-);
+
 closed_set!(
     /// How often a recipient gets the messages of a category.
     Frequency = variant_names(frequency::Frequency::ALL, frequency::Frequency::name)

@@ -2,6 +2,7 @@
 
 pub mod address;
 pub mod caller;
+pub mod canonical;
 pub mod closed_sets;
 pub mod fields;
 pub mod instant;

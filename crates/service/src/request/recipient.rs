@@ -12,7 +12,7 @@ use belfry_templates::inputs::{Destinations, Device};
 use super::address;
 use super::fields::{FieldProblem, Problems};
 use super::json::Node;
-use crate::accept::canonical::to_canonical_json;
+use crate::request::canonical::to_canonical_json;
 use crate::request::json::{RawJson, child_pointer};
 use crate::request::object::{Field, members, request, require_object};
 use crate::request::rules::{Reader, Rule};

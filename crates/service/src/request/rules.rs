@@ -14,7 +14,7 @@ use super::instant;
 use super::json::{Node, RawJson, Value};
 use super::object::{MAX_EXAMINED_CHILDREN, RequestObject, require_object};
 use super::schema::{FieldSchema, Kind, ToSchema};
-use crate::accept::canonical::to_canonical_json;
+use crate::request::canonical::to_canonical_json;
 
 pub const ID_PATTERN: &str = "^[A-Za-z0-9._~:@|+=/-]{1,255}$";
 pub const BRAND_ID_PATTERN: &str = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$";

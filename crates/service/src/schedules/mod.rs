@@ -7,9 +7,9 @@ pub mod worker;
 
 use std::sync::Arc;
 
-use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent, TelemetrySink};
+use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent};
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::schedules::{
     Schedule, SchedulePage, SchedulePause, ScheduleRecord, ScheduleStore, WriteScheduleResult,
@@ -20,15 +20,15 @@ use belfry_domain::schedule::{MissedSlotPolicy, Recurrence};
 
 use self::request::NewSchedule;
 use self::trigger::ScheduledTrigger;
-use crate::accept::Intake;
 use crate::accept::stored_recipients::RequestContext;
+use crate::accept::{DerivedIntent, Intake};
 use crate::deliveries::MAX_CAS_ATTEMPTS;
 use crate::recipients::Upserted;
 use crate::request::caller::Caller;
 use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::Node;
 use crate::request::object::RequestObject as _;
-use crate::workflows::DerivedOutcome;
+use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 /// Members that set a notification's timing or id. They are not allowed in a schedule, whose slot determines both.
 pub const FORBIDDEN_NOTIFICATION_MEMBERS: &[&str] = &["unique", "send_at", "expires_at", "intent_at"];
@@ -56,23 +56,13 @@ pub enum PutScheduleResult {
 
 /// Service through which callers manage schedules.
 pub struct ScheduleService {
-    store: Arc<dyn ScheduleStore>,
-    intake: Arc<Intake>,
-    clock: Arc<dyn Clock>,
-    telemetry: Arc<dyn TelemetrySink>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) workflows: WorkflowHandle,
+    pub(crate) store: Arc<dyn ScheduleStore>,
 }
 
 impl ScheduleService {
-    #[must_use]
-    pub const fn new(
-        store: Arc<dyn ScheduleStore>,
-        intake: Arc<Intake>,
-        clock: Arc<dyn Clock>,
-        telemetry: Arc<dyn TelemetrySink>,
-    ) -> Self {
-        Self { store, intake, clock, telemetry }
-    }
-
     /// Parses the schedule to be stored under `name`. Its notification is validated as it will be at each slot.
     ///
     /// # Errors
@@ -89,7 +79,7 @@ impl ScheduleService {
             self.validate_notification((context, name), notification, &mut notification_problems).await;
         }
         NewSchedule::parse_with(node, |mut request, problems| {
-            let recurrence = request.take_recurrence(self.clock.now(), problems);
+            let recurrence = request.take_recurrence(self.platform.clock.now(), problems);
             let notification_json = if request.topic.is_present() || request.workflow.is_present() {
                 ScheduledTrigger::read(&mut request, problems)?.to_stored()
             } else {
@@ -122,10 +112,11 @@ impl ScheduleService {
         spec: &ScheduleSpec,
     ) -> Result<Vec<FieldProblem>, StoreError> {
         let Some(trigger) = ScheduledTrigger::from_stored(&spec.notification_json) else { return Ok(Vec::new()) };
-        let (_, DerivedOutcome::Refused(mut problems)) = trigger.submit(&self.intake, caller, name, None, None).await?
+        let (_, DerivedOutcome::Refused(mut problems)) =
+            trigger.submit(&self.workflows, caller, name, None, None).await?
         else {
             if trigger.needs_new_format()
-                && let Err(blocker) = self.intake.format().raise(StoreFormat::V0_3).await?
+                && let Err(blocker) = self.platform.format.raise(StoreFormat::V0_3).await?
             {
                 let detail = format!("has ids or inline people that version 0.2 would skip: {}", blocker.message());
                 return Ok(vec![FieldProblem::new(trigger.definition_pointer(""), detail)]);
@@ -154,7 +145,10 @@ impl ScheduleService {
                 "is not allowed in a schedule, which sets the timing and identity of each run's notification",
             );
         }
-        let candidate = self.intake.prepare_slot(context, name, self.clock.now(), node).await;
+        let candidate = self
+            .intake
+            .prepare_derived(DerivedIntent::Slot { schedule: name, slot: self.platform.clock.now() }, context, node)
+            .await;
         for problem in candidate.problems() {
             let pointer = format!("/notification{}", problem.pointer);
             if !problems.has_any_at(&pointer) {
@@ -208,7 +202,7 @@ impl ScheduleService {
         spec: &ScheduleSpec,
         previous: Option<&Schedule>,
     ) -> Schedule {
-        let now = self.clock.now();
+        let now = self.platform.clock.now();
         let ScheduleSpec { recurrence, time_zone, missed_policy, enabled, notification_json: notification } = spec;
         let cron = recurrence.cron.to_string();
         let paused = match (enabled, previous.and_then(|previous| previous.paused.clone())) {
@@ -268,7 +262,7 @@ impl ScheduleService {
     /// # Errors
     /// As [`Self::put`].
     pub async fn pause(&self, caller: &Caller, name: &str) -> Result<Option<Schedule>, StoreError> {
-        let paused = SchedulePause { since: self.clock.now(), paused_by: caller.key_id.clone() };
+        let paused = SchedulePause { since: self.platform.clock.now(), paused_by: caller.key_id.clone() };
         let change = |schedule: &Schedule| {
             let existing = schedule.paused.clone();
             Schedule { paused: existing.or_else(|| Some(paused.clone())), next_slot: None, ..schedule.clone() }
@@ -281,7 +275,7 @@ impl ScheduleService {
     /// # Errors
     /// As [`Self::put`].
     pub async fn resume(&self, caller: &Caller, name: &str) -> Result<Option<Schedule>, StoreError> {
-        let now = self.clock.now();
+        let now = self.platform.clock.now();
         let change = |schedule: &Schedule| match schedule.paused {
             Some(_) => Schedule {
                 paused: None,
@@ -347,7 +341,7 @@ impl ScheduleService {
     }
 
     fn emit(&self, schedule: &Schedule, event: ScheduleEvent) {
-        self.telemetry.record(&TelemetryEvent::Schedule { schedule: ScheduleLabel::new(schedule), event });
+        self.platform.telemetry.record(&TelemetryEvent::Schedule { schedule: ScheduleLabel::new(schedule), event });
     }
 }
 

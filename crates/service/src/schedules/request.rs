@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::FORBIDDEN_NOTIFICATION_MEMBERS;
 use crate::accept::request::NewNotification;
-use crate::request::closed_sets;
+use crate::closed_set;
 use crate::request::fields::Problems;
 use crate::request::json::RawJson;
 use crate::request::object::{Field, RequestObject as _, request};
@@ -45,7 +45,7 @@ request! {
     /// How to handle runs missed while no node was running.
     #[derive(Debug, Serialize, Deserialize)]
     pub struct MissedRuns {
-        pub policy: Option<String> = text(16).doc_required().doc_as::<closed_sets::MissedPolicy>(),
+        pub policy: Option<String> = text(16).doc_required().doc_as::<MissedPolicy>(),
         /// With `catch_up`: the maximum number of most recent missed runs to send. Runs older than 7 days are never sent.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub most: Option<i64> = integer().doc_kind(Kind::Int32).doc_bounds(1..=usize::from(MAX_CATCH_UP_SLOTS)),
@@ -100,3 +100,8 @@ impl MissedRuns {
         }
     }
 }
+
+closed_set!(
+    MissedPolicy = MISSED_POLICIES.to_vec(),
+    "`skip`: missed runs are not sent. `catch_up`: the most recent missed runs are sent once a node is running again."
+);

@@ -9,11 +9,10 @@ use serde_json::json;
 
 use super::request::NewSchedule;
 use super::{FORBIDDEN_NOTIFICATION_MEMBERS, MAX_NOTIFICATION_BYTES};
-use crate::accept::Intake;
 use crate::request::caller::Caller;
 use crate::request::fields::Problems;
 use crate::request::json::{Node, Value, parse};
-use crate::workflows::{DerivedOutcome, DerivedTrigger, TriggerTarget};
+use crate::workflows::{DerivedOutcome, DerivedTrigger, TriggerTarget, WorkflowHandle};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScheduledTrigger {
@@ -93,7 +92,7 @@ impl ScheduledTrigger {
     /// Submits the trigger of `slot`. Without a slot, only validates it.
     pub(super) async fn submit(
         &self,
-        intake: &Intake,
+        workflows: &WorkflowHandle,
         caller: &Caller,
         schedule_name: &str,
         slot: Option<UnixMs>,
@@ -117,7 +116,7 @@ impl ScheduledTrigger {
             written_at,
             dry_run: slot.is_none(),
         };
-        Ok((id, intake.workflows()?.submit_trigger(caller, trigger).await?))
+        Ok((id, workflows.get()?.submit_trigger(caller, trigger).await?))
     }
 
     /// Whether it has an inline person or an id that version 0.2, which may run the schedule, cannot read.

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::history_status::HistoryFault;
-use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent, TelemetrySink};
+use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent};
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::schedules::{
     MAX_DUE_SCHEDULES, Schedule, ScheduleRecord, ScheduleRun, ScheduleRunOutcome, ScheduleStore, WriteScheduleResult,
@@ -20,16 +20,18 @@ use belfry_domain::schedule::{DueRuns, MissedSlotPolicy};
 use futures::future::join_all;
 
 use super::trigger::ScheduledTrigger;
-use crate::accept::Intake;
+use crate::accept::loader::ReferenceLoader;
 use crate::accept::references::References;
 use crate::accept::response::AcceptOutcome;
+use crate::accept::rollout::should_await_rollout;
 use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
+use crate::accept::{DerivedIntent, Intake};
 use crate::background::TENANT_ROUND_BUDGET;
 use crate::deliveries::DeliveryService;
 use crate::request::caller::Caller;
 use crate::request::fields::FieldProblem;
 use crate::request::json;
-use crate::workflows::DerivedOutcome;
+use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 /// Maximum time between polls. A schedule created on another node may be due before any that this node knows of.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,28 +46,32 @@ const CANCEL_REASON: &str = "The schedule was paused or removed while this run w
 /// Dependencies of the schedule runner.
 #[derive(Clone)]
 pub struct SchedulerDeps {
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) loader: Arc<ReferenceLoader>,
+    pub(crate) workflows: WorkflowHandle,
     pub schedules: Arc<dyn ScheduleStore>,
+    pub(crate) delivery_service: DeliveryService,
     pub holds: Arc<dyn HoldStore>,
-    pub intake: Arc<Intake>,
-    pub clock: Arc<dyn Clock>,
-    pub telemetry: Arc<dyn TelemetrySink>,
 }
 
 /// Runs the worker.
 pub async fn run(deps: SchedulerDeps, context: WorkerContext) {
     let mut was_unavailable = false;
     loop {
-        let started_at = deps.clock.monotonic();
-        let result = with_store_timeout(&*deps.clock, STORE_TIMEOUT, run_due_schedules(&deps)).await;
+        let started_at = deps.platform.clock.monotonic();
+        let result = with_store_timeout(&*deps.platform.clock, STORE_TIMEOUT, run_due_schedules(&deps)).await;
         if let Err(error) = &result {
-            deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "schedules", error: error.clone() });
+            deps.platform
+                .telemetry
+                .record(&TelemetryEvent::StoreUnavailable { operation: "schedules", error: error.clone() });
         } else if was_unavailable {
-            deps.telemetry.record(&TelemetryEvent::StoreRecovered);
+            deps.platform.telemetry.record(&TelemetryEvent::StoreRecovered);
         }
         was_unavailable = result.is_err();
         let delay = match result {
             Ok(next_due) => {
-                next_due.map_or(POLL_INTERVAL, |next_due| next_due.since(deps.clock.now()).min(POLL_INTERVAL))
+                next_due.map_or(POLL_INTERVAL, |next_due| next_due.since(deps.platform.clock.now()).min(POLL_INTERVAL))
             }
             Err(_) => POLL_INTERVAL,
         };
@@ -78,11 +84,13 @@ pub async fn run(deps: SchedulerDeps, context: WorkerContext) {
 /// # Errors
 /// [`StoreError`]: the next poll picks up what is left.
 pub async fn run_due_schedules(deps: &SchedulerDeps) -> Result<Option<UnixMs>, StoreError> {
-    let now = deps.clock.now();
+    let now = deps.platform.clock.now();
     let mut claimed_schedules =
         deps.schedules.take_due_schedules(now, now.plus(CLAIM_LEASE), MAX_DUE_SCHEDULES).await?;
     if claimed_schedules.unreadable_count > 0 {
-        deps.telemetry.record(&TelemetryEvent::SchedulesUnreadable { count: claimed_schedules.unreadable_count });
+        deps.platform
+            .telemetry
+            .record(&TelemetryEvent::SchedulesUnreadable { count: claimed_schedules.unreadable_count });
     }
     if claimed_schedules.schedules.is_empty() {
         return Ok(claimed_schedules.next_due);
@@ -90,7 +98,7 @@ pub async fn run_due_schedules(deps: &SchedulerDeps) -> Result<Option<UnixMs>, S
     // Slots due before a restore from a backup are skipped: they may have been sent since the backup was taken.
     let restored_at = deps.holds.active_hold().await?;
     // A schedule that is left out is claimed again when its lease expires.
-    let mut fits_budget = deps.intake.sandbox().round_budget(TENANT_ROUND_BUDGET);
+    let mut fits_budget = deps.loader.sandbox().round_budget(TENANT_ROUND_BUDGET);
     claimed_schedules.schedules.retain(|stored| fits_budget(&stored.schedule.tenant));
     // Run schedules independently, so that one's failure does not affect the others.
     let results =
@@ -99,13 +107,13 @@ pub async fn run_due_schedules(deps: &SchedulerDeps) -> Result<Option<UnixMs>, S
     match errors.min_by_key(is_history_fault) {
         // Schedules that need only the live store must not wait.
         Some(error) if is_history_fault(&error) => {
-            deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "schedules", error });
+            deps.platform.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "schedules", error });
         }
         Some(error) => return Err(error),
         None => {}
     }
     // Poll again immediately, since more schedules may be due than one call claims.
-    Ok(Some(deps.clock.now()))
+    Ok(Some(deps.platform.clock.now()))
 }
 
 fn is_history_fault(error: &StoreError) -> bool {
@@ -121,7 +129,7 @@ async fn run_schedule(
     let ScheduleRecord { schedule, raw: raw_record } = stored;
     let (Some(recurrence), Some(next_run_at)) = (schedule.recurrence(), schedule.next_slot) else {
         // The schedule was written by a Belfry version that knows more time zones; leave it to such a node.
-        deps.telemetry.record(&TelemetryEvent::SchedulesUnreadable { count: 1 });
+        deps.platform.telemetry.record(&TelemetryEvent::SchedulesUnreadable { count: 1 });
         return Ok(());
     };
     let is_waiting = schedule.waiting_slot == Some(next_run_at);
@@ -129,7 +137,7 @@ async fn run_schedule(
         MissedSlotPolicy::Skip if is_waiting => MissedSlotPolicy::CatchUp { max_slots: 1 },
         policy => policy,
     };
-    let mut due_runs = recurrence.due_runs(next_run_at, policy, deps.clock.now());
+    let mut due_runs = recurrence.due_runs(next_run_at, policy, deps.platform.clock.now());
     let pre_restore_count = due_runs.to_send.iter().filter(|slot| restored_at.is_some_and(|at| **slot <= at)).count();
     due_runs.to_send.drain(..pre_restore_count);
     due_runs.missed_count = due_runs.missed_count.saturating_add(u32::try_from(pre_restore_count).unwrap_or(u32::MAX));
@@ -199,18 +207,20 @@ async fn send_slots(
     let recipients = if references.recipients.is_empty() {
         StoredRecipients::default()
     } else {
-        deps.intake.load_stored_recipients(&caller, references.recipients).await?
+        deps.loader.load_stored_recipients(&caller, references.recipients).await?
     };
-    let brands = &deps.intake.load_brands(&caller, references.brands).await?;
-    let templates = &deps.intake.load_templates(&caller.owner(), references.templates).await?;
+    let brands = &deps.loader.load_brands(&caller, references.brands).await?;
+    let templates = &deps.loader.load_templates(&caller.owner(), references.templates).await?;
     let candidates = {
         let context = RequestContext { caller: &caller, recipients: &recipients, brands, templates };
-        let prepare = |slot: &UnixMs| deps.intake.prepare_slot(context, &schedule.name, *slot, &node);
+        let prepare = |slot: &UnixMs| {
+            deps.intake.prepare_derived(DerivedIntent::Slot { schedule: &schedule.name, slot: *slot }, context, &node)
+        };
         let preparations: Vec<_> = slots.iter().map(prepare).collect();
         join_all(preparations).await
     };
     let outcomes = deps.intake.accept(&caller, candidates).await?;
-    let now = deps.clock.now();
+    let now = deps.platform.clock.now();
     for (slot, outcome) in slots.iter().zip(&outcomes) {
         if let AcceptOutcome::Refused(refusal) = outcome
             && should_retry(deps, *slot, &refusal.errors).await
@@ -234,10 +244,16 @@ async fn trigger_slots(
 ) -> Result<Option<Vec<SlotResult>>, StoreError> {
     let (caller, mut submissions) = (schedule_caller(schedule), Vec::new());
     for slot in slots {
-        submissions.push(trigger.submit(&deps.intake, &caller, &schedule.name, Some(*slot), Some(schedule.changed_at)));
+        submissions.push(trigger.submit(
+            &deps.workflows,
+            &caller,
+            &schedule.name,
+            Some(*slot),
+            Some(schedule.changed_at),
+        ));
     }
     let outcomes = futures::future::try_join_all(submissions).await?;
-    let (now, mut results) = (deps.clock.now(), Vec::new());
+    let (now, mut results) = (deps.platform.clock.now(), Vec::new());
     for (slot, (id, outcome)) in slots.iter().zip(outcomes) {
         let is_new = matches!(outcome, DerivedOutcome::Created { .. });
         let outcome = match outcome {
@@ -259,8 +275,9 @@ async fn trigger_slots(
 }
 
 async fn should_retry(deps: &SchedulerDeps, slot: UnixMs, problems: &[FieldProblem]) -> bool {
-    deps.clock.now().since(slot) < RETRY_PERIOD
-        && (problems.iter().any(FieldProblem::is_retryable) || deps.intake.should_await_rollout(problems).await)
+    deps.platform.clock.now().since(slot) < RETRY_PERIOD
+        && (problems.iter().any(FieldProblem::is_retryable)
+            || should_await_rollout(&deps.platform.format, problems).await)
 }
 
 fn run_outcome(schedule: &Schedule, slot: UnixMs, outcome: AcceptOutcome) -> ScheduleRunOutcome {
@@ -290,9 +307,9 @@ async fn cancel_if_stopped(
     }
     for SlotResult { run, .. } in slot_results.iter().filter(|result| result.is_new) {
         if let ScheduleRunOutcome::Accepted { notification } = &run.outcome {
-            DeliveryService::new(&deps.intake).cancel(&schedule_caller(schedule), *notification, CANCEL_REASON).await?;
+            deps.delivery_service.cancel(&schedule_caller(schedule), *notification, CANCEL_REASON).await?;
         } else if let ScheduleRunOutcome::Triggered { trigger } = &run.outcome {
-            deps.intake.workflows()?.cancel_trigger(*trigger).await?;
+            deps.workflows.get()?.cancel_trigger(*trigger).await?;
         }
     }
     Ok(())
@@ -312,10 +329,10 @@ fn emit_events(deps: &SchedulerDeps, schedule: &Schedule, due_runs: &DueRuns, sl
                 lateness,
             },
         };
-        deps.telemetry.record(&TelemetryEvent::Schedule { schedule: schedule_label(), event });
+        deps.platform.telemetry.record(&TelemetryEvent::Schedule { schedule: schedule_label(), event });
     }
     if due_runs.missed_count > 0 || due_runs.has_older_missed {
-        deps.telemetry.record(&TelemetryEvent::Schedule {
+        deps.platform.telemetry.record(&TelemetryEvent::Schedule {
             schedule: schedule_label(),
             event: ScheduleEvent::Missed {
                 slot_count: due_runs.missed_count,
@@ -324,6 +341,8 @@ fn emit_events(deps: &SchedulerDeps, schedule: &Schedule, due_runs: &DueRuns, sl
         });
     }
     if due_runs.next_slot.is_none() {
-        deps.telemetry.record(&TelemetryEvent::Schedule { schedule: schedule_label(), event: ScheduleEvent::Finished });
+        deps.platform
+            .telemetry
+            .record(&TelemetryEvent::Schedule { schedule: schedule_label(), event: ScheduleEvent::Finished });
     }
 }

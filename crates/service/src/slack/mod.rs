@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::brand::DEFAULT_BRAND;
+use belfry_core::brand::store::BrandStore;
 use belfry_core::crypto::vault::Document;
+use belfry_core::platform::Platform;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::slack::connections::{Connection, ConnectionRef, Connections};
@@ -12,8 +14,6 @@ use belfry_core::slack::{Channel, SlackApp, SlackError};
 use belfry_core::store_deadline;
 use belfry_domain::{ChannelKind, Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
-
-use crate::accept::Intake;
 
 type Result<T, E = SlackError> = std::result::Result<T, E>;
 
@@ -58,49 +58,44 @@ fn redirect_uri(policy: &Policy) -> String {
 }
 
 pub struct SlackService {
-    intake: Arc<Intake>,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) brands: Arc<BrandStore>,
     pub connections: Connections,
 }
 
 impl SlackService {
-    #[must_use]
-    pub fn new(intake: &Arc<Intake>) -> Self {
-        Self { intake: intake.clone(), connections: Connections(intake.deps.vault.clone()) }
-    }
-
     pub async fn connect_with_token(&self, id: &ConnectionRef, token: &str) -> Result<Connection> {
         self.require_brand(id).await?;
-        let policy = (self.intake.deps.policy)();
+        let policy = (self.platform.policy)();
         self.store(id, store_deadline::excluding(app(&policy)?.verify_token(token)).await?).await
     }
 
     /// Returns the URL at which a customer installs the app, and its expiry. Stores nothing.
     pub async fn authorize(&self, connection: ConnectionRef, return_url: Option<String>) -> Result<(String, UnixMs)> {
         self.require_brand(&connection).await?;
-        let deps = &self.intake.deps;
-        let policy = (deps.policy)();
-        let expires_at = deps.clock.now().plus(STATE_LIFETIME);
-        let state = OAuthState { connection, return_url, nonce: deps.rng.next_u64(), expires_at };
-        let url = app(&policy)?.authorize_url(&redirect_uri(&policy), &deps.vault.seal_token(state_key(), &state))?;
+        let policy = (self.platform.policy)();
+        let expires_at = self.platform.clock.now().plus(STATE_LIFETIME);
+        let state = OAuthState { connection, return_url, nonce: self.platform.rng.next_u64(), expires_at };
+        let url = app(&policy)?
+            .authorize_url(&redirect_uri(&policy), &self.platform.vault.seal_token(state_key(), &state))?;
         Ok((url, expires_at))
     }
 
     /// Uses up a state. Returns `None` if it is invalid, expired or used.
     pub async fn redeem(&self, state: &str) -> Result<Option<OAuthState>, StoreError> {
-        let deps = &self.intake.deps;
-        let state = deps.vault.try_open_token::<OAuthState>(state_key(), state)?;
-        let Some(state) = state.filter(|state| deps.clock.now() < state.expires_at) else { return Ok(None) };
+        let state = self.platform.vault.try_open_token::<OAuthState>(state_key(), state)?;
+        let Some(state) = state.filter(|state| self.platform.clock.now() < state.expires_at) else { return Ok(None) };
         let key = state.connection.owner.definition_key("used slack state", &[&state.nonce.to_string()]);
-        let nonce = deps.rng.next_u64();
+        let nonce = self.platform.rng.next_u64();
         let claim = |used: &mut Option<UsedState>| {
             used.get_or_insert(UsedState { nonce, expires_at: state.expires_at }).nonce == nonce
         };
-        let is_first = deps.vault.update(key.into(), claim).await?;
+        let is_first = self.platform.vault.update(key.into(), claim).await?;
         Ok(is_first.then_some(state))
     }
 
     pub async fn connect_with_code(&self, id: &ConnectionRef, code: &str) -> Result<Connection> {
-        let policy = (self.intake.deps.policy)();
+        let policy = (self.platform.policy)();
         let redirect_uri = redirect_uri(&policy);
         self.store(id, store_deadline::excluding(app(&policy)?.exchange_code(&redirect_uri, code)).await?).await
     }
@@ -108,7 +103,7 @@ impl SlackService {
     /// Returns a page of the workspace's channels and the next page's cursor.
     pub async fn channels(&self, id: &ConnectionRef, cursor: Option<&str>) -> Result<(Vec<Channel>, Option<String>)> {
         let connection = self.connections.get(id).await?.ok_or(SlackError::NotConnected)?;
-        let policy = (self.intake.deps.policy)();
+        let policy = (self.platform.policy)();
         store_deadline::excluding(app(&policy)?.channels(id, connection, cursor)).await
     }
 
@@ -124,7 +119,7 @@ impl SlackService {
     }
 
     async fn require_brand(&self, id: &ConnectionRef) -> Result<()> {
-        let exists = id.brand == DEFAULT_BRAND || self.intake.brands().read(&id.owner, &id.brand).await?.is_some();
+        let exists = id.brand == DEFAULT_BRAND || self.brands.read(&id.owner, &id.brand).await?.is_some();
         exists.then_some(()).ok_or(SlackError::NoBrand)
     }
 }

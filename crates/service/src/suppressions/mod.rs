@@ -4,10 +4,9 @@
 use std::sync::Arc;
 
 use belfry_core::brand::DEFAULT_BRAND;
-use belfry_core::crypto::secret::Secret;
 use belfry_core::message::Address;
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{
     self, Addressee, MAX_ENTRIES_PER_ADDRESS, OnConflict, SuppressionEntry, SuppressionEntryPage, SuppressionId,
@@ -18,6 +17,7 @@ use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
 
 use crate::categories::Catalog;
+use crate::closed_set;
 use crate::recipients::Upserted;
 use crate::request::fields::{FieldProblem, Problems};
 use crate::request::json::Node;
@@ -43,7 +43,7 @@ request! {
         /// except the classes that cannot be turned off.
         pub kind: Option<SuppressionKind> = text(32)
             .parse(one_of(SETTABLE_KINDS, SuppressionKind::name, INVALID_KIND_MESSAGE))
-            .doc_as::<closed_sets::SuppressionAsked>(),
+            .doc_as::<SuppressionAsked>(),
         /// Blocks only this category, or this class and its categories. Not allowed with `hard_bounce`.
         pub category: Option<String> = text(64).example("marketing"),
         /// Blocks only the messages of this workspace. Allowed with `unsubscribe` and `manual`.
@@ -84,23 +84,17 @@ pub struct NewSuppression {
 
 /// Service for managing and looking up suppressions manually.
 pub struct SuppressionService {
-    suppressions: Arc<dyn SuppressionStore>,
-    clock: Arc<dyn Clock>,
-    secret: Secret,
+    pub(crate) platform: Arc<Platform>,
+    pub store: Arc<dyn SuppressionStore>,
 }
 
 impl SuppressionService {
-    #[must_use]
-    pub fn new(suppressions: Arc<dyn SuppressionStore>, clock: Arc<dyn Clock>, secret: &[u8; 32]) -> Self {
-        Self { suppressions, clock, secret: Secret::new(secret) }
-    }
-
     /// Parses a request for a suppression.
     ///
     /// # Errors
     /// Every invalid field.
     pub fn parse(&self, node: &Node<'_>, catalog: &Catalog) -> Result<NewSuppression, Vec<FieldProblem>> {
-        parse_new_suppression(node, catalog, self.clock.now())
+        parse_new_suppression(node, catalog, self.platform.clock.now())
     }
 
     /// Stores a suppression set by `actor`. Returns `None` if the address already has the maximum number.
@@ -116,14 +110,14 @@ impl SuppressionService {
         let NewSuppression { target, kind, category, brand, until, note, on_conflict } = new_suppression;
         let entry = SuppressionEntry {
             channel: target.channel,
-            address_hash: address::hash(&self.secret, target.channel, &target.address.0),
+            address_hash: address::hash(&self.platform.secret, target.channel, &target.address.0),
             address_mask: address::mask(target.channel, &target.address),
             kind,
             category,
             brand,
             except: Vec::new(),
             sender: None,
-            since: self.clock.now(),
+            since: self.platform.clock.now(),
             until,
             origin: actor.to_owned(),
             note,
@@ -132,14 +126,14 @@ impl SuppressionService {
         let existing_entries = self.find(entry.addressee(owner)).await?;
         let is_new =
             !existing_entries.iter().any(|existing| existing.id(owner) == id && !existing.is_expired(entry.since));
-        Ok(match write_or_widen(&*self.suppressions, owner, entry, on_conflict).await? {
+        Ok(match write_or_widen(&*self.store, owner, entry, on_conflict).await? {
             suppressions::PutSuppressionResult::Stored(stored) => Some(Upserted { value: *stored, is_new }),
             suppressions::PutSuppressionResult::TooMany => None,
         })
     }
 
     async fn find(&self, addressee: Addressee) -> SuppressionLookupResult {
-        self.suppressions.find_suppressions(vec![addressee]).await.pop().unwrap_or_else(|| Ok(Vec::new()))
+        self.store.find_suppressions(vec![addressee]).await.pop().unwrap_or_else(|| Ok(Vec::new()))
     }
 
     /// Returns the suppressions in effect for an address under any of its spellings, oldest first.
@@ -151,14 +145,14 @@ impl SuppressionService {
         owner: &Owner,
         target: &ChannelAddress,
     ) -> Result<Vec<SuppressionEntry>, StoreError> {
-        let hashes = address::all_hashes(&self.secret, target.channel, &target.address.0);
+        let hashes = address::all_hashes(&self.platform.secret, target.channel, &target.address.0);
         let to_addressee = |address_hash| Addressee { owner: owner.clone(), channel: target.channel, address_hash };
         let addressees: Vec<Addressee> = hashes.into_iter().map(to_addressee).collect();
         let mut active_entries = Vec::new();
-        for entries in self.suppressions.find_suppressions(addressees).await {
+        for entries in self.store.find_suppressions(addressees).await {
             active_entries.extend(entries?);
         }
-        let now = self.clock.now();
+        let now = self.platform.clock.now();
         active_entries.retain(|entry| !entry.is_expired(now));
         active_entries.sort_by_key(|entry| (entry.since, entry.id(owner)));
         Ok(active_entries)
@@ -167,7 +161,7 @@ impl SuppressionService {
     /// # Errors
     /// As [`Self::put`].
     pub async fn lift(&self, owner: &Owner, id: SuppressionId) -> Result<(), StoreError> {
-        self.suppressions.remove_suppression(owner, id).await
+        self.store.remove_suppression(owner, id).await
     }
 
     /// # Errors
@@ -178,7 +172,7 @@ impl SuppressionService {
         after: Option<&str>,
         limit: u16,
     ) -> Result<SuppressionEntryPage, StoreError> {
-        self.suppressions.list_suppressions(owner, after, limit).await
+        self.store.list_suppressions(owner, after, limit).await
     }
 }
 
@@ -307,3 +301,8 @@ fn category_error(name: &str, kind: SuppressionKind, catalog: &Catalog) -> Optio
         Ok(_) => None,
     }
 }
+
+closed_set!(
+    /// The suppression kinds that can be set through the API.
+    SuppressionAsked = closed_sets::variant_names(SETTABLE_KINDS, SuppressionKind::name)
+);

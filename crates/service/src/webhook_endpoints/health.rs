@@ -53,15 +53,15 @@ impl Document for LastFailure {
 #[async_trait]
 impl EndpointStore for WebhookEndpointService {
     async fn get_endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Endpoint>> {
-        self.intake.endpoint(owner, name).await
+        self.endpoints.get(owner, name).await
     }
 
     async fn get_cached_endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Arc<Endpoint>>> {
-        Ok(self.intake.cached_endpoints(owner, &[name]).await?.pop())
+        Ok(self.endpoints.get_cached(owner, &[name]).await?.pop())
     }
 
     async fn get_destinations(&self, owner: &Owner, recipient: &str) -> Result<DestinationMap> {
-        self.intake.destinations(owner, recipient).await
+        self.destinations.list(owner, recipient).await
     }
 
     async fn record_call(
@@ -71,7 +71,7 @@ impl EndpointStore for WebhookEndpointService {
         call_result: EndpointCallResult<'_>,
     ) -> Result<()> {
         let (EndpointCallResult { outcome, response_body: response, disable_after }, now) =
-            (call_result, self.intake.deps.clock.now());
+            (call_result, self.platform.clock.now());
         let updated_health = called_endpoint.health.with_outcome(outcome, disable_after, now);
         if updated_health == called_endpoint.health {
             return Ok(());
@@ -96,7 +96,7 @@ impl EndpointStore for WebhookEndpointService {
         };
         let report = |health: EndpointHealth| async move {
             if let Some((reason, _)) = health.disabled {
-                self.intake.deps.telemetry.record(&TelemetryEvent::EndpointDisabled {
+                self.platform.telemetry.record(&TelemetryEvent::EndpointDisabled {
                     tenant: owner.tenant.clone(),
                     name: called_endpoint.name.clone(),
                     reason,
@@ -108,15 +108,15 @@ impl EndpointStore for WebhookEndpointService {
             let response = response.map(|body| webhook_headers::redact(&called_endpoint.credentials, body));
             let failure = LastFailure { at: now, reason: outcome.reason().clone(), response };
             let key = LastFailure::key(owner, &called_endpoint.name);
-            self.intake.deps.vault.replace(key.into(), |stored| *stored = Some(failure.clone())).await
+            self.platform.vault.replace(key.into(), |stored| *stored = Some(failure.clone())).await
         };
-        self.intake.write_endpoint_health(owner, called_endpoint, next_health, report).await
+        self.endpoints.write_health(owner, called_endpoint, next_health, report).await
     }
 }
 
 impl WebhookEndpointService {
     pub async fn last_failure(&self, owner: &Owner, name: &str) -> Result<Option<LastFailure>> {
-        self.intake.deps.vault.get(LastFailure::key(owner, name)).await.or_else(StoreError::absent_if_missing_key)
+        self.platform.vault.get(LastFailure::key(owner, name)).await.or_else(StoreError::absent_if_missing_key)
     }
 
     /// Emails the endpoint's owner once each time it is disabled, however many calls observe the failure.

@@ -1,6 +1,5 @@
 //! Registered webhook endpoints. Every fallible operation returns a [`StoreError`] and is safe to retry.
 
-pub(crate) mod cache;
 mod health;
 
 use std::sync::Arc;
@@ -8,8 +7,9 @@ use std::time::Duration;
 
 use belfry_core::crypto::webhook_signing::{self, ED25519_PREFIX, HMAC_PREFIX};
 use belfry_core::message::Address;
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::endpoint::{
     CredentialsError, CredentialsUpdate, ENDPOINT_PREFIX, Endpoint, EndpointCredentials, EndpointHealth,
@@ -17,13 +17,14 @@ use belfry_domain::endpoint::{
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Action, ActionRequest, ChannelKind, Delivery, DeliveryEvent, Key, UnixMs};
 
+pub use self::health::LastFailure;
 use crate::accept::Intake;
 use crate::accept::plan::derive_notification_id;
 use crate::deliveries::{DeliveryService, action_key};
+use crate::destinations::DestinationService;
+use crate::endpoints::{EndpointRegistry, endpoint_list_key};
 use crate::request::address;
 use crate::request::caller::Caller;
-
-pub use self::health::LastFailure;
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -72,20 +73,19 @@ pub struct ReplayProgress {
 /// Manages webhook endpoints, their signing keys and their health.
 #[derive(Clone)]
 pub struct WebhookEndpointService {
-    intake: Arc<Intake>,
-    delivery_service: DeliveryService,
+    pub(crate) platform: Arc<Platform>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) endpoints: Arc<EndpointRegistry>,
+    pub(crate) destinations: Arc<DestinationService>,
+    pub(crate) deliveries: Arc<dyn DeliveryStore>,
+    pub(crate) delivery_service: DeliveryService,
 }
 
 impl WebhookEndpointService {
-    #[must_use]
-    pub fn new(intake: &Arc<Intake>) -> Self {
-        Self { intake: intake.clone(), delivery_service: DeliveryService::new(intake) }
-    }
-
     /// Returns why the webhook provider would refuse to call `url`, if it would.
     #[must_use]
     pub fn block_reason(&self, url: &Address) -> Option<&'static str> {
-        let policy = (self.intake.deps.policy)();
+        let policy = (self.platform.policy)();
         policy.providers.get(&policy.routes.get(&ChannelKind::Webhook)?.first()?.provider)?.adapter.block_reason(url)
     }
 
@@ -96,7 +96,7 @@ impl WebhookEndpointService {
             SigningKeySpec::Any if current_key.starts_with(ED25519_PREFIX) => ED25519_PREFIX,
             SigningKeySpec::Any => HMAC_PREFIX,
         };
-        webhook_signing::generate_key(prefix, &*self.intake.deps.rng)
+        webhook_signing::generate_key(prefix, &*self.platform.rng)
     }
 
     /// Creates or updates an endpoint. Changing the URL resets the endpoint except for its signing keys, and deliveries
@@ -105,13 +105,13 @@ impl WebhookEndpointService {
         let new_endpoint = Endpoint {
             name: name.to_owned(),
             url: spec.url.0.clone(),
-            generation: self.intake.deps.rng.next_u64(),
+            generation: self.platform.rng.next_u64(),
             signing_key: self.resolve_signing_key(&spec.key, ""),
             previous_keys: Vec::new(),
             rotations: Vec::new(),
             owner_email: spec.owner_email.clone().map(|address| address.0),
             credentials: EndpointCredentials::default(),
-            health: EndpointHealth::new(self.intake.deps.clock.now()),
+            health: EndpointHealth::new(self.platform.clock.now()),
         };
         let upsert = |stored: &mut Option<Endpoint>| {
             let current = stored.as_ref().unwrap_or(&new_endpoint);
@@ -141,17 +141,17 @@ impl WebhookEndpointService {
             endpoint.credentials = credentials;
             PutEndpointResult::Updated(endpoint.clone())
         };
-        self.intake.write_endpoint(owner, name, |key| self.intake.deps.vault.replace(key, upsert)).await
+        self.endpoints.write(owner, name, |key| self.platform.vault.replace(key, upsert)).await
     }
 
     pub async fn remove(&self, owner: &Owner, name: &str) -> Result<()> {
-        self.intake.write_endpoint(owner, name, |key| self.intake.deps.vault.remove(key)).await?;
-        self.intake.deps.vault.remove(LastFailure::key(owner, name).into()).await
+        self.endpoints.write(owner, name, |key| self.platform.vault.remove(key)).await?;
+        self.platform.vault.remove(LastFailure::key(owner, name).into()).await
     }
 
     /// Returns a page of endpoints in a stable order, and the next cursor.
     pub async fn list(&self, owner: &Owner, after: Option<Key>, limit: u16) -> Result<(Vec<Endpoint>, Option<Key>)> {
-        self.intake.deps.vault.list_page(cache::endpoint_list_key(owner), after, limit).await
+        self.platform.vault.list_page(endpoint_list_key(owner), after, limit).await
     }
 
     /// Updates an endpoint's health and returns the updated endpoint, if it exists.
@@ -163,10 +163,10 @@ impl WebhookEndpointService {
     ) -> Result<Option<Endpoint>> {
         let update = |stored: &mut Option<Endpoint>| {
             let endpoint = stored.as_mut()?;
-            endpoint.health = transition(endpoint.health, self.intake.deps.clock.now());
+            endpoint.health = transition(endpoint.health, self.platform.clock.now());
             Some(endpoint.clone())
         };
-        self.intake.write_endpoint(owner, name, |key| self.intake.deps.vault.update(key, update)).await
+        self.endpoints.write(owner, name, |key| self.platform.vault.update(key, update)).await
     }
 
     /// Rotates the signing key once per idempotency `key`: a retry must not evict the secret that the receiver still
@@ -185,7 +185,7 @@ impl WebhookEndpointService {
             SigningKeySpec::Provided(provided_key) => provided_key,
         };
         let fingerprint =
-            self.intake.secret().hash(&[b"rotation", requested_key.as_bytes(), &overlap.as_millis().to_be_bytes()]);
+            self.platform.secret.hash(&[b"rotation", requested_key.as_bytes(), &overlap.as_millis().to_be_bytes()]);
         // (id derived from the idempotency key, fingerprint of the request)
         let rotation = (derive_notification_id(caller, key, None).0, belfry_domain::hex(&fingerprint[..8]));
         let rotate = |stored: &mut Option<Endpoint>| {
@@ -196,12 +196,12 @@ impl WebhookEndpointService {
                 None => endpoint.rotate(
                     rotation.clone(),
                     self.resolve_signing_key(spec, &endpoint.signing_key),
-                    self.intake.deps.clock.now().plus(overlap),
+                    self.platform.clock.now().plus(overlap),
                 ),
             }
             RotateKeyResult::Done(Box::new(endpoint.clone()))
         };
-        self.intake.write_endpoint(&caller.owner(), name, |key| self.intake.deps.vault.update(key, rotate)).await
+        self.endpoints.write(&caller.owner(), name, |key| self.platform.vault.update(key, rotate)).await
     }
 
     /// Redrives the endpoint's parked and failed deliveries, newest first, each once per idempotency `key`. Deliveries
@@ -214,7 +214,7 @@ impl WebhookEndpointService {
         after: Option<u64>,
     ) -> Result<ReplayProgress> {
         let address_hash = Some(address::hash(
-            self.intake.secret(),
+            &self.platform.secret,
             ChannelKind::Webhook,
             &format!("{ENDPOINT_PREFIX}{}", endpoint.name),
         ));
@@ -226,7 +226,7 @@ impl WebhookEndpointService {
             DeliveryEvent::OperatorAction { actor: caller.key_id.clone(), action }
         };
         let (deadline, mut progress) = (
-            self.intake.deps.clock.monotonic() + REPLAY_TIME_BUDGET,
+            self.platform.clock.monotonic() + REPLAY_TIME_BUDGET,
             ReplayProgress { delivery_count: 0, next_cursor: after },
         );
         loop {
@@ -235,7 +235,7 @@ impl WebhookEndpointService {
                 after: progress.next_cursor,
                 ..SearchQuery::for_owner(caller.owner())
             };
-            let page = self.intake.deps.deliveries.search(query).await?;
+            let page = self.deliveries.search(query).await?;
             let deliveries = page
                 .records
                 .into_iter()
@@ -266,15 +266,15 @@ impl WebhookEndpointService {
                 .filter(|delivery| !delivery.has_ended())
                 .count();
             progress.next_cursor = page.next_cursor;
-            if progress.next_cursor.is_none() || self.intake.deps.clock.monotonic() >= deadline {
+            if progress.next_cursor.is_none() || self.platform.clock.monotonic() >= deadline {
                 return Ok(progress);
             }
         }
     }
 
     fn is_past_explicit_expiry(&self, NotificationRecord { notification, .. }: &NotificationRecord) -> bool {
-        self.intake.deps.clock.now() >= notification.expires_at
-            && (self.intake.deps.policy)()
+        self.platform.clock.now() >= notification.expires_at
+            && (self.platform.policy)()
                 .classes
                 .get(&notification.class)
                 .is_some_and(|class| notification.has_custom_expiry(class))

@@ -14,7 +14,7 @@ use belfry_core::ports::workflows::ActorErasurePage;
 use belfry_core::records::{Records, Result, Tracked};
 use belfry_domain::workflow::{RunId, Step, StepOutcome, TriggerId, Workflow};
 use belfry_domain::{Key, NotificationId, State, UnixMs};
-use belfry_service::accept::Intake;
+use belfry_service::inbox::InboxService;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -63,7 +63,7 @@ fn notifications_after_batch(workflow: &Workflow, run: RunId) -> Vec<Notificatio
 /// Erases an actor from other people's runs and messages.
 pub(crate) struct ActorErasure {
     pub trigger_records: Arc<TriggerRecords>,
-    pub intake: Arc<Intake>,
+    pub inbox: InboxService,
     pub records: Arc<Records>,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub clock: Arc<dyn Clock>,
@@ -139,7 +139,7 @@ impl ActorErasure {
             {
                 retained_ids.push(notification.to_string());
             }
-            self.intake.erase_actor_from_inbox(&recipient, notification, actor).await?;
+            self.inbox.erase_actor(&recipient, notification, actor).await?;
         }
         Ok(retained_ids)
     }
@@ -194,7 +194,7 @@ impl ActorErasure {
             ids.extend(self.notifications_with_items(&recipient.owner, &trigger.workflow, sender).await?);
         }
         for id in ids {
-            match self.intake.inbox_messages_with_actor(&recipient, id, actor).await {
+            match self.inbox.messages_with_actor(&recipient, id, actor).await {
                 // An inbox that cannot be read shows nothing.
                 Err(StoreError::Corrupt(_)) => {}
                 messages => expiry = expiry.max(messages?.iter().map(|message| message.expires_at).max()),

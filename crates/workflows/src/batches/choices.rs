@@ -20,7 +20,7 @@ impl Batches {
             {
                 let kind = MessageKind { class, category, brand: trigger.content.brand_id() };
                 let recipients = [run.recipient().to_owned()];
-                for frequency in self.intake.frequencies(&trigger.state.owner(), kind, &recipients).await? {
+                for frequency in self.preferences.frequencies(&trigger.state.owner(), kind, &recipients).await? {
                     run.frequencies.insert(category.clone(), frequency?);
                 }
             }

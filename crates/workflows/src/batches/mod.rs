@@ -19,7 +19,7 @@ use belfry_core::ports::topics::TopicStore;
 use belfry_core::records::{Change, Index, JsonRecord, Records, Tracked};
 use belfry_domain::workflow::{BatchId, RunId};
 use belfry_domain::{Key, UnixMs};
-use belfry_service::accept::Intake;
+use belfry_service::preferences::PreferenceService;
 use serde::{Deserialize, Serialize};
 
 use crate::runs::decisions::Conditions;
@@ -61,7 +61,7 @@ pub(crate) struct Batches {
     pub run_records: Arc<RunRecords>,
     pub conditions: Arc<Conditions>,
     pub sends: Arc<Sends>,
-    pub intake: Arc<Intake>,
+    pub preferences: PreferenceService,
     pub records: Arc<Records>,
     pub topics: Arc<dyn TopicStore>,
     pub vault: Arc<Vault>,

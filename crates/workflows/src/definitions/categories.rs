@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use belfry_core::category::Categories;
-use belfry_core::policy::Policy;
+use belfry_core::category::{Categories, CategoryStore};
+use belfry_core::policy::{Policy, PolicySource};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::workflow::{DefinitionError, FlatStep, Workflow};
-use belfry_service::accept::Intake;
-use belfry_service::accept::categories::find_class;
+use belfry_service::categories::find_class;
 use belfry_service::request::fields::FieldProblem;
 
 use super::parse::to_problems;
@@ -19,15 +18,16 @@ use super::parse::to_problems;
 /// # Errors
 /// [`StoreError`].
 pub async fn resolve_categories(
-    intake: &Intake,
+    store: &CategoryStore,
+    policy: &PolicySource,
     owner: &Owner,
     workflow: &Workflow,
 ) -> Result<Result<BTreeMap<String, String>, Vec<FieldProblem>>, StoreError> {
     if workflow.sends().all(|(_, send)| send.category.is_none()) {
         return Ok(Ok(BTreeMap::new()));
     }
-    let categories = intake.categories().all(owner).await?;
-    Ok(category_classes(workflow, &categories, &(intake.deps().policy)()))
+    let categories = store.all(owner).await?;
+    Ok(category_classes(workflow, &categories, &policy()))
 }
 
 /// Like [`resolve_categories`], with the given categories.

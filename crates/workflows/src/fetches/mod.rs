@@ -16,7 +16,7 @@ use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::workflow::{FetchCall, FetchError, FetchFailure, FetchStep, RunStatus};
-use belfry_service::accept::Intake;
+use belfry_service::endpoints::EndpointRegistry;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
@@ -74,7 +74,7 @@ pub(crate) async fn run(fetches: Arc<Fetches>, context: WorkerContext) {
 pub struct Fetches {
     pub(crate) trigger_records: Arc<TriggerRecords>,
     pub(crate) run_records: Arc<RunRecords>,
-    pub(crate) intake: Arc<Intake>,
+    pub(crate) endpoints: Arc<EndpointRegistry>,
     pub(crate) records: Arc<Records>,
     pub(crate) pauses: Arc<PauseCache>,
     pub(crate) clock: Arc<dyn Clock>,

@@ -58,7 +58,7 @@ impl Fetches {
 
     async fn find_endpoint(&self, owner: &Owner, fetch: &FetchStep) -> Result<Option<Endpoint>> {
         for id in &fetch.url.endpoint_ids {
-            if let Some(endpoint) = self.intake.endpoint(owner, id).await? {
+            if let Some(endpoint) = self.endpoints.get(owner, id).await? {
                 return Ok(Some(endpoint));
             }
         }

@@ -18,6 +18,7 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::retention::RetentionStore;
 use belfry_core::records::{Records, Result};
+use belfry_core::store_format::FormatGate;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, KeyKind, NotificationId, UnixMs, derive_key};
 use belfry_service::accept::Intake;
@@ -122,7 +123,8 @@ pub struct Recovery {
     pub(crate) attachments: Arc<TriggerAttachments>,
     pub(crate) conditions: Arc<Conditions>,
     pub(crate) sends: Arc<Sends>,
-    pub(crate) intake: Arc<Intake>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) format: Arc<FormatGate>,
     pub(crate) records: Arc<Records>,
     pub(crate) holds: Arc<dyn HoldStore>,
     pub(crate) vault: Arc<Vault>,

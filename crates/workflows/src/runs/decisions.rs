@@ -8,8 +8,7 @@ use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::records::{Records, Result};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{Evaluator, NextAction, RunFacts, RunState, StepData, Workflow, next_action};
-use belfry_sandbox::{JobError, Purpose, Requester};
-use belfry_service::accept::Intake;
+use belfry_sandbox::{JobError, Purpose, Requester, Sandbox};
 use belfry_templates::conditions::{RunEvaluator, RunVariables, evaluate_in_sandbox};
 use futures::future::try_join_all;
 use serde_json::json;
@@ -23,7 +22,7 @@ use crate::step_data::load_step_data;
 /// Evaluates a workflow's expressions, and loads what they read.
 pub(crate) struct Conditions {
     pub progress: Arc<ProgressReader>,
-    pub intake: Arc<Intake>,
+    pub sandbox: Sandbox,
     pub definitions: Arc<Definitions>,
     pub records: Arc<Records>,
     pub recipients: Arc<dyn RecipientStore>,
@@ -43,7 +42,7 @@ impl Conditions {
         if self.definitions.folder().get(&workflow.name).is_some_and(|own| own.version == workflow.version) {
             return Ok(decide(&RunEvaluator::new(variables)));
         }
-        evaluate_in_sandbox(self.intake.sandbox(), requester, variables, decide).await
+        evaluate_in_sandbox(&self.sandbox, requester, variables, decide).await
     }
 
     /// Like [`Self::evaluate`], with the run's variables.

@@ -13,6 +13,7 @@ use belfry_service::accept::Candidate;
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::accept::replacement::LostOriginal;
 use belfry_service::accept::response::AcceptOutcome;
+use belfry_service::accept::rollout::should_await_rollout;
 use belfry_service::request::caller::Caller;
 use futures::{StreamExt as _, stream};
 use jiff::tz::Offset;
@@ -93,14 +94,20 @@ impl Recovery {
         let Ok(collapse) = collapse else { return Ok(None) };
         send.collapse = collapse;
         let (recipients, templates) = self.sends.load_send_inputs(caller, std::slice::from_ref(send)).await?;
-        let intake = &self.intake;
-        Ok(SendPreparer { intake, clock: &*self.clock, caller, recipients, templates, stand_in_results: None }
-            .prepare(send)
-            .await)
+        Ok(SendPreparer {
+            intake: &*self.intake,
+            format: &self.format,
+            clock: &*self.clock,
+            caller,
+            recipients,
+            templates,
+            stand_in_results: None,
+        }
+        .prepare(send)
+        .await)
     }
 
     async fn replace_send(&self, mut send: PendingSend, accepted_at: UnixMs, pass: Pass) -> Result<bool> {
-        let intake = &self.intake;
         let policy = (self.policy)();
         let class = send.send_step().and_then(|(_, step)| policy.classes.get(&step.class));
         let window = class.map_or(Duration::MAX, |class| class.dedup_window).min(send.original_window());
@@ -115,13 +122,15 @@ impl Recovery {
             candidate => candidate?,
         };
         let problems = candidate.as_ref().map(|candidate| candidate.problems().to_vec()).unwrap_or_default();
-        if pass != Pass::Final && !retry_period(&problems, intake.should_await_rollout(&problems).await).is_zero() {
+        if pass != Pass::Final
+            && !retry_period(&problems, should_await_rollout(&self.format, &problems).await).is_zero()
+        {
             return Ok(false);
         }
         let restored_at = self.holds.active_hold().await?;
         let original = LostOriginal { accepted_at, earliest_send_at: send.earliest_local_send_at(), restored_at };
         let replacement = class.and(candidate).map(|candidate| candidate.replacing_lost(&policy, original));
-        let outcome = match intake.accept(&caller, Vec::from_iter(replacement)).await?.pop() {
+        let outcome = match self.intake.accept(&caller, Vec::from_iter(replacement)).await?.pop() {
             Some(AcceptOutcome::Created(_)) if class.is_some_and(|class| class.is_at_most_once()) => "unknown",
             Some(AcceptOutcome::Created(_)) => "accepted_again",
             Some(AcceptOutcome::Refused(_)) | None if pass != Pass::First => {

@@ -4,14 +4,16 @@
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::records::Result;
+use belfry_core::store_format::FormatGate;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
 use belfry_domain::workflow::SendStep;
 use belfry_service::accept::brands::LoadedBrands;
 use belfry_service::accept::channels::is_missing_address;
+use belfry_service::accept::rollout::should_await_rollout;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::accept::{Candidate, Intake, StepIntent};
+use belfry_service::accept::{Candidate, DerivedIntent, Intake, StepIntent};
 use belfry_service::request::caller::Caller;
 use belfry_service::request::fields::FieldProblem;
 use belfry_templates::RenderErrorKind;
@@ -25,7 +27,8 @@ use crate::expected_results::ExpectedResults;
 use crate::triggers::people::actors_of;
 
 pub(super) struct SendPreparer<'a> {
-    pub intake: &'a Intake,
+    pub intake: &'a dyn Intake,
+    pub format: &'a FormatGate,
     pub clock: &'a dyn Clock,
     pub caller: &'a Caller,
     pub recipients: StoredRecipients,
@@ -66,7 +69,7 @@ impl SendPreparer<'_> {
     async fn should_await_rollout(&self, pending: &PendingSend, problems: &[FieldProblem]) -> bool {
         problems.iter().all(|problem| skip_reason(problem) != Some(ChannelSkipReason::TooLarge))
             && pending.is_within(ROLLOUT_RETRY_PERIOD, self.clock.now())
-            && self.intake.should_await_rollout(problems).await
+            && should_await_rollout(self.format, problems).await
     }
 
     /// Prepares the notification for those of `channels` on which the recipient has an address.
@@ -103,7 +106,7 @@ impl SendPreparer<'_> {
             let sources = Some(run.message_sources());
             let origin = WorkflowOrigin { name, run: run.id(), step: step_name.to_owned(), skipped_channels, sources };
             let step = StepIntent { id: pending.id, origin, waiter, actors, traceparent };
-            self.intake.prepare_step(step, context, &parse_step_request(&json)).await
+            self.intake.prepare_derived(DerivedIntent::Step(step), context, &parse_step_request(&json)).await
         };
         Some(request.validate_with(prepare, Candidate::problems).await)
     }
@@ -124,7 +127,8 @@ impl Sends {
         let Some((_, send)) = pending.send_step() else { return Ok(Vec::new()) };
         let (recipients, templates) = self.load_send_inputs(&caller, std::slice::from_ref(&pending)).await?;
         let preparer = SendPreparer {
-            intake: &self.intake,
+            intake: &*self.intake,
+            format: &self.format,
             clock: &*self.clock,
             caller: &caller,
             recipients,

@@ -14,7 +14,7 @@ use belfry_core::records::Result;
 use belfry_domain::delivery::StateName;
 use belfry_domain::workflow::{SendFact, SendProgress};
 use belfry_domain::{Delivery, NotificationId, UnixMs};
-use belfry_service::accept::Intake;
+use belfry_service::inbox::InboxService;
 
 use super::record::ActiveRun;
 
@@ -45,7 +45,7 @@ impl ActiveRun {
 
 /// Reads what has become of a run's notifications.
 pub(crate) struct ProgressReader {
-    pub intake: Arc<Intake>,
+    pub inbox: InboxService,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub clock: Arc<dyn Clock>,
     pub policy: PolicySource,
@@ -100,7 +100,7 @@ impl ProgressReader {
     ) -> Result<SendProgress> {
         let recipient = RecipientRef { owner: owner.clone(), recipient: run.recipient().to_owned() };
         let now = self.clock.now();
-        if let Some(seen_at) = self.intake.inbox_seen_at(&recipient, id).await? {
+        if let Some(seen_at) = self.inbox.seen_at(&recipient, id).await? {
             return Ok(SendProgress::from_fact(SendFact::Seen, seen_at));
         }
         let tombstone = self.deliveries.get_tombstone(id).await?;

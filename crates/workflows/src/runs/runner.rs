@@ -11,7 +11,7 @@ use belfry_core::ports::records::{CommitResult, Due};
 use belfry_core::records::{Change, Index, Records, Result};
 use belfry_domain::workflow::{ActionResult, NextAction, RunEnd, RunError};
 use belfry_domain::{Lane, UnixMs};
-use belfry_service::accept::Intake;
+use belfry_sandbox::Sandbox;
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::background::TENANT_ROUND_BUDGET;
 use futures::{StreamExt as _, stream};
@@ -40,7 +40,7 @@ pub(crate) struct StepRunner {
     pub sends: Arc<Sends>,
     pub fetches: Arc<Fetches>,
     pub batches: Arc<Batches>,
-    pub intake: Arc<Intake>,
+    pub sandbox: Sandbox,
     pub records: Arc<Records>,
     pub caps: Arc<dyn CapStore>,
     pub clock: Arc<dyn Clock>,
@@ -72,7 +72,7 @@ impl StepRunner {
 
     /// Returns how many of the tenant's runs may take a step together, given what its templates and conditions cost.
     pub(crate) fn runs_within_budget(&self, tenant: &str) -> u16 {
-        self.intake.sandbox().jobs_within(tenant, TENANT_ROUND_BUDGET)
+        self.sandbox.jobs_within(tenant, TENANT_ROUND_BUDGET)
     }
 
     async fn resume_together(&self, runs: Vec<ActiveRun>, restored_at: Option<UnixMs>) -> Vec<Lane> {

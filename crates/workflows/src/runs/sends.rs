@@ -8,12 +8,15 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS};
 use belfry_core::records::{Records, Result};
+use belfry_core::store_format::FormatGate;
 use belfry_domain::notification::{ChannelSkipReason, Collapse, SkippedChannels};
 use belfry_domain::workflow::{ActionResult, RunError, SendStep, StepKind};
 use belfry_domain::{Lane, NotificationId, UnixMs};
 use belfry_service::accept::channels::is_missing_address;
 use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
+use belfry_service::accept::loader::ReferenceLoader;
 use belfry_service::accept::response::AcceptOutcome;
+use belfry_service::accept::rollout::should_await_rollout;
 use belfry_service::accept::stored_recipients::StoredRecipients;
 use belfry_service::accept::templates::LoadedTemplates;
 use belfry_service::accept::{Intake, unreadable};
@@ -145,7 +148,9 @@ pub(crate) fn parse_step_request(json: &str) -> Node<'_> {
 pub(crate) struct Sends {
     pub attachments: Arc<TriggerAttachments>,
     pub progress: Arc<ProgressReader>,
-    pub intake: Arc<Intake>,
+    pub intake: Arc<dyn Intake>,
+    pub loader: Arc<ReferenceLoader>,
+    pub format: Arc<FormatGate>,
     pub records: Arc<Records>,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub clock: Arc<dyn Clock>,
@@ -192,7 +197,8 @@ impl Sends {
         };
         let (mut candidates, mut valid_sends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
         let preparer = SendPreparer {
-            intake: &self.intake,
+            intake: &*self.intake,
+            format: &self.format,
             clock: &*self.clock,
             caller: &caller,
             recipients,
@@ -245,11 +251,11 @@ impl Sends {
             }
         }
         let recipient_ids: BTreeSet<String> = sends.iter().map(|send| send.run.recipient().to_owned()).collect();
-        let recipients = self.intake.load_stored_recipients(caller, recipient_ids).await?;
+        let recipients = self.loader.load_stored_recipients(caller, recipient_ids).await?;
         let template_names: BTreeSet<&str> =
             sends.iter().filter_map(|send| Some(send.send_step()?.1.template.as_str())).collect();
         let template_names: BTreeSet<String> = template_names.into_iter().map(str::to_owned).collect();
-        let templates = load_templates(&self.intake, caller, template_names).await?.with_render_cache();
+        let templates = load_templates(&self.loader, caller, template_names).await?.with_render_cache();
         Ok((recipients, templates))
     }
 
@@ -283,7 +289,7 @@ impl Sends {
     /// Returns the runs whose refusal is final.
     async fn handle_refusals(&self, refusals: Vec<(PendingSend, Vec<FieldProblem>)>) -> Result<Vec<ActiveRun>> {
         let all_problems: Vec<FieldProblem> = refusals.iter().flat_map(|(_, problems)| problems.clone()).collect();
-        let is_rolling_out = self.intake.should_await_rollout(&all_problems).await;
+        let is_rolling_out = should_await_rollout(&self.format, &all_problems).await;
         let handlers: Vec<_> =
             refusals.into_iter().map(|(send, problems)| self.handle_refusal(send, problems, is_rolling_out)).collect();
         join_all(handlers).await.into_iter().filter_map(Result::transpose).collect()
@@ -320,12 +326,12 @@ impl Sends {
 
 /// Loads the caller's published versions of these templates. A step with inline content has the empty name.
 pub(crate) async fn load_templates(
-    intake: &Intake,
+    loader: &ReferenceLoader,
     caller: &Caller,
     mut template_names: BTreeSet<String>,
 ) -> Result<LoadedTemplates> {
     template_names.remove("");
-    intake.load_templates(&caller.owner(), template_names).await
+    loader.load_templates(&caller.owner(), template_names).await
 }
 
 /// Returns how long a refused step is retried; zero if the cause is permanent.

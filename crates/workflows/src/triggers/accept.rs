@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use belfry_core::brand::Brand;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
 use belfry_core::policy::PolicySource;
@@ -12,17 +13,19 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::records::{Change, Index, Records, Result, Tracked};
-use belfry_core::store_format::{FormatBlocker, StoreFormat};
+use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::workflow::{TriggerId, Workflow, check_trigger};
 use belfry_domain::{Key, UnixMs};
 use belfry_sandbox::{Purpose, Requester};
 use belfry_service::accept::Intake;
 use belfry_service::accept::brands::LoadedBrands;
-use belfry_service::accept::canonical::fingerprint;
+use belfry_service::accept::loader::ReferenceLoader;
 use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_service::accept::templates::LoadedTemplates;
+use belfry_service::directory::Directory;
 use belfry_service::request::caller::Caller;
+use belfry_service::request::canonical::fingerprint;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::Node;
 use belfry_service::workflows::TriggerTarget;
@@ -90,7 +93,11 @@ pub struct Triggers {
     pub(crate) attachments: Arc<TriggerAttachments>,
     pub(crate) people: Arc<TriggerPeople>,
     pub(crate) conditions: Arc<Conditions>,
-    pub(crate) intake: Arc<Intake>,
+    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) loader: Arc<ReferenceLoader>,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) secret: Secret,
+    pub(crate) format: Arc<FormatGate>,
     pub(crate) definitions: Arc<Definitions>,
     pub(crate) records: Arc<Records>,
     pub(crate) deliveries: Arc<dyn DeliveryStore>,
@@ -113,7 +120,7 @@ impl Triggers {
         arrival: &TriggerArrival<'_>,
         body: &Node<'_>,
     ) -> Result<TriggerOutcome> {
-        let (id, request_fingerprint) = (arrival.id, fingerprint(self.intake.secret(), body, None));
+        let (id, request_fingerprint) = (arrival.id, fingerprint(&self.secret, body, None));
         let refusal = match self.plan_trigger(caller, arrival, body, &request_fingerprint, None).await? {
             Ok(trigger) => match self.store_trigger(id, trigger).await? {
                 Some(receipt) => return Ok(TriggerOutcome::Created(receipt)),
@@ -194,10 +201,11 @@ impl Triggers {
             Ok(parsed) => parsed,
             Err(refusal) => return Ok(Err(refusal)),
         };
-        let categories = match resolve_categories(&self.intake, &caller.owner(), &workflow).await? {
-            Ok(categories) => categories,
-            Err(problems) => return Ok(Err(category_refusal(problems, arrival.target))),
-        };
+        let categories =
+            match resolve_categories(&self.directory.categories, &self.policy, &caller.owner(), &workflow).await? {
+                Ok(categories) => categories,
+                Err(problems) => return Ok(Err(category_refusal(problems, arrival.target))),
+            };
         let workflow = with_classes(workflow, &categories);
         let attachments = request.attachments.take().map(|json| self.attachments.new_attachments(json, &workflow));
         let attachments = match attachments.transpose() {
@@ -226,7 +234,7 @@ impl Triggers {
             named_runs: request.audience.named_runs(arrival.id, &workflow),
         };
         let template_names: BTreeSet<String> = workflow.sends().map(|(_, send)| send.template.clone()).collect();
-        let templates = load_templates(&self.intake, caller, template_names).await?;
+        let templates = load_templates(&self.loader, caller, template_names).await?;
         let used = self.people.people_used(&workflow, &templates);
         let mut problems =
             self.people.plan_people(&caller.owner(), &mut request, &mut content, &used, written_at).await?;
@@ -238,7 +246,7 @@ impl Triggers {
             return Ok(Err(TriggerOutcome::Refused(problems)));
         }
         if let Some(field) = newer_field(&workflow, &request, &content)
-            && let Err(blocker) = self.intake.format().raise(StoreFormat::V0_3).await?
+            && let Err(blocker) = self.format.raise(StoreFormat::V0_3).await?
         {
             return Ok(Err(TriggerOutcome::NeedsUpgrade(field, blocker)));
         }
@@ -255,18 +263,17 @@ impl Triggers {
         caller: &Caller,
         request: &TriggerRequest,
     ) -> Result<std::result::Result<Option<Brand>, FieldProblem>> {
-        let intake = &self.intake;
         let mut ids = BTreeSet::from_iter(request.brand.clone());
         let topics = Vec::from_iter(request.audience.topics.iter().map(String::as_str));
         if !topics.is_empty() {
-            let details = intake.topic_details().get_all(&caller.owner(), &topics).await?;
+            let details = self.directory.topic_details.get_all(&caller.owner(), &topics).await?;
             ids.extend(details.into_iter().filter_map(|details| details.brand));
         }
         if ids.len() > 1 {
             return Ok(Err(FieldProblem::new("/brand", "must be the brand of every topic that has one")));
         }
         let id = ids.first().cloned();
-        let brand = intake.load_brands(caller, ids).await?.get(id.as_deref()).map(Brand::frozen);
+        let brand = self.loader.load_brands(caller, ids).await?.get(id.as_deref()).map(Brand::frozen);
         if brand.is_none() && id.is_some() {
             return Ok(Err(FieldProblem::new("/brand", "is not a stored brand")));
         }

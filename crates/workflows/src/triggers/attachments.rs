@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::records::{Change, Index, Record, Records, Result, Tracked};
 use belfry_domain::workflow::{SendStep, TriggerId, Workflow};
 use belfry_domain::{ChannelKind, Key, KeyKind, derive_key, hex};
-use belfry_service::accept::Intake;
 use belfry_service::request::fields::FieldProblem;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OnceCell, Semaphore, SemaphorePermit};
@@ -81,7 +81,7 @@ pub(crate) struct RunGroup<'a> {
 
 /// Stores and loads attachments, and limits the memory that they take.
 pub(crate) struct TriggerAttachments {
-    pub intake: Arc<Intake>,
+    pub secret: Secret,
     pub records: Arc<Records>,
     pub policy: PolicySource,
     /// One permit per byte.
@@ -101,7 +101,7 @@ impl TriggerAttachments {
             None => policy.classes.get(class).is_some_and(|class| class.channels.contains(&ChannelKind::Email)),
         };
         let attachments = Attachments {
-            digest: hex(&self.intake.secret().hash(&[b"attachments", json.as_bytes()])[..16]),
+            digest: hex(&self.secret.hash(&[b"attachments", json.as_bytes()])[..16]),
             byte_count: json.len(),
             email_classes: workflow.sends().map(|(_, send)| send.class.clone()).filter(uses_email).collect(),
             json: Arc::new(json.into()),

@@ -4,8 +4,8 @@
 use belfry_core::ports::StoreError;
 use belfry_core::records::Result;
 use belfry_domain::UnixMs;
-use belfry_service::accept::canonical::fingerprint;
 use belfry_service::request::caller::Caller;
+use belfry_service::request::canonical::fingerprint;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::parse;
 use belfry_service::workflows::{DerivedOutcome, DerivedTrigger};
@@ -23,7 +23,7 @@ impl Triggers {
         let DerivedTrigger { id, target, intent_at, .. } = derived;
         let arrival = TriggerArrival { id, target, traceparent: derived.traceparent.map(str::to_owned) };
         let source_fingerprint = match parse(derived.fingerprint_json.as_bytes()) {
-            Ok(node) => fingerprint(self.intake.secret(), &node, None),
+            Ok(node) => fingerprint(&self.secret, &node, None),
             Err(_) => return Err(StoreError::Corrupt("invalid JSON in the source of a trigger".into())),
         };
         let plan_result = match derived.body.map(|body| parse(body.as_bytes())) {

@@ -10,12 +10,12 @@ use belfry_core::policy::PolicySource;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Result, Tracked};
-use belfry_core::store_format::StoreFormat;
+use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::Workflow;
-use belfry_service::accept::Intake;
 use belfry_service::accept::content_check::ContentCheck;
 use belfry_service::accept::templates::LoadedTemplates;
+use belfry_service::recipients::RecipientService;
 use belfry_service::recipients::profiles::PlannedMerge;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::workflows::ERASED_ACTOR;
@@ -50,7 +50,8 @@ impl TriggerState {
 /// Plans and applies the changes that triggers make to profiles.
 pub(crate) struct TriggerPeople {
     pub trigger_records: Arc<TriggerRecords>,
-    pub intake: Arc<Intake>,
+    pub recipients: Arc<RecipientService>,
+    pub format: Arc<FormatGate>,
     pub content_check: Arc<dyn ContentCheck>,
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
@@ -77,8 +78,7 @@ impl TriggerPeople {
         used: &[PeopleUsed],
         written_at: Option<UnixMs>,
     ) -> Result<Vec<FieldProblem>> {
-        let intake = &self.intake;
-        let merges = match intake.plan_merges(owner, std::mem::take(&mut request.people), written_at).await? {
+        let merges = match self.recipients.plan_merges(owner, std::mem::take(&mut request.people), written_at).await? {
             Ok(merges) => merges,
             Err(problems) => return Ok(problems),
         };
@@ -92,11 +92,11 @@ impl TriggerPeople {
                 let is_needed = actor.has_identity() || used.iter().any(|used| used.nameless_actors);
                 content.frozen_actor = is_needed.then(|| actor.into());
                 // A schedule goes on after its actor is erased.
-                if write.id == ERASED_ACTOR && intake.format().allows(StoreFormat::V0_3).await? {
+                if write.id == ERASED_ACTOR && self.format.allows(StoreFormat::V0_3).await? {
                     content.frozen_actor = Some(FrozenActor::default());
                 }
             }
-            let needs_write = is_change || renews_times && intake.format().allows(StoreFormat::V0_3).await?;
+            let needs_write = is_change || renews_times && self.format.allows(StoreFormat::V0_3).await?;
             if needs_write && policy.regions.intent_home(&owner.tenant, Some(&write.id)).is_none() {
                 request.audience.profiles.push(write);
             }
@@ -113,13 +113,13 @@ impl TriggerPeople {
         let owner = record.value.owner();
         let created_at = record.value.created_at;
         let new_ids: Vec<String> = writes.iter().filter(|write| write.is_new).map(|write| write.id.clone()).collect();
-        self.intake.write_profiles(&owner, writes).await?;
+        self.recipients.write_profiles(&owner, writes).await?;
         record.value.due_at = self.clock.now();
         let is_saved = self.trigger_records.save_trigger(record).await;
         if is_saved != Ok(true) {
             // An erasure may have changed the trigger after it was read.
             for id in new_ids {
-                self.intake.remove_if_erased_since(&owner, &id, created_at).await?;
+                self.recipients.remove_if_erased_since(&owner, &id, created_at).await?;
             }
         }
         is_saved.map(drop)

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::Owner;
@@ -15,10 +16,9 @@ use belfry_core::records::{
 use belfry_core::store_deadline;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{ReceivedEvent, RunId, Step, TriggerId, Workflow, parse_event_name};
-use belfry_service::accept::Intake;
-use belfry_service::accept::canonical::fingerprint;
 use belfry_service::accept::submission::MAX_NAME_CHARS;
 use belfry_service::request::caller::Caller;
+use belfry_service::request::canonical::fingerprint;
 use belfry_service::request::fields::FieldProblem;
 use belfry_service::request::json::Node;
 use belfry_service::request::object::{RequestObject as _, request};
@@ -126,7 +126,7 @@ impl EventReceipt {
 pub struct Waits {
     pub(crate) trigger_records: Arc<TriggerRecords>,
     pub(crate) waker: Arc<RunWaker>,
-    pub(crate) intake: Arc<Intake>,
+    pub(crate) secret: Secret,
     pub(crate) definitions: Arc<Definitions>,
     pub(crate) records: Arc<Records>,
     pub(crate) clock: Arc<dyn Clock>,
@@ -142,7 +142,7 @@ impl Waits {
     pub async fn send_event(&self, caller: &Caller, key: &str, request: &EventRequest<'_>) -> Result<EventOutcome> {
         let owner = caller.owner();
         let key = owner.document_key("workflow event", &[&caller.namespace, key]);
-        let request_hash = fingerprint(self.intake.secret(), request.body, None).request_hash;
+        let request_hash = fingerprint(&self.secret, request.body, None).request_hash;
         let stored = self.records.get::<EventReceipt>(key).await?;
         let mut is_duplicate = stored.is_some();
         let mut receipt = match stored {

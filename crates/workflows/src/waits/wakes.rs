@@ -10,10 +10,10 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::{CommitResult, Due};
 use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Records, Result, Tracked, contention_error};
 use belfry_core::timeout::with_store_timeout;
+use belfry_core::wake_queue::WakeQueue;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
 use belfry_domain::workflow::RunId;
-use belfry_service::accept::Intake;
 
 use crate::WORK_LEASE;
 use crate::runs::record::{Run, run_queue};
@@ -26,7 +26,7 @@ pub(crate) async fn run_waker(waker: Arc<RunWaker>, context: WorkerContext) {
     loop {
         match waker.wake_queued().await {
             Ok(true) => context.report_progress(),
-            Ok(false) => context.idle(waker.intake.wake_queue().wait_for_runs()).await,
+            Ok(false) => context.idle(waker.wake_queue.wait_for_runs()).await,
             Err(error) => {
                 waker.records.report(error);
                 context.sleep(RETRY_DELAY).await;
@@ -37,7 +37,7 @@ pub(crate) async fn run_waker(waker: Arc<RunWaker>, context: WorkerContext) {
 
 /// Makes waiting runs due.
 pub(crate) struct RunWaker {
-    pub intake: Arc<Intake>,
+    pub wake_queue: Arc<WakeQueue>,
     pub records: Arc<Records>,
     pub clock: Arc<dyn Clock>,
 }
@@ -45,7 +45,7 @@ pub(crate) struct RunWaker {
 impl RunWaker {
     /// Wakes some of the queued runs, and returns whether there were any.
     pub(crate) async fn wake_queued(&self) -> Result<bool> {
-        let queue = self.intake.wake_queue();
+        let queue = &self.wake_queue;
         let mut pending = BTreeSet::from_iter(queue.take().into_iter().map(|run| run.0));
         if pending.is_empty() {
             return Ok(false);

@@ -22,7 +22,7 @@ async fn with_category(batch: Value) -> Harness {
         frequencies: Frequency::ALL.into(),
         ..Category::default()
     };
-    harness.intake.categories().put(&owner(), &category).await.unwrap();
+    harness.services.directory.categories.put(&owner(), &category).await.unwrap();
     harness
 }
 
@@ -50,10 +50,10 @@ async fn a_category_deleted_while_runs_wait_loses_no_message_and_no_opt_out() {
     harness.put_profile("bob", &[]).await;
     let opt_out = json!({"preferences": {"categories": {"comments": {"all": false}}}, "changed_at": 0, "by": "page"});
     let opt_out = serde_json::from_value(opt_out).unwrap();
-    harness.intake.deps().preferences.swap_preferences(&ann(), None, Some(&opt_out)).await.unwrap();
+    harness.services.deps.preferences.swap_preferences(&ann(), None, Some(&opt_out)).await.unwrap();
     let body = to(&["ann", "bob"]);
     let id = harness.start("a", &body).await;
-    harness.intake.categories().remove(&owner(), "comments").await.unwrap();
+    harness.services.directory.categories.remove(&owner(), "comments").await.unwrap();
     harness.advance_time(MINUTE).await;
     for (recipient, state) in [("ann", State::Suppressed), ("bob", State::Queued)] {
         let mail = harness.run(id, recipient).await.merged_into.unwrap().notification_id("mail");

@@ -13,7 +13,7 @@ use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{DeliveryId, KeyKind, derive_key};
 use belfry_inbox::{Group, InboxDeps, Inboxes, Message, NewMessage};
-use belfry_service::accept::Intake;
+use belfry_service::{ServiceOptions, Services};
 use belfry_templates::inputs::INBOX_SLOT;
 use belfry_test_support::policy::DAY;
 use belfry_workflows::triggers::{TriggerOutcome, TriggerTarget};
@@ -35,7 +35,7 @@ pub async fn erase(harness: &Harness, person: &str) {
 async fn has_private_data(harness: &Harness, id: TriggerId) -> bool {
     let key = derive_key(KeyKind::Trigger, &[id.0.as_bytes().as_slice()]).in_partition_of(id.0);
     let body = harness.store.get_records(vec![key]).await.remove(0).unwrap();
-    String::from_utf8(harness.intake.deps().vault.open_record(key, &body).unwrap()).unwrap().contains("private")
+    String::from_utf8(harness.services.platform.vault.open_record(key, &body).unwrap()).unwrap().contains("private")
 }
 
 async fn count_notifications(harness: &Harness, recipient: &str) -> usize {
@@ -173,7 +173,7 @@ async fn an_actors_unsent_batches_are_reported_on_every_page_and_after_a_long_de
 }
 
 fn attach_inboxes(harness: &mut Harness) -> Arc<Inboxes> {
-    let deps = harness.intake.deps();
+    let deps = &harness.services.deps;
     let store = &harness.store;
     let inboxes = Inboxes::new(InboxDeps {
         records: store.clone(),
@@ -182,8 +182,12 @@ fn attach_inboxes(harness: &mut Harness) -> Arc<Inboxes> {
         clock: deps.clock.clone(),
         telemetry: deps.telemetry.clone(),
     });
-    let intake = Arc::new(Intake::new(deps.clone(), &[7; 32]).with_inboxes(inboxes.clone()));
-    harness.rebuild_service(|deps| deps.intake = intake);
+    let services = Arc::new(Services::with_options(
+        deps.clone(),
+        &[7; 32],
+        ServiceOptions { inboxes: Some(inboxes.clone()), ..ServiceOptions::default() },
+    ));
+    harness.rebuild_service(|deps| deps.services = services);
     inboxes
 }
 
@@ -198,7 +202,7 @@ async fn an_actor_is_erased_from_an_inbox_message_for_as_long_as_it_is_retained(
     harness.advance_time(11 * MINUTE).await;
     let notification = harness.accepted_ids()[0];
     let delivery = DeliveryId::new(notification, "inbox", INBOX_SLOT);
-    let now = harness.intake.deps().clock.now();
+    let now = harness.services.platform.clock.now();
     let message = Message {
         id: delivery.send_key(1),
         notification,

@@ -11,7 +11,7 @@ use belfry_core::ports::events::ReceivedMessage;
 use belfry_core::ports::journal::JOURNAL_LEASE;
 use belfry_core::ports::workflows::RunEraser as _;
 use belfry_domain::workflow::{RunId, TriggerId};
-use belfry_service::events::{EventOutcome, EventService};
+use belfry_service::events::EventOutcome;
 use belfry_service::request::instant::rfc3339;
 use belfry_service::workflows::Workflows as _;
 use belfry_test_support::policy::DAY;
@@ -52,7 +52,7 @@ async fn receive_events(harness: &Harness, route: EventRoute, events: &[Value]) 
     };
     let to_message = |event: &Value| ReceivedMessage { body: event.to_string().into(), ..ReceivedMessage::default() };
     let messages = Vec::from_iter(events.iter().map(to_message));
-    let outcomes = EventService::new(&harness.intake).accept("main", &rules, &messages).await.unwrap();
+    let outcomes = harness.services.events().accept("main", &rules, &messages).await.unwrap();
     harness.advance_time(Duration::ZERO).await;
     outcomes
 }

@@ -92,7 +92,7 @@ async fn cancelling_for_one_recipient_does_not_delay_the_fan_out() {
 #[tokio::test(start_paused = true)]
 async fn an_urgent_message_makes_the_pages_small() {
     let (harness, id) = trigger_for_topic().await;
-    harness.intake.urgent_traffic().record(harness.clock.monotonic());
+    harness.services.urgent_traffic.record(harness.clock.monotonic());
     harness.advance_time(Duration::ZERO).await;
     assert_eq!(harness.status(id).await.runs, counts(&[("waiting", SUBSCRIBER_COUNT)]));
     assert_eq!(harness.records.commit_count.load(Ordering::SeqCst), 1 + SUBSCRIBER_COUNT / 8 * 3);
@@ -103,7 +103,7 @@ async fn throttled_steps_are_counted() {
     for is_urgent in [false, true] {
         let (harness, _) = trigger_for_topic().await;
         if is_urgent {
-            harness.intake.urgent_traffic().record(harness.clock.monotonic());
+            harness.services.urgent_traffic.record(harness.clock.monotonic());
         }
         harness.advance_time(Duration::ZERO).await;
         assert_eq!(harness.telemetry_spy.throttled_step_count.load(Ordering::SeqCst) > 0, is_urgent);
@@ -115,7 +115,7 @@ async fn a_page_that_was_read_ahead_is_not_used_after_an_urgent_message() {
     let (harness, id) = trigger_for_topic().await;
     harness.store.set_topic_muted(&owner(), "user200", "all", true).await.unwrap();
     // The fifth commit creates the runs of the first full page, while the page with `user200` is read.
-    let urgent_message = async { harness.intake.urgent_traffic().record(harness.clock.monotonic()) };
+    let urgent_message = async { harness.services.urgent_traffic.record(harness.clock.monotonic()) };
     harness.records.stall.interrupt(harness.advance_time(Duration::ZERO), 5, urgent_message).await.unwrap();
     let status = harness.status(id).await;
     assert_eq!((status.runs, status.skipped.muted), (counts(&[("waiting", SUBSCRIBER_COUNT - 1)]), 1));
@@ -132,7 +132,7 @@ async fn only_high_priority_messages_of_small_triggers_are_urgent() {
         harness.start("k", &json!({"to": {"topics": ["all"]}})).await;
         assert_eq!(harness.accepted_ids().len(), subscriber_count);
         assert_eq!(
-            harness.intake.urgent_traffic().last_accepted_at().is_some(),
+            harness.services.urgent_traffic.last_accepted_at().is_some(),
             is_urgent,
             "{class} to {subscriber_count}"
         );

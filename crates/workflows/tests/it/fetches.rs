@@ -33,7 +33,7 @@ async fn start(
 ) -> (Harness, Requests, Supervisor) {
     let harness = Harness::new(steps).await;
     for host in ["fast.example", "slow.example"] {
-        register_host(&harness.intake.deps().vault, &owner(), host).await;
+        register_host(&harness.services.platform.vault, &owner(), host).await;
     }
     let requests = Requests::default();
     let log = requests.clone();

@@ -23,10 +23,10 @@ use belfry_core::system::SystemRng;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{Key, NotificationId, State, UnixMs};
-use belfry_service::accept::{Intake, IntakeDeps};
 use belfry_service::request::address::parse_stored_mailbox;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json::parse;
+use belfry_service::{ServiceDeps, Services};
 use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
 use belfry_test_support::policy::policy;
@@ -183,7 +183,7 @@ impl RecordStore for FailingStore {
 pub struct Harness {
     pub service: Arc<WorkflowService>,
     deps: WorkflowDeps,
-    pub intake: Arc<Intake>,
+    pub services: Arc<Services>,
     pub store: Arc<SqliteStore>,
     pub records: Arc<FailingStore>,
     pub clock: Arc<VirtualClock>,
@@ -249,7 +249,7 @@ impl Harness {
         );
         let current_policy = policy.subscribe();
         let vault = Vault::new(store.clone(), clock.clone(), "new\nold", &[7; 32]);
-        let intake_deps = IntakeDeps {
+        let service_deps = ServiceDeps {
             vault: vault.clone(),
             deliveries: store.clone(),
             content_check: Arc::new(templates),
@@ -270,30 +270,22 @@ impl Harness {
             stall: Stall::default(),
             stall_before_commit: Stall::default(),
         });
-        let intake = Arc::new(Intake::new(intake_deps.clone(), &[7; 32]));
+        let services = Arc::new(Services::new(service_deps.clone(), &[7; 32]));
         let pauses = Arc::new(PauseCache::new(store.clone()));
         let deps = WorkflowDeps {
-            intake: intake.clone(),
+            services: services.clone(),
             definitions: Arc::new(Definitions::new(vault, clock.clone(), WorkflowFolder::default())),
             workflows: records.clone(),
             topics: store.clone(),
             caps: store.clone(),
             holds: store.clone(),
             pauses: pauses.clone(),
-            deliveries: intake_deps.deliveries,
-            recipients: intake_deps.recipients,
-            content_check: intake_deps.content_check,
-            vault: intake_deps.vault,
-            clock: intake_deps.clock,
-            rng: intake_deps.rng,
-            telemetry: intake_deps.telemetry,
-            policy: intake_deps.policy,
             throttle_after_urgent: Duration::from_secs(10),
             run_event_sinks: Vec::new(),
             separate_live_store: None,
         };
         let service = WorkflowService::new(deps.clone());
-        let harness = Self { service, deps, intake, store, records, clock, telemetry_spy, policy, pauses };
+        let harness = Self { service, deps, services, store, records, clock, telemetry_spy, policy, pauses };
         harness.define(steps).await;
         harness.put_profile("ann", &[]).await;
         harness

@@ -84,7 +84,7 @@ async fn a_worker_completes_the_profiles_after_a_crash_and_yields_to_later_chang
 #[tokio::test(start_paused = true)]
 async fn a_schedules_slot_keeps_what_was_written_after_the_schedule() {
     let harness = start().await;
-    let written_at = Some(harness.intake.deps().clock.now());
+    let written_at = Some(harness.services.platform.clock.now());
     harness.trigger("1", &comment_for(&[json!({"id": "bob", "locale": "de"})])).await;
     let body = &comment_for(&[bob("sv")]).to_string();
     let id = TriggerId::from_idempotency_key("acme", "live", "main", "slot");
@@ -191,7 +191,7 @@ async fn a_request_that_stalls_during_an_erasure_undoes_its_profile_write() {
     let erasure = async {
         assert_eq!(profile(&harness, "zoe").await, None);
         while !harness.service.erasure.erase_runs(&owner(), "zoe", &*harness.store).await.unwrap() {}
-        let deps = harness.intake.deps();
+        let deps = &harness.services.deps;
         let key = owner().document_key("erased", &["zoe"]);
         deps.vault.replace(key.into(), |marker| *marker = Some(ErasedAt(deps.clock.now()))).await.unwrap();
     };

@@ -58,10 +58,10 @@ async fn a_sleeping_run_of_a_uuid_recipient_is_at_most_150_bytes_after_several_s
 async fn a_run_sends_under_the_brand_as_it_was_at_the_trigger() {
     let harness = Harness::new(&[delay("10m"), mail_if("brand == 'acme'")]).await;
     let brand = Brand { id: "acme".into(), name: "Acme".into(), ..Brand::default() };
-    harness.intake.brands().put(&owner(), &brand).await.unwrap();
+    harness.services.directory.brands.put(&owner(), &brand).await.unwrap();
     harness.start("branded", &json!({"to": {"recipients": ["ann"]}, "brand": "acme"})).await;
     harness.start("plain", &to(&["ann"])).await;
-    harness.intake.brands().remove(&owner(), "acme").await.unwrap();
+    harness.services.directory.brands.remove(&owner(), "acme").await.unwrap();
     harness.advance_time(10 * MINUTE).await;
 
     assert_eq!(harness.accepted_ids().len(), 1);

@@ -3,7 +3,7 @@
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::schedules::{Schedule, ScheduleStore as _};
 use belfry_domain::schedule::MissedSlotPolicy;
-use belfry_service::schedules::worker::{SchedulerDeps, run_due_schedules};
+use belfry_service::schedules::worker::run_due_schedules;
 use belfry_test_support::policy::DAY;
 use serde_json::json;
 
@@ -20,13 +20,7 @@ async fn a_slot_waits_through_an_outage_without_delaying_the_next_poll() {
     });
     let schedule: Schedule = serde_json::from_value(schedule).unwrap();
     harness.store.write_schedule(&owner(), "daily", None, Some(&schedule)).await.unwrap();
-    let deps = SchedulerDeps {
-        schedules: harness.store.clone(),
-        holds: harness.store.clone(),
-        intake: harness.intake.clone(),
-        clock: harness.clock.clone(),
-        telemetry: harness.telemetry_spy.clone(),
-    };
+    let deps = harness.services.scheduler(harness.store.clone(), harness.store.clone());
     *harness.records.failure.lock().unwrap() = Some((1, false));
     assert_eq!(run_due_schedules(&deps).await, Ok(Some(now)));
     harness.advance_time(60 * MINUTE).await;

@@ -16,7 +16,6 @@ use belfry_core::records::Result;
 use belfry_domain::engagement::Tracked;
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_inbox::SeenRecorder as _;
-use belfry_service::inbox::InboxService;
 use belfry_service::request::json::parse;
 use belfry_test_support::policy::DAY;
 use belfry_workflows::waits::{EventOutcome, EventRequest};
@@ -67,7 +66,7 @@ impl Harness {
 
     async fn read_in_inbox(&self) {
         let record = self.store.read(&owner(), self.accepted_ids()[0]).await.unwrap().unwrap();
-        InboxService::new(&self.intake).record_seen(vec![record.deliveries[0].id]).await.unwrap();
+        self.services.inbox().record_seen(vec![record.deliveries[0].id]).await.unwrap();
     }
 
     fn fail_commit(&self, number: u64, is_applied: bool) {
@@ -203,7 +202,7 @@ async fn a_wake_that_is_lost_after_its_fact_was_written_is_made_up_for() {
     let harness = condition_harness("seen").await;
     let id = harness.start("k", &to(&["ann"])).await;
     harness.records.stall.interrupt(harness.read_in_inbox(), 1, harness.advance_time(NOW)).await.unwrap();
-    assert_eq!(harness.intake.wake_queue().take().len(), 1);
+    assert_eq!(harness.services.wake_queue.take().len(), 1);
     assert_matches_after(&harness, id, MINUTE / 4 + MILLISECOND).await;
 
     let harness = condition_harness("delivered").await;
@@ -313,7 +312,7 @@ async fn a_wait_for_what_is_not_tracked_gets_a_warning() {
             .policy
             .send_modify(|policy| Arc::make_mut(policy).links.pages = [("transactional".into(), page)].into());
         let current = harness.service.definitions.get(&owner(), WORKFLOW).await.unwrap().unwrap();
-        let catalog = harness.intake.catalog(&owner()).await.unwrap();
+        let catalog = harness.services.directory.catalog(&owner()).await.unwrap();
         let warnings = step_warnings(&harness.service.fetches, &owner(), &catalog, &current.workflow).await.unwrap();
         let pointers = Vec::from_iter(warnings.iter().map(|warning| warning.pointer.as_str()));
         assert_eq!(pointers, vec!["/steps/1/wait_for/condition"; warning_count], "{channel} {fact}");

@@ -10,10 +10,10 @@ use belfry_core::ports::history::{LiveRecordStore, LiveState};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::{ActionRequest, ChannelKind, Delivery, DeliveryId, NotificationId, State};
 use belfry_history::CombinedStore;
-use belfry_service::accept::Intake;
+use belfry_service::Services;
+use belfry_service::deliveries::ActionOutcome;
 use belfry_service::deliveries::seen::SeenResult;
-use belfry_service::deliveries::{ActionOutcome, DeliveryService};
-use belfry_service::privacy::{DataSubject, PrivacyService};
+use belfry_service::privacy::DataSubject;
 use belfry_service::request::caller::Caller;
 use tokio::sync::oneshot;
 
@@ -46,14 +46,14 @@ async fn sleep_randomly(run: &SimRun, max_ms: u64) {
 }
 
 /// Sends a request to random nodes until one completes it.
-async fn request_until_success<T, F>(run: &SimRun, handler: impl Fn(Intake, Arc<CombinedStore>) -> F) -> T
+async fn request_until_success<T, F>(run: &SimRun, handler: impl Fn(Services, Arc<CombinedStore>) -> F) -> T
 where
     T: Send + 'static,
     F: Future<Output = Result<T, StoreError>> + Send + 'static,
 {
     loop {
         let node = 1 + usize::try_from(run.world.sim.random_below(run.plan.node_count as u64)).unwrap();
-        let response = handler(run.node_accept_path(node).intake(), HistoryCluster::of(run).node_store(node));
+        let response = handler(run.node_accept_path(node).services(), HistoryCluster::of(run).node_store(node));
         let (reply_tx, reply_rx) = oneshot::channel();
         run.world.sim.spawn(node, Box::pin(async move { drop(reply_tx.send(response.await)) }));
         match reply_rx.await {
@@ -149,9 +149,9 @@ async fn record_case_if_moved(run: &SimRun, id: NotificationId, case: &'static s
 
 async fn redrive(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
     record_case_if_moved(run, id, "redrive of a moved record").await;
-    let outcome = request_until_success(run, move |intake, _| async move {
+    let outcome = request_until_success(run, move |services, _| async move {
         let action = ActionRequest::Redrive { after_send: 1 };
-        DeliveryService::new(&intake).perform_action(&operator(), delivery, "redrive", action).await
+        services.deliveries().perform_action(&operator(), delivery, "redrive", action).await
     });
     match outcome.await {
         ActionOutcome::Done { delivery, .. } => HistoryCluster::of(run).ledger().raise_revision(id, delivery.rev),
@@ -164,8 +164,8 @@ async fn redrive(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
 async fn report_seen(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
     record_case_if_moved(run, id, "late receipt for a moved record").await;
     let Some(revision_before) = run.read_record(id).map(|record| record.deliveries[0].rev) else { return };
-    let result = request_until_success(run, move |intake, _| async move {
-        let service = DeliveryService::new(&intake);
+    let result = request_until_success(run, move |services, _| async move {
+        let service = services.deliveries();
         service.record_seen(delivery, &service.seen_token(delivery)).await
     });
     match result.await {
@@ -181,9 +181,9 @@ async fn erase(run: &SimRun, id: NotificationId, intent: &Intent) {
     };
     HistoryCluster::of(run).ledger().erasures_started.insert(id, record.deliveries.remove(0));
     let address = format!("{}@example.com", intent.key.trim_start_matches("to-"));
-    let erase_step = |intake, store: Arc<CombinedStore>| {
+    let erase_step = |services: Services, store: Arc<CombinedStore>| {
         let (live, subject) = (&run.store, DataSubject { recipient: None, addresses: vec![address.clone()] });
-        let service = PrivacyService::new(Arc::new(intake), store, live.clone(), live.clone(), live.clone(), None);
+        let service = Arc::new(services.privacy(store, live.clone(), live.clone(), live.clone(), None));
         async move { service.erase(&operator(), &subject, &[]).await }
     };
     loop {

@@ -14,7 +14,7 @@ use belfry_core::ports::records::RecordStore;
 use belfry_core::ports::topics::{SubscriberChanges, TopicStore};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
-use belfry_service::accept::{Intake, IntakeDeps};
+use belfry_service::Services;
 use belfry_service::request::address::parse_stored_mailbox;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json::parse;
@@ -83,7 +83,7 @@ impl CallerLog {
 
 #[derive(Clone)]
 pub struct NodeServices {
-    pub intake: Arc<Intake>,
+    pub services: Arc<Services>,
     pub main: Arc<WorkflowService>,
     /// The service used for cancellations. It differs from the main one only if a bug is injected into cancellations
     /// alone.
@@ -124,30 +124,20 @@ where
 {
     let definitions =
         Definitions::new(accept_path.vault.clone(), accept_path.runtime.clone(), WorkflowFolder::default());
-    let intake = Arc::new(AcceptPath { store: store.clone(), ..accept_path }.intake());
-    let IntakeDeps { deliveries, recipients, content_check, vault, clock, rng, telemetry, policy, .. } =
-        intake.deps().clone();
+    let services = Arc::new(AcceptPath { store: store.clone(), ..accept_path }.services());
     let main = WorkflowService::new(WorkflowDeps {
-        intake: intake.clone(),
+        services: services.clone(),
         definitions: Arc::new(definitions),
         workflows: records,
         topics: store.clone(),
         caps: store,
         holds: holds.clone(),
         pauses: Arc::new(PauseCache::new(holds.clone())),
-        deliveries,
-        recipients,
-        content_check,
-        vault,
-        clock,
-        rng,
-        telemetry,
-        policy,
         throttle_after_urgent: Duration::from_secs(10),
         run_event_sinks: Vec::new(),
         separate_live_store,
     });
-    NodeServices { intake, for_cancellations: main.clone(), main }
+    NodeServices { services, for_cancellations: main.clone(), main }
 }
 
 impl WorkflowCluster {
@@ -214,11 +204,12 @@ impl WorkflowCluster {
             new_service(accept_path, store.clone(), store, &self.store, live_store)
         };
         let bug = self.plan.run.bug;
-        let NodeServices { intake, main, .. } = service_with_bug(bug.filter(|bug| *bug != Bug::CancellationNotStored));
+        let NodeServices { services, main, .. } =
+            service_with_bug(bug.filter(|bug| *bug != Bug::CancellationNotStored));
         let for_cancellations =
             if bug == Some(Bug::CancellationNotStored) { service_with_bug(bug).main } else { main.clone() };
         worker::start(main.worker.clone(), &self.world.supervisor(node));
-        self.nodes.lock().unwrap().insert(node, NodeServices { intake, main, for_cancellations });
+        self.nodes.lock().unwrap().insert(node, NodeServices { services, main, for_cancellations });
     }
 
     fn start_callers(self: &Arc<Self>) {

@@ -33,7 +33,7 @@ fn define(run: &SimRun, cluster: &WorkflowCluster) {
         frequencies: Frequency::ALL.into(),
         ..Category::default()
     };
-    expect_ready(run.node_accept_path(WORLD).intake().categories().put(&owner(), &category));
+    expect_ready(run.node_accept_path(WORLD).services().directory.categories.put(&owner(), &category));
     let steps = json!([
         {"name": "brief", "batch": {"window": "2s", "max_items": MAX_BATCH_ITEMS, "drop_muted": true}},
         {"name": "first", "send": {"channels": ["email"], "template": "first_v1"}},

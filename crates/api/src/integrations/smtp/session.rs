@@ -307,7 +307,7 @@ impl Session {
             limits.body_budget.reserve_processing(&self.sender, cost, limits.body_deadline).await?;
         drop(receive_reservation);
         let (rules, fallback_key) =
-            ((api.deps.policy)().integrations.smtp.clone(), api.services.integrations.random_idempotency_key());
+            ((api.deps.policy)().integrations.smtp.clone(), api.features.integrations.random_idempotency_key());
         let parse_result =
             tokio::task::spawn_blocking(move || mail::parse_email(&raw_email, &recipients, &rules, fallback_key)).await;
         match parse_result.unwrap_or(Err("it cannot be parsed")) {

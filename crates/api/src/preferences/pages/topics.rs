@@ -47,11 +47,11 @@ impl TopicRequest {
         {
             return Ok(false);
         }
-        if !api.deps.intake.topic_details().get(&scope.owner, topic).await?.is_visible_to(scope.workspace.as_deref()) {
+        if !api.directory.topic_details.get(&scope.owner, topic).await?.is_visible_to(scope.workspace.as_deref()) {
             return Ok(false);
         }
         if *is_muted {
-            api.deps.intake.index_for_reset(&scope.owner, recipient).await?;
+            api.directory.reset_index.add(&scope.owner, recipient).await?;
         }
         api.deps.topics.set_topic_muted(&scope.owner, recipient, topic, *is_muted).await.map(|()| true)
     }
@@ -63,9 +63,8 @@ pub async fn load_topics(
     after: Option<&str>,
 ) -> Result<TopicPage<(RecipientTopic, TopicDetails)>, StoreError> {
     let Some(recipient) = &scope.recipient_ref() else { return Ok(TopicPage::default()) };
-    api.deps
-        .intake
-        .topic_details()
+    api.directory
+        .topic_details
         .list_for_recipient(&*api.deps.topics, recipient, scope.workspace.as_deref(), after, TOPICS_PER_PAGE)
         .await
 }

@@ -56,7 +56,7 @@ pub fn invalid_link_page(headers: &HeaderMap) -> Response {
 impl<'a> RecipientPage<'a> {
     /// Verifies the link's token and loads its brand. The error is the 404 page to respond with.
     pub async fn open(api: &'a Api, token: &str, headers: &HeaderMap, kind: PageKind) -> Result<Self, Box<Response>> {
-        let Some(link) = api.deps.intake.link_sealer().open(token) else {
+        let Some(link) = api.deps.services.link_sealer.open(token) else {
             return Err(Box::new(invalid_link_page(headers)));
         };
         let translations = select_translations(link.locale.as_deref(), headers);
@@ -67,7 +67,7 @@ impl<'a> RecipientPage<'a> {
         // Unsubscribing must not depend on the brand, so the page is shown without branding if the brand cannot be
         // read.
         let (owner, brand_id) = (link.owner(), link.brand.as_deref().unwrap_or(DEFAULT_BRAND));
-        let brand = api.call_store_raw("brand", api.deps.intake.brands().get(&owner, brand_id)).await.ok().flatten();
+        let brand = api.call_store_raw("brand", api.directory.brands.get(&owner, brand_id)).await.ok().flatten();
         Ok(Self { api, scope: PreferenceScope::of_link(&link), link, translations, brand, link_href, preferences_href })
     }
 

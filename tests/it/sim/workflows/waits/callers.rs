@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use belfry_domain::engagement::Engagement;
 use belfry_domain::{DeliveryId, UnixMs};
-use belfry_service::accept::Intake;
-use belfry_service::deliveries::DeliveryService;
+use belfry_service::Services;
 use belfry_service::request::caller::Caller;
 use belfry_service::request::json::parse;
 use belfry_workflows::waits::EventRequest;
@@ -108,12 +107,12 @@ impl Script {
     async fn click(&self) {
         let delivery = self.first_delivery().await;
         let has_bug = self.run.plan.bug == Some(Bug::WakeOnlyAfterFact);
-        let click = |_, NodeServices { intake, .. }| async move {
-            // This intake has no workflow service to wake.
-            let detached = Intake::new(intake.deps().clone(), &[7; 32]);
-            let service = DeliveryService::new(if has_bug { &detached } else { &intake });
+        let click = |_, NodeServices { services, .. }| async move {
+            // These services have no workflow service to wake.
+            let detached = Services::new(services.deps.clone(), &[7; 32]);
+            let service = (if has_bug { &detached } else { &services }).deliveries();
             let outcome = service.record_engagement(delivery, Engagement::Clicked).await.ok()?;
-            intake.wake_queue().add(detached.wake_queue().take());
+            services.wake_queue.add(detached.wake_queue.take());
             Some(outcome)
         };
         self.cluster.retry_on_random_nodes(click).await;

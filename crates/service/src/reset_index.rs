@@ -1,19 +1,20 @@
 //! Lists the ids that have preferences or mutes in a test environment. Both are stored under hashes and need no
 //! profile, so a reset could not find them otherwise.
 
+use std::sync::Arc;
+
 use belfry_core::crypto::vault::Document;
 use belfry_core::generation::is_resettable;
+use belfry_core::platform::Platform;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::records::Result;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use super::Result;
-use crate::accept::Intake;
-
 #[derive(Serialize, Deserialize)]
-pub(super) struct IndexedRecipient {
+pub struct IndexedRecipient {
     pub id: String,
 }
 
@@ -23,21 +24,26 @@ impl Document for IndexedRecipient {
     }
 }
 
-pub(super) fn list_key(owner: &Owner) -> Key {
+pub fn list_key(owner: &Owner) -> Key {
     owner.document_key("reset index", &[])
 }
 
-pub(super) fn document_key(owner: &Owner, recipient: &str) -> DocumentKey {
+pub fn document_key(owner: &Owner, recipient: &str) -> DocumentKey {
     DocumentKey::in_list(list_key(owner), owner.document_key("reset index entry", &[recipient]))
 }
 
-impl Intake {
+#[derive(Clone)]
+pub struct ResetIndex {
+    pub(crate) platform: Arc<Platform>,
+}
+
+impl ResetIndex {
     /// Call this before storing a preference or a mute. It stores nothing while version 0.2, whose erasure would leave
     /// the entry, may run.
-    pub async fn index_for_reset(&self, owner: &Owner, recipient: &str) -> Result<()> {
-        if is_resettable(&owner.environment) && self.format().allows(StoreFormat::V0_3).await? {
+    pub async fn add(&self, owner: &Owner, recipient: &str) -> Result<()> {
+        if is_resettable(&owner.environment) && self.platform.format.allows(StoreFormat::V0_3).await? {
             let store_id = |stored: &mut Option<_>| *stored = Some(IndexedRecipient { id: recipient.to_owned() });
-            self.deps.vault.replace(document_key(owner, recipient), store_id).await?;
+            self.platform.vault.replace(document_key(owner, recipient), store_id).await?;
         }
         Ok(())
     }

@@ -5,16 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use belfry_core::crypto::vault::Vault;
+use belfry_core::platform::Platform;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::records::Result;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::endpoint::{Endpoint, EndpointHealth};
-
-use super::Result;
-use crate::accept::Intake;
 
 /// Must never grow, because nodes of this version wait only for [`WRITE_DELAY`].
 const READ_LEASE: Duration = Duration::from_millis(25);
@@ -22,7 +20,9 @@ const READ_LEASE: Duration = Duration::from_millis(25);
 const WRITE_DELAY: Duration = Duration::from_millis(30);
 const MAX_ENTRIES: usize = 1_024;
 
-pub(crate) struct ReadCache<T>(Mutex<CacheState<T>>);
+pub const UNKNOWN_ENDPOINT: &str = "is not a registered endpoint; register it with PUT /v1/endpoints/{id} first";
+
+struct ReadCache<T>(Mutex<CacheState<T>>);
 
 struct CacheState<T> {
     entries: BTreeMap<Key, Entry<T>>,
@@ -36,7 +36,7 @@ struct Entry<T> {
 }
 
 impl<T: Clone> ReadCache<T> {
-    pub(crate) const fn new() -> Self {
+    const fn new() -> Self {
         Self(Mutex::new(CacheState { entries: BTreeMap::new(), last_write_at: MonotonicTime::ZERO }))
     }
 
@@ -73,7 +73,7 @@ impl<T: Clone> ReadCache<T> {
     }
 }
 
-pub(super) fn endpoint_list_key(owner: &Owner) -> Key {
+pub fn endpoint_list_key(owner: &Owner) -> Key {
     owner.definition_key("endpoints", &[])
 }
 
@@ -82,25 +82,31 @@ fn document_key(owner: &Owner, name: &str) -> DocumentKey {
     DocumentKey::in_list(endpoint_list_key(owner), owner.definition_key("endpoint", &[name]))
 }
 
-pub(crate) async fn read_endpoint(vault: &Vault, owner: &Owner, name: &str) -> Result<Option<Endpoint>> {
-    vault.get(document_key(owner, name).key).await
+/// Reads and writes registered webhook endpoints.
+pub struct EndpointRegistry {
+    platform: Arc<Platform>,
+    cache: ReadCache<Arc<Endpoint>>,
 }
 
-impl Intake {
+impl EndpointRegistry {
+    pub(crate) const fn new(platform: Arc<Platform>) -> Self {
+        Self { platform, cache: ReadCache::new() }
+    }
+
     /// # Errors
     /// The store cannot be read.
-    pub async fn endpoint(&self, owner: &Owner, name: &str) -> Result<Option<Endpoint>> {
-        read_endpoint(&self.deps.vault, owner, name).await
+    pub async fn get(&self, owner: &Owner, name: &str) -> Result<Option<Endpoint>> {
+        self.platform.vault.get(document_key(owner, name).key).await
     }
 
     /// Returns those of the endpoints that exist, in any order. Writes that are not yet acknowledged may be missed.
-    pub(crate) async fn cached_endpoints(&self, owner: &Owner, names: &[&str]) -> Result<Vec<Arc<Endpoint>>> {
-        let now = self.deps.clock.monotonic();
+    pub async fn get_cached(&self, owner: &Owner, names: &[&str]) -> Result<Vec<Arc<Endpoint>>> {
+        let now = self.platform.clock.monotonic();
         let mut endpoints = Vec::new();
         let mut missing_keys = Vec::new();
         for name in names {
             let key = document_key(owner, name).key;
-            match self.endpoint_cache.get(key, now) {
+            match self.cache.get(key, now) {
                 Some(endpoint) => endpoints.push(endpoint),
                 None => missing_keys.push(key),
             }
@@ -108,13 +114,13 @@ impl Intake {
         if missing_keys.is_empty() {
             return Ok(endpoints);
         }
-        let stored = self.deps.vault.get_all::<Endpoint>(missing_keys.clone()).await?;
+        let stored = self.platform.vault.get_all::<Endpoint>(missing_keys.clone()).await?;
         // Version 0.2 acknowledges its writes without waiting.
-        let may_cache = self.format().all_nodes_support(StoreFormat::V0_3);
+        let may_cache = self.platform.format.all_nodes_support(StoreFormat::V0_3);
         for (key, endpoint) in missing_keys.into_iter().zip(stored) {
             let Some(endpoint) = endpoint.map(Arc::new) else { continue };
             if may_cache {
-                self.endpoint_cache.insert(key, endpoint.clone(), now);
+                self.cache.insert(key, endpoint.clone(), now);
             }
             endpoints.push(endpoint);
         }
@@ -122,7 +128,7 @@ impl Intake {
     }
 
     /// Changes or deletes an endpoint with `write`, and waits until no node uses what it read before.
-    pub(super) async fn write_endpoint<T, F: Future<Output = Result<T>>>(
+    pub async fn write<T, F: Future<Output = Result<T>>>(
         &self,
         owner: &Owner,
         name: &str,
@@ -130,14 +136,14 @@ impl Intake {
     ) -> Result<T> {
         let key = document_key(owner, name).logged();
         let result = write(key).await?;
-        let visible_at = self.endpoint_cache.invalidate(key.key, self.deps.clock.monotonic());
-        self.deps.clock.sleep_until(visible_at).await;
+        let visible_at = self.cache.invalidate(key.key, self.platform.clock.monotonic());
+        self.platform.clock.sleep_until(visible_at).await;
         Ok(result)
     }
 
     /// Stores the health that follows from a call, if any, and passes it to `report`. Waits only if it stops calls, so
     /// that every node obeys a response by the time its delivery shows it.
-    pub(super) async fn write_endpoint_health<F: Future<Output = Result<()>>>(
+    pub async fn write_health<F: Future<Output = Result<()>>>(
         &self,
         owner: &Owner,
         called: &Endpoint,
@@ -150,12 +156,12 @@ impl Intake {
             Some(endpoint.health)
         };
         let key = document_key(owner, &called.name);
-        let health = self.deps.vault.update(key, update).await?;
-        let visible_at = self.endpoint_cache.invalidate(key.key, self.deps.clock.monotonic());
+        let health = self.platform.vault.update(key, update).await?;
+        let visible_at = self.cache.invalidate(key.key, self.platform.clock.monotonic());
         let Some(health) = health else { return Ok(()) };
         let result = report(health).await;
         if health.disabled.is_some() || health.not_before > called.health.not_before {
-            self.deps.clock.sleep_until(visible_at).await;
+            self.platform.clock.sleep_until(visible_at).await;
         }
         result
     }

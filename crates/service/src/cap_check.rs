@@ -15,9 +15,9 @@ use belfry_domain::{Class, Delivery, Notification, State};
 const TRIAL_RESERVATION_TTL: Duration = Duration::from_secs(10);
 
 /// The delivery (with its notification) that would be sent to a provider, if any.
-pub(crate) type PlannedCall<'a> = Option<(&'a Delivery, &'a Notification)>;
+pub type PlannedCall<'a> = Option<(&'a Delivery, &'a Notification)>;
 
-pub(super) fn first_unsuppressed_call(new_notification: &NewNotification) -> PlannedCall<'_> {
+pub fn first_unsuppressed_call(new_notification: &NewNotification) -> PlannedCall<'_> {
     Some((
         new_notification.deliveries.iter().find(|delivery| delivery.state != State::Suppressed)?,
         &new_notification.notification,
@@ -25,7 +25,7 @@ pub(super) fn first_unsuppressed_call(new_notification: &NewNotification) -> Pla
 }
 
 /// Returns, for each call in order, whether a cap would block it.
-pub(crate) async fn check_caps_full(
+pub async fn check_caps_full(
     policy: &Policy,
     caps: &dyn CapStore,
     calls: Vec<PlannedCall<'_>>,
