@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use belfry_accept::recent_renders;
 use belfry_api::request::budget::BodyBudget;
 use belfry_api::request::rate_limit::CurrentRateLimit;
 use belfry_api::{ApiLimits, Deps, Drain};
@@ -18,7 +19,6 @@ use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::{Engine, EngineRoles};
 use belfry_inbox::Inboxes;
-use belfry_service::accept::recent_renders;
 use belfry_service::broadcasts::{BroadcastService, fan_out};
 use belfry_service::digests::{self};
 use belfry_service::pauses::PauseService;

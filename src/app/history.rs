@@ -21,7 +21,7 @@ use belfry_core::system::SystemClock;
 use belfry_history::{
     ArchiveView, ChangeLog, CombinedStore, CombinedStoreDeps, Mover, Pairing, RecordHasher, RecordHashes,
 };
-use belfry_service::request::address::recipient_hash;
+use belfry_request::address::recipient_hash;
 use belfry_store_postgres::{PostgresHistory, PostgresRecords};
 
 use super::components::{AppComponents, generate_secret, open_vault};

@@ -12,7 +12,7 @@ use belfry_core::worker::Supervisor;
 use belfry_domain::{ChannelKind, Priority};
 use belfry_engine::is_lane_paused;
 use belfry_provider_kit::kind::{BuildContext, RetainedState};
-use belfry_service::request::address;
+use belfry_request::address;
 use belfry_telemetry::Recorder;
 use secrecy::ExposeSecret;
 use tokio::sync::watch;

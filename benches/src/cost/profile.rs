@@ -11,7 +11,7 @@ const STAGES: [(&str, &[&str]); 10] = [
     ("templates", &["belfry_templates", "belfry_sandbox", "minijinja"]),
     ("telemetry", &["belfry_telemetry"]),
     ("HTTP API", &["belfry_api", "hyper::server", "axum"]),
-    ("validation and planning", &["belfry_service"]),
+    ("validation and planning", &["belfry_accept", "belfry_directory", "belfry_request", "belfry_service"]),
     ("workflows", &["belfry_workflows"]),
     ("inbox", &["belfry_inbox"]),
     ("Redis client", &["belfry_store_redis", "redis::"]),

@@ -51,12 +51,11 @@ use axum::http::header;
 use axum::response::IntoResponse as _;
 
 use self::handler::{Endpoint, Middleware, RouterExt as _};
+pub use self::privacy::to_archive_line;
 use self::problem::Code;
 use self::routes::Routes;
-use self::state::{Api, SharedApi};
-
-pub use self::privacy::to_archive_line;
 pub use self::server::drain::Drain;
+use self::state::{Api, SharedApi};
 pub use self::state::{ApiLimits, Deps, WorkerCounter};
 
 /// Builds the router for the full API.
@@ -81,7 +80,7 @@ fn api_routes() -> Router<SharedApi> {
         .get("/inbox.js", inbox::serve_widget_script)
         .get("/u/{token}/click", engagement::links::click)
         .get("/u/{token}/open", engagement::links::open)
-        .get(belfry_service::slack::CALLBACK_PATH, slack::callback::complete)
+        .get(belfry_directory::slack::CALLBACK_PATH, slack::callback::complete)
         .merge(api_reference::routes())
         .get("/docs/problems", static_pages::problems_page)
         .get("/admin/outbox", static_pages::outbox_page)

@@ -1,7 +1,7 @@
 //! Cursor pagination: the query parameters that ask for a page, and the response that holds one.
 
 use axum::http::Uri;
-use belfry_service::request::schema::{self, Components};
+use belfry_request::schema::{self, Components};
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::{ArrayBuilder, KnownFormat, Object, ObjectBuilder, RefOr, Required, Schema, SchemaFormat, Type};
@@ -69,7 +69,7 @@ macro_rules! page {
         $(#[doc = $doc])*
         pub type $name = Page<$item>;
 
-        belfry_service::request::schema::named_schema!(impl for $name, stringify!($name), |components| {
+        belfry_request::schema::named_schema!(impl for $name, stringify!($name), |components| {
             $crate::paging::page_schema::<$item>(&[$($doc),*], components)
         });
     };

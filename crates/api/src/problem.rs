@@ -3,10 +3,10 @@
 
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use belfry_accept::regions::find_home_region;
+use belfry_accept::unreadable;
 use belfry_core::policy::regions::HomeRegion;
-use belfry_service::accept::regions::find_home_region;
-use belfry_service::accept::unreadable;
-use belfry_service::request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS};
+use belfry_request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -6,7 +6,7 @@ use belfry_core::generation::{Generations, is_resettable};
 use belfry_core::ports::StoreError;
 use belfry_core::store_deadline;
 use belfry_core::store_format::StoreFormat;
-use belfry_service::request::caller::Caller;
+use belfry_request::caller::Caller;
 
 use crate::key_audit::KeyAudit;
 use crate::openapi::ResetProblems;

@@ -17,11 +17,11 @@ use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
 use belfry_api::state::{Api, SharedApi};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::NotificationId;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::json::Node;
-use belfry_service::request::object::{RequestObject as _, members, request};
-use belfry_service::request::rules::{self, Reader, Rule};
-use belfry_service::request::schema::Kind;
+use belfry_request::caller::Caller;
+use belfry_request::json::Node;
+use belfry_request::object::{RequestObject as _, members, request};
+use belfry_request::rules::{self, Reader, Rule};
+use belfry_request::schema::Kind;
 use serde::Serialize;
 use serde_json::json;
 

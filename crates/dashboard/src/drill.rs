@@ -6,7 +6,7 @@ use belfry_admin::drill::HOPS;
 use belfry_admin::users::Session;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::state::SharedApi;
-use belfry_service::request::object::request;
+use belfry_request::object::request;
 use serde_json::json;
 
 use crate::{AdminExtension, JsonResult};

@@ -13,7 +13,7 @@ use belfry_admin::users::Session;
 use belfry_api::notifications::Id;
 use belfry_api::problem::Problem;
 use belfry_api::state::SharedApi;
-use belfry_service::request::object::request;
+use belfry_request::object::request;
 use futures::StreamExt;
 use serde_json::{Value, json};
 

@@ -2,6 +2,10 @@
 
 use axum::Json;
 use axum::extract::{Extension, Request, State};
+use belfry_accept::plan::Arrival;
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::templates::LoadedTemplates;
 use belfry_admin::content::is_login_code;
 use belfry_admin::users::Session;
 use belfry_api::broadcasts::broadcast_error_problem;
@@ -14,11 +18,7 @@ use belfry_core::message::RenderedContent;
 use belfry_core::message::sms::count_sms_segments;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{BroadcastId, DeliveryId};
-use belfry_service::accept::plan::Arrival;
-use belfry_service::accept::response::AcceptOutcome;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::request::object::request;
+use belfry_request::object::request;
 use belfry_templates::inputs::RenderInputs;
 use belfry_templates::lint::{LintFinding, lint_catalog};
 use belfry_templates::preview;

@@ -8,7 +8,7 @@ use belfry_api::request::auth::{Authorized, CanRead};
 use belfry_api::state::{Api, SharedApi};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::BroadcastId;
-use belfry_service::request::object::request;
+use belfry_request::object::request;
 use futures::future::join_all;
 use serde_json::json;
 

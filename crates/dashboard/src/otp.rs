@@ -2,6 +2,7 @@
 
 use axum::Json;
 use axum::extract::{Request, State};
+use belfry_accept::plan::Arrival;
 use belfry_api::notifications::into_response_body;
 use belfry_api::otp::code_request_problem;
 use belfry_api::problem::Problem;
@@ -11,11 +12,10 @@ use belfry_api::state::SharedApi;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_domain::timeline::EntryPoint;
-use belfry_service::accept::plan::Arrival;
+use belfry_request::closed_sets::ALL_PUSH_CHANNELS;
+use belfry_request::fields::FieldProblem;
+use belfry_request::object::request;
 use belfry_service::otp::CodeHolder;
-use belfry_service::request::closed_sets::ALL_PUSH_CHANNELS;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::object::request;
 use serde_json::json;
 
 use crate::JsonResult;

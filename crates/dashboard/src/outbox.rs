@@ -14,7 +14,7 @@ use belfry_core::message::Address;
 use belfry_core::ports::outbox::OutboxMessage;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::notification::NotificationRecord;
-use belfry_service::request::address::mask;
+use belfry_request::address::mask;
 use belfry_templates::inputs::RenderInputs;
 use serde_json::json;
 

@@ -9,9 +9,9 @@ use belfry_api::problem::Problem;
 use belfry_api::request::auth::{Authorized, CanSend};
 use belfry_api::request::body::MAX_SMALL_BODY_BYTES;
 use belfry_api::state::SharedApi;
-use belfry_service::request::fields::Problems;
-use belfry_service::request::json::Node;
-use belfry_service::request::object::{RequestObject as _, request};
+use belfry_request::fields::Problems;
+use belfry_request::json::Node;
+use belfry_request::object::{RequestObject as _, request};
 
 request! {
     struct Target {

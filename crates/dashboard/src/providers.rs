@@ -11,8 +11,8 @@ use belfry_api::state::SharedApi;
 use belfry_core::policy::Policy;
 use belfry_core::policy::overrides::{ProviderOverride, ProviderOverrides};
 use belfry_domain::plural;
-use belfry_service::request::fields::{FieldProblem, Problems};
-use belfry_service::request::object::request;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::object::request;
 use serde_json::json;
 
 use crate::{AdminExtension, JsonResult};

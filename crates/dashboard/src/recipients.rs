@@ -24,11 +24,11 @@ use belfry_core::ports::search::{NamedRecipient, SearchQuery};
 use belfry_core::ports::suppressions::{Addressee, supports_suppression};
 use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
 use belfry_domain::ChannelKind;
-use belfry_service::request::fields::Problems;
-use belfry_service::request::json::Node;
-use belfry_service::request::object::request;
-use belfry_service::request::schema::Kind;
-use belfry_service::request::{address, rules};
+use belfry_request::fields::Problems;
+use belfry_request::json::Node;
+use belfry_request::object::request;
+use belfry_request::schema::Kind;
+use belfry_request::{address, rules};
 use serde_json::{Value, json};
 
 use crate::{AdminExtension, JsonResult};

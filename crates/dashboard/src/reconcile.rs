@@ -12,8 +12,8 @@ use belfry_domain::UnixMs;
 use belfry_maintenance::reconcile::compare::IntentSource as _;
 use belfry_maintenance::reconcile::store::ReconcileStore;
 use belfry_maintenance::reconcile::{ReconcileReport, TimeRange, to_timestamp};
-use belfry_service::request::fields::Problems;
-use belfry_service::request::object::request;
+use belfry_request::fields::Problems;
+use belfry_request::object::request;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 

@@ -21,10 +21,10 @@ use belfry_api::server::PeerAddress;
 use belfry_api::state::SharedApi;
 use belfry_core::ports::StoreError;
 use belfry_domain::plural;
-use belfry_service::request::fields::Problems;
-use belfry_service::request::json::Node;
-use belfry_service::request::object::{Field, RequestObject as _, request};
-use belfry_service::request::rules::{self, Reader, Rule};
+use belfry_request::fields::Problems;
+use belfry_request::json::Node;
+use belfry_request::object::{Field, RequestObject as _, request};
+use belfry_request::rules::{self, Reader, Rule};
 use serde_json::{Value, json};
 
 use crate::session_auth::{SESSION_COOKIE, cookie_value, session_token};

@@ -19,6 +19,7 @@ mod scenario;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use belfry_accept::content_check::ContentCheck;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::CapStore;
@@ -30,12 +31,10 @@ use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_engine::MessageRenderer;
-use belfry_service::accept::content_check::ContentCheck;
-use serde::Serialize;
-use thiserror::Error;
-
 pub use guard::Guard;
 pub use scenario::{Class, DrillScenario, Fault, Hop, SCENARIOS};
+use serde::Serialize;
+use thiserror::Error;
 
 /// The dependencies of one run: an empty store with one handle for each of the two nodes, plus the content validator
 /// and renderer.

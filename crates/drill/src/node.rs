@@ -5,6 +5,11 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::plan::Arrival;
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER, Policy, Route};
@@ -17,14 +22,9 @@ use belfry_domain::report::{DeliveryReport, ReportStatus};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, DeliveryId, NotificationId, Priority, Reason, ReasonCode, SendOrder};
 use belfry_engine::{Engine, EngineDeps, EngineRoles, EngineSettings};
-use belfry_service::accept::brands::LoadedBrands;
-use belfry_service::accept::plan::Arrival;
-use belfry_service::accept::response::AcceptOutcome;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_service::accept::templates::LoadedTemplates;
+use belfry_request::caller::Caller;
+use belfry_request::json;
 use belfry_service::events::consumer::Consumer;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::json;
 use belfry_service::{ServiceDeps, Services};
 use tokio::sync::{Notify, mpsc, watch};
 

@@ -14,8 +14,8 @@ use belfry_core::ports::retention::{PartialPurge, RecordVersion, RetentionStore}
 use belfry_core::timeout::with_broker_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::notification::NotificationRecord;
+use belfry_request::instant::rfc3339;
 use belfry_service::background::catch_panic;
-use belfry_service::request::instant::rfc3339;
 
 const BATCH_SIZE: u16 = 512;
 const ARCHIVED_EVENT_TYPE: &str = "belfry.notification.archived";

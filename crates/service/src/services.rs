@@ -2,6 +2,12 @@
 
 use std::sync::{Arc, OnceLock};
 
+use belfry_accept::content_check::ContentCheck;
+use belfry_accept::links::LinkSealer;
+use belfry_accept::loader::ReferenceLoader;
+use belfry_accept::recent_renders::RecentRenders;
+use belfry_accept::urgent_traffic::UrgentTraffic;
+use belfry_accept::{Intake, IntakeService};
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetrySink;
@@ -23,16 +29,11 @@ use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::RunEraser;
 use belfry_core::store_format::FormatGate;
 use belfry_core::wake_queue::WakeQueue;
+use belfry_directory::{Directory, DirectoryDeps};
 use belfry_domain::engagement::Engagement;
 use belfry_inbox::Inboxes;
 use belfry_templates::stored::StoredTemplates;
 
-use crate::accept::content_check::ContentCheck;
-use crate::accept::links::LinkSealer;
-use crate::accept::loader::ReferenceLoader;
-use crate::accept::recent_renders::RecentRenders;
-use crate::accept::urgent_traffic::UrgentTraffic;
-use crate::accept::{Intake, IntakeService};
 use crate::broadcasts::BroadcastService;
 use crate::broadcasts::row_service::RowService;
 use crate::broadcasts::workbook::WorkbookSlots;
@@ -40,7 +41,6 @@ use crate::dead_letters::DeadLetterService;
 use crate::deliveries::DeliveryService;
 use crate::deliveries::engagement_queue::EngagementQueue;
 use crate::digests::DigestService;
-use crate::directory::{Directory, DirectoryDeps};
 use crate::events::EventService;
 use crate::events::dead_events::DeadEventStore;
 use crate::inbox::InboxService;

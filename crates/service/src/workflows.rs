@@ -8,9 +8,8 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::events::OutboundEvent;
 use belfry_domain::workflow::{RunId, TriggerId, Workflow};
 use belfry_domain::{Key, UnixMs};
-
-use crate::request::caller::Caller;
-use crate::request::fields::FieldProblem;
+use belfry_request::caller::Caller;
+use belfry_request::fields::FieldProblem;
 
 /// The workflow name under which topic notifications appear. No workflow definition can use this name.
 pub const TOPIC_NOTIFICATION_WORKFLOW: &str = "@topic";

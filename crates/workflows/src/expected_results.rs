@@ -1,7 +1,7 @@
 //! Stands in for `belfry.steps` where a `send` step is rendered before the waits and fetches that precede it.
 
 use belfry_domain::workflow::{Step, Workflow};
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 use belfry_templates::RenderErrorKind;
 use serde_json::{Map, Value, json};
 

@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::urgent_traffic::UrgentTraffic;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::records::Result;
 use belfry_domain::Lane;
 use belfry_domain::workflow::TriggerId;
-use belfry_service::accept::urgent_traffic::UrgentTraffic;
 use belfry_service::broadcasts::fan_out::backpressure::{BacklogGoal, Backpressure};
 
 /// Number of runs in a large trigger's first step. Small, because only that step reveals the trigger's lanes.

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
+use belfry_directory::preferences::WorkflowChannels;
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{ChannelKind, Class, Key};
-use belfry_service::preferences::WorkflowChannels;
-use belfry_service::request::caller::Caller;
+use belfry_request::caller::Caller;
 use belfry_service::workflows::{DerivedOutcome, DerivedTrigger, RunEventBatch, Workflows};
 
 use crate::WorkflowService;

@@ -1,12 +1,12 @@
 //! Finds steps that are valid, but that an environment's settings or templates keep from working.
 
+use belfry_accept::content_check::ContentCheck;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
+use belfry_directory::categories::Catalog;
 use belfry_domain::engagement::Tracked;
 use belfry_domain::workflow::{DefinitionError, Step, StepKind, Workflow};
-use belfry_service::accept::content_check::ContentCheck;
-use belfry_service::categories::Catalog;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 
 use crate::definitions::category_classes;
 use crate::expected_results::ExpectedResults;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::urgent_traffic::UrgentTraffic;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
@@ -20,7 +21,6 @@ use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::workflow::TriggerId;
 use belfry_domain::{Lane, Priority, UnixMs};
 use belfry_sandbox::Sandbox;
-use belfry_service::accept::urgent_traffic::UrgentTraffic;
 use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::Notify;

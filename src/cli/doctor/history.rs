@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use belfry_core::history_status::{CHANGES_LOST_MESSAGE, HistoryFault};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::history::{HistoryIdentity, HistoryStore as _};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_store_postgres::{Grant, PostgresHistory};
 
 use super::{CheckResult, CheckVerdict, server};

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::plan::Arrival;
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::schedules::{Schedule, WriteScheduleResult};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
-use belfry_service::accept::brands::LoadedBrands;
-use belfry_service::accept::plan::Arrival;
-use belfry_service::accept::response::AcceptOutcome;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::request::json;
+use belfry_request::json;
 use belfry_store_contract::fixture::acme;
 use belfry_store_contract::samples::schedule;
 use belfry_test_support::size::sized;
@@ -54,7 +54,7 @@ async fn accept_batch(
     due_at: UnixMs,
     item_indexes: std::ops::Range<usize>,
 ) -> Vec<NotificationId> {
-    let send_at = belfry_service::request::instant::rfc3339(due_at);
+    let send_at = belfry_request::instant::rfc3339(due_at);
     let body = format!(
         r#"{{"class":"receipt","send_at":"{send_at}","to":{{"email":"ann@example.com"}},"content":{{"subject":"S","text":"T"}}}}"#
     );

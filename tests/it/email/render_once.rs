@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use belfry::app::render::Templates;
+use belfry_accept::plan::{Arrival, derive_notification_id};
+use belfry_accept::stored_recipients::RequestContext;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::claim_at_accept::{LocalWorker, PendingAccept};
@@ -10,10 +12,8 @@ use belfry_core::ports::deliveries::{DeliveryStore, NewNotification};
 use belfry_core::system::SystemRng;
 use belfry_domain::timeline::EntryPoint;
 use belfry_engine::{MessageRenderError, MessageRenderer as _};
-use belfry_service::accept::plan::{Arrival, derive_notification_id};
-use belfry_service::accept::stored_recipients::RequestContext;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::json;
+use belfry_request::caller::Caller;
+use belfry_request::json;
 use belfry_service::{ServiceDeps, Services};
 use belfry_store_contract::harness::ManualClock;
 use belfry_store_sqlite::SqliteStore;

@@ -2,9 +2,9 @@
 
 use belfry::config::{Config, ConfigSources};
 use belfry_core::ports::events::ReceivedMessage;
+use belfry_request::canonical::to_canonical_json;
+use belfry_request::json;
 use belfry_service::events::route_event;
-use belfry_service::request::canonical::to_canonical_json;
-use belfry_service::request::json;
 use serde_json::Value;
 
 use super::{NOW, fuzz};

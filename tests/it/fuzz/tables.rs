@@ -2,10 +2,10 @@
 
 use belfry_core::crypto::secret::Secret;
 use belfry_domain::BroadcastId;
+use belfry_request::fields::Problems;
+use belfry_request::json;
+use belfry_request::recipient::read_to;
 use belfry_service::broadcasts::file::{AudienceReader, RowIdDeriver, RowResult};
-use belfry_service::request::fields::Problems;
-use belfry_service::request::json;
-use belfry_service::request::recipient::read_to;
 use belfry_tables::Options;
 use belfry_test_support::workbook::workbook;
 

@@ -7,7 +7,7 @@ use belfry_core::crypto::mail_mark::{DeliveryMark, MarkKey};
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::schedule::Recurrence;
 use belfry_domain::{ChannelKind, DeliveryId};
-use belfry_service::request::{address, instant};
+use belfry_request::{address, instant};
 use http::HeaderMap;
 
 use super::{NOW, fuzz, fuzz_text};

@@ -62,7 +62,7 @@ fn a_rotated_token_is_used_before_the_first_call_but_not_after_an_unknown_outcom
     let fixture = PushFixture::with_apns_timeout("300ms");
     fixture.register_apns_device("ann", "phone", &hex_token(1));
     let mut body = push_request(&json!({"recipient": "ann"}));
-    body["send_at"] = json!(belfry_service::request::instant::rfc3339(belfry_domain::UnixMs(now_ms() + 1500)));
+    body["send_at"] = json!(belfry_request::instant::rfc3339(belfry_domain::UnixMs(now_ms() + 1500)));
     let id = fixture.server.send("later", &body);
     fixture.register_apns_device("ann", "phone", &hex_token(2));
     // APNs accepts the push but never responds, so the at-least-once class sends it again.
@@ -139,7 +139,7 @@ fn a_device_removed_between_accept_and_send_is_suppressed_with_a_reason() {
     fixture.register_apns_device("ann", "phone", &hex_token(1));
     fixture.register_apns_device("ann", "old", &hex_token(2));
     let mut body = push_request(&json!({"recipient": "ann"}));
-    body["send_at"] = json!(belfry_service::request::instant::rfc3339(belfry_domain::UnixMs(now_ms() + 1000)));
+    body["send_at"] = json!(belfry_request::instant::rfc3339(belfry_domain::UnixMs(now_ms() + 1000)));
     let id = fixture.server.send("later", &body);
     assert_eq!(fixture.server.call("DELETE", "/v1/recipients/ann/devices/old", None, None).0, 204);
     let notification = fixture.server.wait_until_terminal(&id);
@@ -180,7 +180,7 @@ fn a_newer_version_supersedes_an_older_one_even_if_the_token_changed() {
         let mut body = push_request(&json!({"recipient": "ann"}));
         body["collapse"] = json!("order-42");
         body["version"] = json!(version_number);
-        body["send_at"] = json!(belfry_service::request::instant::rfc3339(belfry_domain::UnixMs(now_ms() + delay_ms)));
+        body["send_at"] = json!(belfry_request::instant::rfc3339(belfry_domain::UnixMs(now_ms() + delay_ms)));
         body
     };
     let older_id = fixture.server.send("v1", &request_with_version(1, 1_500));

@@ -4,6 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_accept::address_slot::AddressSlot;
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::content_check::{ContentCheck, InspectMessage};
+use belfry_accept::plan::Arrival;
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::policy::Policy;
 use belfry_core::ports::deliveries::DeliveryStore;
@@ -14,17 +21,10 @@ use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, NotificationId};
+use belfry_request::caller::Caller;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json;
 use belfry_sandbox::Requester;
-use belfry_service::accept::address_slot::AddressSlot;
-use belfry_service::accept::brands::LoadedBrands;
-use belfry_service::accept::content_check::{ContentCheck, InspectMessage};
-use belfry_service::accept::plan::Arrival;
-use belfry_service::accept::response::AcceptOutcome;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::json;
 use belfry_service::{ServiceDeps, Services};
 use belfry_templates::inputs::RenderInputs;
 use belfry_templates::people::PeopleUsed;
@@ -102,7 +102,7 @@ impl AcceptPath {
             return String::new();
         }
         let send_at = self.runtime.world.started_at.plus(intent.request_at + intent.send_after);
-        format!(r#""send_at":"{}","#, belfry_service::request::instant::rfc3339(send_at))
+        format!(r#""send_at":"{}","#, belfry_request::instant::rfc3339(send_at))
     }
 
     pub fn services(&self) -> Services {

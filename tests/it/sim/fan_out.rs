@@ -361,9 +361,8 @@ fn no_row_that_is_accepted_after_an_abort_is_left_waiting() {
     for seed in 0..200 {
         let run = SimRun::with_fan_out(plan(seed, 1));
         // Schedule it for tomorrow, so that no worker can send a row before it is cancelled.
-        let tomorrow = belfry_service::request::instant::rfc3339(run.world.now().plus(Duration::from_secs(86_400)))
-            [..19]
-            .to_owned();
+        let tomorrow =
+            belfry_request::instant::rfc3339(run.world.now().plus(Duration::from_secs(86_400)))[..19].to_owned();
         start_broadcast(
             &run,
             "marketing",

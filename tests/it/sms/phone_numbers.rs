@@ -9,7 +9,7 @@ use belfry_core::ports::suppressions::{SuppressionEntry, SuppressionStore as _};
 use belfry_core::system::SystemClock;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
-use belfry_service::request::address;
+use belfry_request::address;
 use belfry_store_sqlite::SqliteStore;
 use serde_json::json;
 use tokio::runtime::Runtime;

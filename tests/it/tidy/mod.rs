@@ -68,7 +68,15 @@ fn every_rust_file_is_reachable_from_a_crate_root() {
 
 #[test]
 fn no_two_api_schemas_share_a_name() {
-    let folders = ["crates/api/src", "crates/domain/src", "crates/service/src", "crates/workflows/src"];
+    let folders = [
+        "crates/accept/src",
+        "crates/directory/src",
+        "crates/request/src",
+        "crates/api/src",
+        "crates/domain/src",
+        "crates/service/src",
+        "crates/workflows/src",
+    ];
     let files: Vec<_> = folders.iter().flat_map(|folder| source::files_in(folder, ".rs")).collect();
     assert_no_findings(&schema_names::find_duplicate_names(&files));
 }

@@ -173,7 +173,7 @@ fn a_delivery_delayed_past_its_expiry_is_parked_unless_the_caller_set_the_expiry
     let server = LiveServer::start(Runtime::new().unwrap(), &config, &[]);
     let (stub, mut request_with_expiry) = (register_endpoint(&server, "e"), webhook_request("endpoint:e"));
     request_with_expiry["expires_at"] =
-        json!(belfry_service::request::instant::rfc3339(SystemClock.now().plus(Duration::from_secs(5))));
+        json!(belfry_request::instant::rfc3339(SystemClock.now().plus(Duration::from_secs(5))));
     let ids = [server.send("1", &webhook_request("endpoint:e")), server.send("2", &request_with_expiry)];
     ids.iter().for_each(|_| drop(respond_next(&stub, 404)));
     assert_eq!(ids.map(|id| server.wait_until_terminal(&id)["state"].take()), ["parked", "expired"]);

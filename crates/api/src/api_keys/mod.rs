@@ -14,12 +14,13 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission, MAX_KEY_PAGE_SIZE};
 use belfry_core::store_deadline;
-use belfry_service::request::fields::{FieldProblem, Problems};
-use belfry_service::request::instant::rfc3339;
-use belfry_service::request::object::request;
-use belfry_service::request::rules::{Reader, Rule};
-use belfry_service::request::schema::Kind;
-use belfry_service::request::{closed_sets, rules};
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::instant::rfc3339;
+use belfry_request::object::request;
+use belfry_request::rules::{Reader, Rule};
+use belfry_request::schema::Kind;
+use belfry_request::{closed_sets, rules};
+use secret::{LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES, environment_error, name_error};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -32,7 +33,6 @@ use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
 use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-use secret::{LIVE_ENVIRONMENT, MAX_NAME_CHARS, NewKey, RANDOM_BYTES, environment_error, name_error};
 
 type KeyPager = Pager<u64, MAX_KEY_PAGE_SIZE, MAX_KEY_PAGE_SIZE>;
 

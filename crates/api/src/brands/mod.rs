@@ -11,9 +11,9 @@ use belfry_core::brand::store::{MAX_BRANDS, PutBrandResult};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_core::store_format::StoreFormat;
+use belfry_directory::brands::NewBrand;
 use belfry_domain::Key;
-use belfry_service::brands::NewBrand;
-use belfry_service::request::fields::{FieldProblem, Problems};
+use belfry_request::fields::{FieldProblem, Problems};
 
 use self::view::{BrandPage, BrandView};
 use crate::key_audit::KeyAudit;

@@ -2,7 +2,7 @@
 
 use belfry_core::brand::Brand;
 use belfry_core::message::Mailbox;
-use belfry_service::preferences::request::DefaultSettings;
+use belfry_directory::preferences::request::DefaultSettings;
 use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;

@@ -3,12 +3,12 @@
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::UnixMs;
 use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
+use belfry_request::instant::rfc3339;
 use belfry_service::broadcasts::columns::ColumnUse;
 use belfry_service::broadcasts::file::AudienceWarning;
 use belfry_service::broadcasts::preview::BroadcastPreview;
 use belfry_service::broadcasts::request::{BroadcastLocalTime, BroadcastRate};
 use belfry_service::broadcasts::upload::UploadSummary;
-use belfry_service::request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

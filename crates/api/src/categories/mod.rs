@@ -9,9 +9,9 @@ use axum::http::request::Parts;
 use belfry_core::brand::parse_id;
 use belfry_core::category::{Category, MAX_CATEGORIES, MAX_NAMES, PutCategoryResult};
 use belfry_core::store_format::StoreFormat;
-use belfry_service::categories::NewCategory;
-use belfry_service::preferences::request::Switches;
-use belfry_service::request::fields::FieldProblem;
+use belfry_directory::categories::NewCategory;
+use belfry_directory::preferences::request::Switches;
+use belfry_request::fields::FieldProblem;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

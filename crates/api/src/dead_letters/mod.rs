@@ -11,8 +11,8 @@ use axum::http::{StatusCode, Uri};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_domain::ChannelKind;
+use belfry_request::instant::{self, rfc3339};
 use belfry_service::dead_letters::{DeadLetter, DeadLetterCursor, DeadLetterFilter, DeadLetterId};
-use belfry_service::request::instant::{self, rfc3339};
 use serde::Serialize;
 use utoipa::ToSchema;
 

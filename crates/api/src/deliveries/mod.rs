@@ -7,11 +7,11 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use belfry_domain::delivery::StateName;
 use belfry_domain::{ActionRequest, DeliveryId};
+use belfry_request::caller::Caller;
+use belfry_request::closed_sets;
+use belfry_request::fields::FieldProblem;
+use belfry_request::object::request;
 use belfry_service::deliveries::ActionOutcome;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::closed_sets;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::object::request;
 
 use crate::notifications::view::{DeliveryView, DetailLevel};
 use crate::notifications::{Id, mark_replayed};

@@ -3,8 +3,8 @@
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_domain::DeliveryId;
+use belfry_request::object::request;
 use belfry_service::deliveries::seen::SeenResult;
-use belfry_service::request::object::request;
 
 use crate::notifications::Id;
 use crate::openapi::SeenProblems;

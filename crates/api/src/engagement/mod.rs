@@ -5,11 +5,11 @@ pub(crate) mod links;
 use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
+use belfry_accept::submission::MAX_NAME_CHARS;
 use belfry_admin::outcomes::TimeRange;
 use belfry_admin::outcomes::funnels::{FunnelQuery, FunnelReport};
 use belfry_core::observe::funnels::Funnel;
-use belfry_service::accept::submission::MAX_NAME_CHARS;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::State;
 use belfry_core::observe::flows::FlowSide;
 use belfry_core::ports::deliveries::Owner;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
 

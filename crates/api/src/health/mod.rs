@@ -12,8 +12,8 @@ use belfry_core::observe::flows::{FlowSide, FlowStatus};
 use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::plural;
+use belfry_request::instant::rfc3339;
 use belfry_service::pauses::describe_pause_target;
-use belfry_service::request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -3,10 +3,10 @@
 use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::ports::search::SearchQuery;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::Problems;
-use belfry_service::request::json::Node;
-use belfry_service::request::object::{Field, RequestObject as _, members, request};
+use belfry_request::caller::Caller;
+use belfry_request::fields::Problems;
+use belfry_request::json::Node;
+use belfry_request::object::{Field, RequestObject as _, members, request};
 use belfry_workflows::Cursor;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

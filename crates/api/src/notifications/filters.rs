@@ -3,16 +3,16 @@
 
 use std::collections::HashSet;
 
+use belfry_accept::plan::{derive_notification_id, idempotency_key_error};
 use belfry_core::ports::search::{MAX_QUERY_IDS, NamedRecipient, SearchQuery};
 use belfry_domain::delivery::StateName;
 use belfry_domain::{ChannelKind, NotificationId, UnixMs};
-use belfry_service::accept::plan::{derive_notification_id, idempotency_key_error};
-use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::Problems;
-use belfry_service::request::object::{Field, request};
-use belfry_service::request::rules::{Reader, Rule};
-use belfry_service::request::schema::Object;
-use belfry_service::request::{address, instant, phone, rules};
+use belfry_request::caller::Caller;
+use belfry_request::fields::Problems;
+use belfry_request::object::{Field, request};
+use belfry_request::rules::{Reader, Rule};
+use belfry_request::schema::Object;
+use belfry_request::{address, instant, phone, rules};
 
 use crate::openapi::closed_sets;
 use crate::request::query::{QueryParams, decode_cursor};

@@ -5,11 +5,11 @@ use axum::extract::{Request, State};
 use axum::http::Uri;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::notification::NotificationRecord;
+use belfry_request::caller::Caller;
+use belfry_request::fields::Problems;
+use belfry_request::object::request;
+use belfry_request::schema::{Object, property};
 use belfry_service::deliveries::search::search_all_spellings;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::Problems;
-use belfry_service::request::object::request;
-use belfry_service::request::schema::{Object, property};
 
 use super::filters::{self, Filter};
 use super::view::{DetailLevel, NotificationList, NotificationView};

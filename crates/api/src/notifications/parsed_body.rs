@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use belfry_service::accept::references::References;
-use belfry_service::request::json::{Node, RawJson};
+use belfry_accept::references::References;
+use belfry_request::json::{Node, RawJson};
 
 use super::run_blocking;
 use crate::problem::Problem;

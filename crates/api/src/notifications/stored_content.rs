@@ -1,10 +1,10 @@
 //! Loads the stored recipients, brands and templates that a request body refers to.
 
-use belfry_service::accept::brands::LoadedBrands;
-use belfry_service::accept::references::References;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::request::caller::Caller;
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::references::References;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::templates::LoadedTemplates;
+use belfry_request::caller::Caller;
 
 use crate::problem::Problem;
 use crate::state::Api;

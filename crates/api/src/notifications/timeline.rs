@@ -2,7 +2,7 @@
 
 use belfry_domain::report::DeliveryReport;
 use belfry_domain::timeline::{TimelineEntry, TimelineEvent};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use belfry_accept::response::Receipt;
 use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::text::duration::ConfigDuration;
@@ -12,9 +13,8 @@ use belfry_domain::device::SkippedDevice;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::warm_up::EffectivePace;
 use belfry_domain::{ChannelKind, Delivery, Notification, UnixMs, plural};
-use belfry_service::accept::response::Receipt;
+use belfry_request::instant::rfc3339;
 use belfry_service::pauses::{ActivePauses, describe_pause_target};
-use belfry_service::request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -297,7 +297,7 @@ pub struct BatchResults {
 #[serde(untagged)]
 pub enum Taken {
     Receipt(Receipt),
-    Remembered(belfry_service::accept::response::Remembered),
+    Remembered(belfry_accept::response::Remembered),
 }
 
 /// The result of a cancellation.

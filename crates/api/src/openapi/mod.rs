@@ -9,6 +9,8 @@ mod problem_sets;
 
 use std::collections::BTreeMap;
 
+pub use belfry_request::closed_sets;
+pub use problem_sets::*;
 use utoipa::OpenApi as _;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::schema::{AnyOf, ObjectBuilder, Schema, Type};
@@ -16,9 +18,6 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{ContentBuilder, Header, OpenApi, Ref, RefOr, Response, ResponseBuilder};
 
 use crate::problem::{Code, ErrorBody, ProblemBody};
-
-pub use belfry_service::request::closed_sets;
-pub use problem_sets::*;
 
 #[derive(utoipa::OpenApi)]
 #[openapi(

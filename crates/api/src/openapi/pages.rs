@@ -1,6 +1,6 @@
 //! Completes the schemas of paged responses.
 
-use belfry_service::request::schema::{include, property};
+use belfry_request::schema::{include, property};
 use utoipa::openapi::schema::SchemaType;
 use utoipa::openapi::{Object, ObjectBuilder, RefOr, Schema, Type};
 

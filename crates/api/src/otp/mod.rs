@@ -4,12 +4,12 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use belfry_accept::plan::{Arrival, derive_notification_id};
 use belfry_domain::login_code::{CodeCheckResponse, CodeRequestError, CodeVerdict};
 use belfry_domain::timeline::EntryPoint;
-use belfry_service::accept::plan::{Arrival, derive_notification_id};
+use belfry_request::instant::rfc3339;
+use belfry_request::object::request;
 use belfry_service::otp::{CodeHolder, NewCode, scope_part};
-use belfry_service::request::instant::rfc3339;
-use belfry_service::request::object::request;
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -12,9 +12,9 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::outbox::{OutboxMessage, SeqRange};
 use belfry_core::simulated_failures::SimulatedFailure;
 use belfry_domain::{ChannelKind, DeliveryId};
-use belfry_service::request::instant::rfc3339;
-use belfry_service::request::object::request;
-use belfry_service::request::rules::{self, Reader, Rule};
+use belfry_request::instant::rfc3339;
+use belfry_request::object::request;
+use belfry_request::rules::{self, Reader, Rule};
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -8,9 +8,9 @@ use belfry_core::ports::api_keys::ApiKey;
 use belfry_core::ports::pauses::{PauseId, PauseRecord};
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::pause::{Pause, PauseTarget};
+use belfry_request::fields::FieldProblem;
+use belfry_request::instant::rfc3339;
 use belfry_service::pauses::{NewPause, PauseWithCount, limit_reached_message};
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

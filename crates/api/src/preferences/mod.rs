@@ -8,11 +8,11 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, Uri};
 use belfry_core::crypto::links::LinkPayload;
-use belfry_service::brands::UNKNOWN_BRAND;
-use belfry_service::preferences::request::{NewConsent, NewPreferencesLink, PreferencesRequest};
-use belfry_service::preferences::{ChangeOutcome, DEFAULT_LINK_TTL};
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::instant::rfc3339;
+use belfry_directory::brands::UNKNOWN_BRAND;
+use belfry_directory::preferences::request::{NewConsent, NewPreferencesLink, PreferencesRequest};
+use belfry_directory::preferences::{ChangeOutcome, DEFAULT_LINK_TTL};
+use belfry_request::fields::FieldProblem;
+use belfry_request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use belfry_core::ports::preferences::{SET_ON_PREFERENCES_PAGE, SET_WITH_RECIPIENT_TOKEN};
+use belfry_directory::preferences::effective::EffectivePreference;
+use belfry_directory::preferences::request::{QuietHours, Switches};
+use belfry_directory::preferences::snapshot::Snapshot;
 use belfry_domain::ChannelKind;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::preferences::{ConsentRecord, Preferences};
-use belfry_service::preferences::effective::EffectivePreference;
-use belfry_service::preferences::request::{QuietHours, Switches};
-use belfry_service::preferences::snapshot::Snapshot;
-use belfry_service::request::instant::rfc3339;
-use belfry_service::request::object::RequestObject as _;
-use belfry_service::request::schema::{Components, Object, named_schema, without};
+use belfry_request::instant::rfc3339;
+use belfry_request::object::RequestObject as _;
+use belfry_request::schema::{Components, Object, named_schema, without};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use utoipa::ToSchema;

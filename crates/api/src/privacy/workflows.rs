@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_workflows::{ExportPosition, ExportedRun, ExportedStepData, ExportedTrigger};
 use serde::Serialize;
 use serde_json::value::RawValue;

@@ -10,8 +10,8 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_domain::workflow::check_workflow_name;
-use belfry_service::request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS, Problems};
-use belfry_service::request::object::request;
+use belfry_request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS, Problems};
+use belfry_request::object::request;
 use belfry_workflows::definitions::MAX_WORKFLOWS;
 
 use self::environment::Environment;

@@ -6,7 +6,7 @@ use axum::http::Uri;
 use belfry_core::ports::recipients::{DeadToken, MAX_DEAD_TOKEN_PAGE_SIZE};
 use belfry_domain::device::TokenRejection;
 use belfry_domain::{ChannelKind, UnixMs};
-use belfry_service::request::instant::{self, rfc3339};
+use belfry_request::instant::{self, rfc3339};
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -5,12 +5,12 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::store_format::StoreFormat;
-use belfry_service::recipients::patch::ProfilePatch;
-use belfry_service::recipients::profiles::PlannedMerge;
-use belfry_service::recipients::request::{InlineRecipient, inline_recipient, read_patch};
-use belfry_service::request::fields::Problems;
-use belfry_service::request::object::request;
-use belfry_service::request::rules::valid_items;
+use belfry_directory::recipients::patch::ProfilePatch;
+use belfry_directory::recipients::profiles::PlannedMerge;
+use belfry_directory::recipients::request::{InlineRecipient, inline_recipient, read_patch};
+use belfry_request::fields::Problems;
+use belfry_request::object::request;
+use belfry_request::rules::valid_items;
 use serde::Serialize;
 use utoipa::ToSchema;
 

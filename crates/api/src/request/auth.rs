@@ -12,8 +12,8 @@ use belfry_core::generation::is_resettable;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::Owner;
-use belfry_service::recipients::tokens::is_recipient_token;
-use belfry_service::request::caller::Caller;
+use belfry_directory::recipients::tokens::is_recipient_token;
+use belfry_request::caller::Caller;
 
 use super::budget::BodySender;
 use super::rate_limit::RateLimitHeaders;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use axum::extract::Request;
 use axum::http::{HeaderMap, header};
-use belfry_service::request::fields::{FieldProblem, Problems};
-use belfry_service::request::json::{Node, ParseJsonError, parse, parse_lenient};
-use belfry_service::request::object::RequestObject;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::{Node, ParseJsonError, parse, parse_lenient};
+use belfry_request::object::RequestObject;
 
 pub use super::receive::BodyBytes;
 use crate::problem::{Code, Problem};

@@ -1,7 +1,7 @@
 //! Parses the Idempotency-Key, traceparent and Accept headers.
 
 use axum::http::{HeaderMap, header};
-use belfry_service::accept::plan::{idempotency_key_error, parse_traceparent};
+use belfry_accept::plan::{idempotency_key_error, parse_traceparent};
 use utoipa::IntoParams;
 
 use crate::problem::{Code, Problem};
@@ -102,8 +102,9 @@ fn accepts_any<'a>(values: impl Iterator<Item = &'a str>, names: &[&str]) -> boo
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use axum::http::HeaderValue;
+
+    use super::*;
 
     fn single_header(name: &'static str, value: &str) -> HeaderMap {
         HeaderMap::from_iter([(name.parse().unwrap(), HeaderValue::from_bytes(value.as_bytes()).unwrap())])

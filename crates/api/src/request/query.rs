@@ -6,7 +6,7 @@ use axum::http::Uri;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_domain::sha256;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 
 use crate::problem::{Code, Problem};
 
@@ -43,7 +43,7 @@ impl QueryParams {
 
     /// Records an error for the parameter `name`.
     pub fn add_problem(&mut self, name: &str, detail: &str) {
-        self.problems.push(FieldProblem::new(belfry_service::request::json::child_pointer("/query", name), detail));
+        self.problems.push(FieldProblem::new(belfry_request::json::child_pointer("/query", name), detail));
     }
 
     #[must_use]

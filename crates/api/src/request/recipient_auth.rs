@@ -6,8 +6,8 @@ use axum::extract::{FromRequestParts, RawPathParams};
 use axum::http::request::Parts;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::preferences::RecipientRef;
+use belfry_directory::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenScope, is_recipient_token};
 use belfry_domain::UnixMs;
-use belfry_service::recipients::tokens::{DEFAULT_TOKEN_LIFETIME, TokenScope, is_recipient_token};
 
 use super::auth::{Authorized, Permission, bearer_token};
 use super::rate_limit::RateLimitHeaders;

@@ -7,7 +7,7 @@ use axum::http::{HeaderValue, Method, Uri, header};
 use axum::response::Response;
 use belfry_core::policy::regions::HomeRegion;
 use belfry_core::ports::api_keys::ApiKey;
-use belfry_service::request::caller::Caller;
+use belfry_request::caller::Caller;
 use percent_encoding::percent_decode_str;
 
 use crate::problem::{Code, Problem};

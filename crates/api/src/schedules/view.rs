@@ -2,7 +2,7 @@
 
 use belfry_core::ports::schedules::{Schedule, ScheduleRun, ScheduleRunOutcome};
 use belfry_domain::{NotificationId, UnixMs};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_service::schedules::next_runs;
 use belfry_service::schedules::request::MissedRuns;
 use belfry_service::schedules::trigger::ScheduledTrigger;

@@ -8,7 +8,7 @@ use axum::http::{HeaderValue, Method, Response as HttpResponse, header};
 use axum::response::Response;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::store_deadline;
-use belfry_service::slack::CALLBACK_PATH;
+use belfry_directory::slack::CALLBACK_PATH;
 use futures::FutureExt as _;
 
 use super::cors::Cors;

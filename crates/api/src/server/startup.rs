@@ -13,7 +13,7 @@ use axum::{Json, Router, middleware};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::clock::Clock;
 use belfry_domain::UnixMs;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 
 use super::observe::{method_name, redact_path, with_problem_body};
 use crate::health::{self, Check, Readiness};

@@ -6,8 +6,8 @@ use axum::http::{StatusCode, Uri};
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_core::slack::{SlackError, is_bot_token};
 use belfry_core::store_format::StoreFormat;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::object::request;
+use belfry_request::fields::FieldProblem;
+use belfry_request::object::request;
 
 use super::view::{SlackAuthorization, SlackChannelPage, SlackConnection};
 use crate::brands::{BrandPath, CanReadBrands};

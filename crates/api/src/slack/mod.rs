@@ -11,7 +11,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_core::slack::{Channel, SlackError};
 use belfry_core::store_format::StoreFormat;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 
 use self::view::{SlackAuthorization, SlackChannel, SlackChannelPage, SlackConnection};
 use crate::key_audit::{KeyAudit, PendingAudit};

@@ -1,7 +1,7 @@
 //! The responses of the Slack routes.
 
 use belfry_core::slack::connections::Connection;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use serde::Serialize;
 use utoipa::ToSchema;
 

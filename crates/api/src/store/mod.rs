@@ -5,7 +5,7 @@ use axum::extract::{Request, State};
 use belfry_admin::reencryption::{Cursor, Options, Page};
 use belfry_core::crypto::links::KeyId;
 use belfry_core::crypto::vault::Vault;
-use belfry_service::request::object::request;
+use belfry_request::object::request;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -8,12 +8,14 @@ use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::suppressions::{MAX_SUPPRESSIONS_PER_PAGE, SuppressionEntry, SuppressionId, is_cursor};
 use belfry_core::store_format::StoreFormat;
+use belfry_directory::brands::UNKNOWN_BRAND;
+use belfry_directory::suppressions::{
+    SuppressionQuery, SuppressionRequest, limit_reached_message, parse_lookup_request,
+};
 use belfry_domain::ChannelKind;
 use belfry_domain::suppression::Resubscription;
-use belfry_service::brands::UNKNOWN_BRAND;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::instant::rfc3339;
-use belfry_service::suppressions::{SuppressionQuery, SuppressionRequest, limit_reached_message, parse_lookup_request};
+use belfry_request::fields::FieldProblem;
+use belfry_request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

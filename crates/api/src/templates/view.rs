@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use belfry_core::message::RenderedContent;
 use belfry_core::message::sms::count_sms_segments;
 use belfry_domain::ChannelKind;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_templates::TemplateCatalog;
 use belfry_templates::preview::ChannelPreview;
 use belfry_templates::stored::{Finding, PublishWarning, TemplateRecord};

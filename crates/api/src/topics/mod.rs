@@ -9,9 +9,9 @@ use axum::http::{StatusCode, Uri};
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::topics::TopicPage;
 use belfry_core::store_format::StoreFormat;
-use belfry_service::brands::UNKNOWN_BRAND;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::topic_details::TopicDetails;
+use belfry_directory::brands::UNKNOWN_BRAND;
+use belfry_directory::topic_details::TopicDetails;
+use belfry_request::fields::FieldProblem;
 use belfry_workflows::topics::{SubscriberChangesRequest, has_topic, read_subscriber_changes};
 
 use self::request::{NewTopicDetails, RecipientTopicPath, TopicPager, TopicPath, decode_name_cursor};

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use belfry_core::ports::topics::MAX_TOPIC_PAGE_SIZE;
 use belfry_core::text::recipient_id::is_valid_id;
-use belfry_service::request::object::request;
+use belfry_request::object::request;
 
 use crate::paging::Pager;
 use crate::problem::Problem;

@@ -1,7 +1,7 @@
 //! The response bodies of the topic endpoints.
 
 use belfry_core::ports::topics::{RecipientTopic, Subscriber, TopicPage, TopicSummary};
-use belfry_service::topic_details::TopicDetails;
+use belfry_directory::topic_details::TopicDetails;
 use serde::Serialize;
 use utoipa::ToSchema;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use belfry_core::message::webhook_headers::{MAX_HEADERS, MAX_VALUE_LEN, parse_name, validate_value};
 use belfry_domain::endpoint::{CredentialsError, EndpointAuth};
-use belfry_service::request::fields::{FieldProblem, Problems};
-use belfry_service::request::json::{Node, child_pointer};
-use belfry_service::request::object::{Field, RequestObject as _, check_fields, members, request, require_object};
-use belfry_service::request::schema::Kind;
-use belfry_service::request::{closed_sets, rules};
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::{Node, child_pointer};
+use belfry_request::object::{Field, RequestObject as _, check_fields, members, request, require_object};
+use belfry_request::schema::Kind;
+use belfry_request::{closed_sets, rules};
 
 /// Maximum characters in a user name or password.
 const MAX_CREDENTIAL_CHARS: usize = 512;

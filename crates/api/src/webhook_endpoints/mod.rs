@@ -11,8 +11,8 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::endpoints::EndpointStore;
 use belfry_domain::endpoint::{Endpoint, EndpointHealth};
 use belfry_domain::{Key, UnixMs};
-use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::caller::Caller;
+use belfry_request::fields::FieldProblem;
 use belfry_service::webhook_endpoints::{LastFailure, PutEndpointResult, RotateKeyResult, SigningKeySpec};
 
 use self::request::{NewEndpoint, Replay, Rotation};

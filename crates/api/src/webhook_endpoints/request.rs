@@ -7,11 +7,11 @@ use belfry_core::crypto::webhook_signing::{ED25519_PREFIX, HMAC_PREFIX, SigningK
 use belfry_core::message::Address;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::endpoint::{CredentialsUpdate, EndpointAuth};
-use belfry_service::request::fields::Problems;
-use belfry_service::request::object::request;
-use belfry_service::request::rules::{Reader, Rule};
-use belfry_service::request::schema::Kind;
-use belfry_service::request::{address, closed_sets, rules};
+use belfry_request::fields::Problems;
+use belfry_request::object::request;
+use belfry_request::rules::{Reader, Rule};
+use belfry_request::schema::Kind;
+use belfry_request::{address, closed_sets, rules};
 use belfry_service::webhook_endpoints::{EndpointSpec, SigningKeySpec};
 
 use super::credentials::{NewEndpointAuth, read_auth, read_headers};

@@ -2,8 +2,8 @@
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::workflow::{Definition, Workflow};
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::fields::FieldProblem;
+use belfry_request::instant::rfc3339;
 use belfry_workflows::definitions::{CurrentWorkflow, expression_problems};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

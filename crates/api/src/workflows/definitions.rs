@@ -8,7 +8,7 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::store_deadline;
 use belfry_domain::Key;
 use belfry_domain::workflow::{Definition, check_workflow_name};
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 use belfry_workflows::definitions::{DeleteResult, Expected, MAX_DEFINITION_BYTES};
 
 use super::definition_view::{WorkflowList, WorkflowOrigin, WorkflowView};

@@ -5,11 +5,11 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::Key;
-use belfry_service::request::fields::{FieldProblem, Problems};
-use belfry_service::request::instant::rfc3339;
-use belfry_service::request::object::{Field, request};
-use belfry_service::request::rules::{self, Reader, Rule};
-use belfry_service::request::schema::Kind;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::instant::rfc3339;
+use belfry_request::object::{Field, request};
+use belfry_request::rules::{self, Reader, Rule};
+use belfry_request::schema::Kind;
 use belfry_workflows::definitions::{
     DraftChange, DraftError, Expected, MAX_DEFINITION_BYTES, MAX_WORKFLOWS, WorkflowDraft,
 };

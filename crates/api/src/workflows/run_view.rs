@@ -6,7 +6,7 @@ use belfry_domain::UnixMs;
 use belfry_domain::notification::WorkflowOrigin;
 use belfry_domain::workflow::{RunEnd, RunState, RunStatus, Step, StepExplanation, StepOutcome, Workflow};
 use belfry_domain::zone::Zone;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_workflows::runs::{RunView, StepCounts};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

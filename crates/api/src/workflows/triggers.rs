@@ -5,8 +5,8 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use belfry_domain::workflow::{TEST_SUFFIX, TriggerId};
-use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::caller::Caller;
+use belfry_request::fields::FieldProblem;
 use belfry_workflows::triggers::{
     CancelOutcome, CancelRequest, NewTopicNotification, NewTrigger, NewWorkflowCancellation, TriggerArrival,
     TriggerOutcome, TriggerReceipt, TriggerTarget,

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use belfry_accept::content_check::ContentCheck;
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::category::Categories;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
@@ -9,9 +11,7 @@ use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::ChannelKind;
 use belfry_domain::workflow::{Definition, SendStep, Workflow};
-use belfry_service::accept::content_check::ContentCheck;
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 use belfry_workflows::definitions::{
     category_classes, check_classes, check_templates, missing_content_problem, parse_workflow,
 };

@@ -350,14 +350,14 @@ async fn a_canary_pauses_automatically_and_rows_use_their_own_time_zone() {
 }
 
 fn parse_unix_ms(timestamp: &Value) -> i64 {
-    belfry_service::request::instant::parse(timestamp.as_str().unwrap()).unwrap().0
+    belfry_request::instant::parse(timestamp.as_str().unwrap()).unwrap().0
 }
 
 /// Returns 09:00, as a local time, `days` days from now.
 fn nine_oclock_in_days(days: u64) -> String {
     use belfry_core::ports::clock::Clock as _;
     let at = belfry_core::system::SystemClock.now().plus(Duration::from_secs(days * 24 * 3600));
-    format!("{}T09:00:00", &belfry_service::request::instant::rfc3339(at)[..10])
+    format!("{}T09:00:00", &belfry_request::instant::rfc3339(at)[..10])
 }
 
 #[tokio::test]

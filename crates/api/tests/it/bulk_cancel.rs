@@ -11,7 +11,7 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{StepTelemetry, step};
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{DeliveryEvent, Lane, Outcome, Priority, Reason, ReasonCode, StepContext};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_test_support::policy::policy;
 use reqwest::Method;
 use serde_json::{Value, json};

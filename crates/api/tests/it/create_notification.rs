@@ -9,7 +9,7 @@ use belfry_core::ports::deliveries::{DeliveryStore as _, PurgeRequest};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -338,9 +338,8 @@ async fn expiry_is_the_earlier_of_the_request_and_class_expiries() {
     body["send_at"] = json!(in_days(2));
     body["expires_at"] = json!(in_days(9));
     let notification = app.get(app.send("k", &body).await.header("location").unwrap()).await.json();
-    let expires_at: UnixMs =
-        belfry_service::request::instant::parse(notification["expires_at"].as_str().unwrap()).unwrap();
-    let send_at: UnixMs = belfry_service::request::instant::parse(notification["send_at"].as_str().unwrap()).unwrap();
+    let expires_at: UnixMs = belfry_request::instant::parse(notification["expires_at"].as_str().unwrap()).unwrap();
+    let send_at: UnixMs = belfry_request::instant::parse(notification["send_at"].as_str().unwrap()).unwrap();
     assert_eq!(expires_at.since(send_at), DAY);
     body["class"] = json!("marketing");
     let id = app.send("optional", &body).await.json()["id"].as_str().unwrap().parse().unwrap();

@@ -7,7 +7,7 @@ use belfry_core::ports::deliveries::{ClaimRequest, DeliveryStore as _, PurgeRequ
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Lane, Outcome, Priority, Reason, ReasonCode};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_store_contract::failing::FailingStore;
 use reqwest::Method;
 use serde_json::{Value, json};

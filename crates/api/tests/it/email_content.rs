@@ -2,8 +2,8 @@
 
 use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
 use belfry_domain::NotificationId;
-use belfry_service::request::canonical::fingerprint;
-use belfry_service::request::json::parse;
+use belfry_request::canonical::fingerprint;
+use belfry_request::json::parse;
 use serde_json::{Value, json};
 
 use crate::test_app::*;

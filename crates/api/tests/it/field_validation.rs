@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use belfry_core::ports::clock::Clock as _;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use serde_json::{Value, json};
 
 use crate::test_app::*;

@@ -1,8 +1,8 @@
 //! JSON variants that clients send: with a byte order mark, in UTF-16, and with `null` for absent members.
 
 use belfry_core::ports::deliveries::{DeliveryStore as _, NewNotification, Owner};
-use belfry_service::request::canonical::fingerprint;
-use belfry_service::request::json::parse;
+use belfry_request::canonical::fingerprint;
+use belfry_request::json::parse;
 use reqwest::Method;
 use serde_json::{Value, json};
 

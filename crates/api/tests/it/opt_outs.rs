@@ -7,8 +7,8 @@ use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner};
 use belfry_core::ports::suppressions::{Addressee, SuppressionStore as _};
 use belfry_domain::ChannelKind;
+use belfry_request::address;
 use belfry_service::receipts::opt_outs::{LeasedReplies, OptOutService, SmsKeyword};
-use belfry_service::request::address;
 use belfry_store_contract::fixture::{as_sms, intent_for};
 use belfry_store_contract::harness::in_memory;
 

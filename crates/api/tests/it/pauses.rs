@@ -7,7 +7,7 @@ use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::pauses::{MAX_PAUSES, PauseStore as _};
 use belfry_domain::UnixMs;
 use belfry_domain::pause::PauseTarget;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_store_contract::samples::global_pause;
 use reqwest::Method;
 use serde_json::{Value, json};

@@ -8,8 +8,8 @@ use belfry_core::ports::recipients::{Profile, RecipientStore as _};
 use belfry_core::ports::suppressions::{SuppressionEntry, SuppressionStore as _};
 use belfry_domain::ChannelKind;
 use belfry_domain::suppression::SuppressionKind;
+use belfry_request::address;
 use belfry_service::receipts::opt_outs::{OptOutService, SmsKeyword};
-use belfry_service::request::address;
 use reqwest::Method;
 use serde_json::{Value, json};
 

@@ -2,7 +2,7 @@
 
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use reqwest::Method;
 use serde_json::{Value, json};
 

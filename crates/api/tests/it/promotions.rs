@@ -12,7 +12,7 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::documents::{DocumentKey, DocumentPart, DocumentStore};
 use belfry_domain::Key;
-use belfry_service::request::address::parse_mailbox;
+use belfry_request::address::parse_mailbox;
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::clock::ShiftedClock;
 use belfry_workflows::definitions::MAX_WORKFLOWS;

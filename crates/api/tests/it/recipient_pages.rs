@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use belfry_accept::links::LinkSealer;
 use belfry_core::crypto::links::{LinkPayload, LinkedAddress};
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner};
@@ -10,7 +11,6 @@ use belfry_core::ports::suppressions::{
 };
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, NotificationId};
-use belfry_service::accept::links::LinkSealer;
 use belfry_test_support::policy::policy;
 use reqwest::Method;
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{DeadToken, DeviceRef, MAX_DEVICES, RecipientStore};
 use belfry_domain::device::TokenRejection;
 use belfry_domain::{ChannelKind, DeliveryId, NotificationId, UnixMs};
-use belfry_service::request::address::{self, MASKED_MESSAGE};
+use belfry_request::address::{self, MASKED_MESSAGE};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -228,7 +228,7 @@ async fn a_devices_status_is_shown_and_reset_by_registering_again() {
     put(&app, DEVICE_PATH, &apns_device()).await;
     let reported_at = app.clock.now();
     app.clock.advance(Duration::from_secs(1));
-    let since = belfry_service::request::instant::rfc3339(reported_at);
+    let since = belfry_request::instant::rfc3339(reported_at);
     let report = |reason| dead_token(TOKEN, reason, reported_at);
     assert!(app.store.invalidate_token(&acme(), &report(TokenRejection::BadToken)).await.unwrap());
     let response = app.get(DEVICE_PATH).await.json();

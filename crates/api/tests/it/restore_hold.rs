@@ -8,7 +8,7 @@ use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::{ClaimRequest, DeliveryStore as _};
 use belfry_core::ports::holds::HoldStore as _;
 use belfry_domain::{Lane, Priority};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use reqwest::Method;
 use serde_json::{Value, json};
 

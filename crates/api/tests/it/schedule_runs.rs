@@ -14,7 +14,7 @@ use belfry_core::ports::rollout::RolloutMonitor;
 use belfry_core::ports::schedules::{DueSchedules, Schedule, SchedulePage, ScheduleStore, WriteScheduleResult};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{NotificationId, UnixMs};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_service::schedules::worker::{SchedulerDeps, run_due_schedules};
 use reqwest::Method;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@ use belfry_core::observe::{ScheduleEvent, TelemetryEvent};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
 use belfry_domain::UnixMs;
-use belfry_service::request::instant::{parse, rfc3339};
+use belfry_request::instant::{parse, rfc3339};
 use reqwest::Method;
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, PurgeRequest};
 use belfry_core::ports::recipients::{DeadToken, RecipientStore as _};
 use belfry_domain::device::TokenRejection;
 use belfry_domain::{ChannelKind, DeliveryEvent, DeliveryId, NotificationId};
-use belfry_service::request::address;
+use belfry_request::address;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -53,7 +53,7 @@ async fn invalidate_token(app: &TestApp, device: &str, token: &str, reason: Toke
             .await
             .unwrap()
     );
-    belfry_service::request::instant::rfc3339(at)
+    belfry_request::instant::rfc3339(at)
 }
 
 fn push_request(to: &Value) -> Value {

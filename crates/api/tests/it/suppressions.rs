@@ -16,7 +16,7 @@ use belfry_core::ports::suppressions::{
 use belfry_domain::delivery::StateName;
 use belfry_domain::step::StepTelemetry;
 use belfry_domain::{Key, UnixMs};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use reqwest::Method;
 use serde_json::{Value, json};
 

@@ -2,9 +2,9 @@
 
 use belfry_admin::users::Role;
 use belfry_core::ports::suppressions::MAX_ENTRIES_PER_ADDRESS;
+use belfry_directory::preferences::{MAX_WORKSPACE_BYTES, PreferenceScope};
 use belfry_domain::ChannelKind;
 use belfry_domain::preferences::Preferences;
-use belfry_service::preferences::{MAX_WORKSPACE_BYTES, PreferenceScope};
 use belfry_store_contract::fixture::acme;
 use serde_json::{Value, json};
 

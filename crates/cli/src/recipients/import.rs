@@ -1,8 +1,8 @@
 //! Turns each row of a file into a merge patch of a profile. An empty cell leaves the stored value.
 
 use belfry_core::text::column_name::comparison_key;
-use belfry_service::request::address;
-use belfry_service::request::recipient::{INVALID_AVATAR_MESSAGE, is_avatar_url};
+use belfry_request::address;
+use belfry_request::recipient::{INVALID_AVATAR_MESSAGE, is_avatar_url};
 use belfry_tables::values::{email, locale, phone, unwrap_cell, words, zone};
 use belfry_tables::{
     Column, EMAIL_SYNONYMS, Field, Header, LOCALE_SYNONYMS, Options, PHONE_SYNONYMS, Row, Schema, TIME_ZONE_SYNONYMS,

@@ -5,7 +5,7 @@ use std::io::Read;
 
 use belfry_core::text::decode;
 use belfry_domain::zone::LocalTime;
-use belfry_service::request::json::{ParseJsonError, parse as parse_json};
+use belfry_request::json::{ParseJsonError, parse as parse_json};
 use serde::Serialize;
 use serde_json::value::RawValue;
 

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
-use belfry_service::request::address;
+use belfry_request::address;
 use jiff::Timestamp;
 
 use super::rows::SuppressionRequest;

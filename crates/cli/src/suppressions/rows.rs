@@ -1,11 +1,11 @@
 //! Turns the rows of an import file into requests, one per address.
 
 use belfry_core::ports::suppressions::supports_suppression;
+use belfry_directory::suppressions::MAX_NOTE_CHARS;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::AddressKind;
 use belfry_domain::suppression::SuppressionKind;
-use belfry_service::request::address;
-use belfry_service::suppressions::MAX_NOTE_CHARS;
+use belfry_request::address;
 use belfry_tables::values::time::{self, CellTime};
 use belfry_tables::values::{email, phone, words};
 use belfry_tables::{EMAIL_SYNONYMS, Field, Header, Options, PHONE_SYNONYMS, Row, Schema};

@@ -8,9 +8,9 @@ mod remote;
 use std::path::PathBuf;
 
 use anyhow::anyhow;
-use belfry_service::recipients::preview::PreviewPeople;
-use belfry_service::request::fields::summarize_problems;
-use belfry_service::request::object::RequestObject as _;
+use belfry_directory::recipients::preview::PreviewPeople;
+use belfry_request::fields::summarize_problems;
+use belfry_request::object::RequestObject as _;
 use belfry_templates::diff::{PartChange, diff};
 use belfry_templates::lint::{LintFinding, LintLevel, lint, lint_catalog};
 use belfry_templates::people::People;
@@ -95,7 +95,7 @@ pub struct PreviewInputArgs {
 fn read_people(argument: &str) -> anyhow::Result<Option<People>> {
     let text = read_json_arg("--people", argument)?;
     let invalid = |detail: &str| CommandError::new(Exit::Usage, format!("--people: {detail}"));
-    let node = belfry_service::request::json::parse(text.get().as_bytes()).map_err(|_| invalid("is not valid JSON"))?;
+    let node = belfry_request::json::parse(text.get().as_bytes()).map_err(|_| invalid("is not valid JSON"))?;
     let people = PreviewPeople::parse_with(&node, |people, _| Some(people.into_people()));
     Ok(people.map_err(|problems| invalid(&summarize_problems(&problems, 5).join("; ")))?)
 }

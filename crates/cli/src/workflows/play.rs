@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{Workflow, explain_run};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_templates::TemplateCatalog;
 use belfry_workflows::definitions::{load_file, read_document};
 use belfry_workflows::scenario::{MAX_SCENARIO_BYTES, PlayedMessage, PlayedRun, Report, Scenario, play};

@@ -2,13 +2,13 @@
 
 use std::sync::LazyLock;
 
+use belfry_accept::inline;
 use belfry_core::message::RenderedContent;
 use belfry_domain::ChannelKind;
 use belfry_email::smtp::SmtpProvider;
-use belfry_service::accept::inline;
-use belfry_service::request::fields::Problems;
-use belfry_service::request::object::RequestObject as _;
-use belfry_service::request::{address, json};
+use belfry_request::fields::Problems;
+use belfry_request::object::RequestObject as _;
+use belfry_request::{address, json};
 use belfry_templates::TemplateCatalog;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 use belfry_test_support::mail::check::{check_emails, expected_fields};

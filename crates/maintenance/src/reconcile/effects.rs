@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use belfry_core::message::{ALERT_ID_PREFIX, Address};
 use belfry_domain::{ChannelKind, DeliveryId, Key, UnixMs};
-use belfry_service::request::address;
+use belfry_request::address;
 
 use super::LogSummary;
 use super::intents::{ExpectedEffect, SendSummary};

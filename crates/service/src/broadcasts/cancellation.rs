@@ -5,10 +5,10 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
+use belfry_request::json::{Node, parse};
 
 use super::BroadcastService;
 use super::row::NOTIFICATION_MEMBER;
-use crate::request::json::{Node, parse};
 
 impl BroadcastService {
     /// Pauses the broadcasts whose remaining rows would all match `query`, and returns their ids. With `dry_run`,

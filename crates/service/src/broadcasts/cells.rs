@@ -1,13 +1,13 @@
 //! Interprets the cells of a stored row as booleans, numbers or times, using the formats detected in the audience file.
 
 use belfry_domain::broadcast::CellFormats;
+use belfry_request::json::{Value, parse};
 use belfry_tables::values::number::{self, DecimalMark};
 use belfry_tables::values::time::{self, DateOrder};
 use belfry_tables::values::words;
 use belfry_templates::cells::{CellValue, Cells};
 
 use super::row::{AudienceRow, BroadcastContent};
-use crate::request::json::{Value, parse};
 
 pub(super) fn interpret_cells(row: &AudienceRow, formats: &CellFormats, content: &BroadcastContent) -> Cells {
     let data = parse(row.template_data.as_bytes());

@@ -17,6 +17,10 @@ pub(crate) mod workbook;
 
 use std::sync::Arc;
 
+use belfry_accept::Intake;
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::loader::ReferenceLoader;
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::observe::{BroadcastEvent, TelemetryEvent};
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
@@ -24,21 +28,17 @@ use belfry_core::ports::broadcasts::{BroadcastStore, CreateBroadcastResult, broa
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::store_deadline;
+use belfry_directory::Directory;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, HaltReason, NewBroadcast};
 use belfry_domain::{BroadcastId, UnixMs};
+use belfry_request::caller::Caller;
+use belfry_request::canonical::to_canonical_json;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::Node;
 
 use self::row_service::RowService;
 pub use self::workbook::ReadWorkbook;
 use self::workbook::WorkbookSlots;
-use crate::accept::Intake;
-use crate::accept::brands::LoadedBrands;
-use crate::accept::loader::ReferenceLoader;
-use crate::accept::templates::LoadedTemplates;
-use crate::directory::Directory;
-use crate::request::caller::Caller;
-use crate::request::canonical::to_canonical_json;
-use crate::request::fields::FieldProblem;
-use crate::request::json::Node;
 
 /// Maximum number of attempts to update a broadcast that is being modified concurrently.
 const MAX_CAS_ATTEMPTS: usize = 16;

@@ -3,28 +3,28 @@
 
 use std::time::Duration;
 
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::request::NewNotification;
+use belfry_accept::send_window::local_time_text;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::submission::MAX_SCHEDULE_AHEAD;
+use belfry_accept::templates::LoadedTemplates;
+use belfry_accept::unreadable;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::UnixMs;
 use belfry_domain::broadcast::{BroadcastPlan, InvalidRateError, LocalSendTime, Rate};
 use belfry_domain::zone::LocalTime;
+use belfry_request::caller::Caller;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::{Node, RawJson, parse};
+use belfry_request::object::{RequestObject as _, check_fields, request};
+use belfry_request::rules;
+use belfry_request::schema::{self, Components, Kind, Object, PartialSchema as _, named_schema};
 use belfry_templates::people::People;
 use serde::{Deserialize, Serialize};
 
 use super::BroadcastService;
 use super::row::{AudienceRow, BroadcastContent, NOTIFICATION_MEMBER, PER_ROW_MEMBERS};
-use crate::accept::brands::LoadedBrands;
-use crate::accept::request::NewNotification;
-use crate::accept::send_window::local_time_text;
-use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
-use crate::accept::submission::MAX_SCHEDULE_AHEAD;
-use crate::accept::templates::LoadedTemplates;
-use crate::accept::unreadable;
-use crate::request::caller::Caller;
-use crate::request::fields::{FieldProblem, Problems};
-use crate::request::json::{Node, RawJson, parse};
-use crate::request::object::{RequestObject as _, check_fields, request};
-use crate::request::rules;
-use crate::request::schema::{self, Components, Kind, Object, PartialSchema as _, named_schema};
 
 /// Maximum length of a broadcast's name, in characters.
 pub const MAX_BROADCAST_NAME_CHARS: usize = 255;

@@ -2,14 +2,13 @@
 
 use std::fmt::Write as _;
 
+use belfry_accept::brands::find_brand_id;
 use belfry_core::ports::StoreError;
 use belfry_domain::UnixMs;
 use belfry_domain::broadcast::AudienceLayout;
+use belfry_request::instant::rfc3339;
+use belfry_request::json::{Node, Value, parse};
 use belfry_templates::json::JsonEscaped;
-
-use crate::accept::brands::find_brand_id;
-use crate::request::instant::rfc3339;
-use crate::request::json::{Node, Value, parse};
 
 /// A parsed row that has passed the checks that do not depend on the broadcast's content.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,28 +4,28 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::loader::ReferenceLoader;
+use belfry_accept::plan::Arrival;
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::rollout::should_await_rollout;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::submission::Refusal;
+use belfry_accept::templates::LoadedTemplates;
+use belfry_accept::unreadable::missing_key;
+use belfry_accept::{Candidate, DerivedIntent, Intake};
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Lane, NotificationId, UnixMs};
+use belfry_request::caller::Caller;
+use belfry_request::json::{Node, Value, parse};
 
 use super::cells::interpret_cells;
 use super::row::{AudienceRow, BroadcastContent};
-use crate::accept::brands::LoadedBrands;
-use crate::accept::loader::ReferenceLoader;
-use crate::accept::plan::Arrival;
-use crate::accept::response::AcceptOutcome;
-use crate::accept::rollout::should_await_rollout;
-use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
-use crate::accept::submission::Refusal;
-use crate::accept::templates::LoadedTemplates;
-use crate::accept::unreadable::missing_key;
-use crate::accept::{Candidate, DerivedIntent, Intake};
 use crate::deliveries::DeliveryService;
-use crate::request::caller::Caller;
-use crate::request::json::{Node, Value, parse};
 
 /// Result of accepting a batch of rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

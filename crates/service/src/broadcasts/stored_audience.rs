@@ -7,17 +7,17 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, Profile};
 use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, TopicStore};
 use belfry_domain::BroadcastId;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::{JsonKind, Node, child_pointer};
+use belfry_request::object::{Field, RequestObject as _, request};
+use belfry_request::recipient::read_attributes;
+use belfry_request::schema::Kind;
 use belfry_tables::Options;
 use belfry_templates::json::JsonEscaped;
 
 use super::BroadcastService;
 use super::row::AudienceRow;
 use super::upload::{AudienceUpload, UploadError, UploadSummary};
-use crate::request::fields::{FieldProblem, Problems};
-use crate::request::json::{JsonKind, Node, child_pointer};
-use crate::request::object::{Field, RequestObject as _, request};
-use crate::request::recipient::read_attributes;
-use crate::request::schema::Kind;
 
 request! {
     /// An audience of stored recipients.

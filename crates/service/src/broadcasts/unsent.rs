@@ -8,11 +8,11 @@ use belfry_domain::broadcast::{Broadcast, BroadcastState};
 use belfry_domain::pause::Pause;
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{ChannelKind, UnixMs};
+use belfry_request::json::{Node, Value, parse};
 use futures::future::try_join_all;
 
 use super::BroadcastService;
 use super::row::NOTIFICATION_MEMBER;
-use crate::request::json::{Node, Value, parse};
 
 /// Maximum number of pages of active broadcasts that are read.
 const MAX_PAGES: usize = 4;

@@ -1,12 +1,14 @@
 //! Streaming upload of an audience. Rows are stored in chunks under the upload's number as they arrive. Chunks written
 //! by a failed upload are never used and are deleted.
 
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, MAX_CHUNK_BYTES};
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::text::suggestions::closest_match;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::{Audience, Broadcast, BroadcastError, MAX_REPORTED_ROWS, RowProblem};
+use belfry_request::fields::FieldProblem;
 use belfry_tables::Options;
 
 use super::BroadcastService;
@@ -14,8 +16,6 @@ use super::columns::{ColumnUse, describe_columns};
 use super::file::{AudienceReader, AudienceReport, AudienceWarning, RowIdDeriver, SCHEMA};
 use super::row::{AudienceRow, BroadcastContent};
 use super::workbook::{WorkbookPermit, WorkbookStream};
-use crate::accept::templates::LoadedTemplates;
-use crate::request::fields::FieldProblem;
 
 /// Number of bytes parsed at a time.
 const PARSE_BATCH_BYTES: usize = 4 * 1024;

@@ -15,6 +15,7 @@ use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::search::SearchQuery;
+use belfry_directory::Directory;
 use belfry_domain::delivery::StateName;
 use belfry_domain::notification::{Notification, NotificationRecord};
 use belfry_domain::{Delivery, DeliveryId, Key, UnixMs};
@@ -22,7 +23,6 @@ use serde::{Deserialize, Serialize};
 
 pub use self::redrives::{CreateRedriveResult, Redrive};
 use crate::deliveries::DeliveryService;
-use crate::directory::Directory;
 use crate::events::EventService;
 use crate::events::dead_events::{DeadEvent, DeadEventStore};
 

@@ -9,10 +9,10 @@ use belfry_core::ports::documents::DocumentKey;
 use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::redrive::{RedriveCommand, RedriveOptions, RedriveProgress, RedriveState};
 use belfry_domain::{Key, UnixMs};
+use belfry_request::caller::Caller;
 use serde::{Deserialize, Serialize};
 
 use super::{DeadLetterCursor, DeadLetterFilter, DeadLetterService, Result};
-use crate::request::caller::Caller;
 
 pub(super) const REDRIVE_RETENTION: Duration = Duration::from_secs(7 * 24 * 3_600);
 const MAX_REDRIVES: usize = 20;

@@ -11,6 +11,7 @@ use belfry_core::ports::holds::HoldStore;
 use belfry_domain::action::ActionRequest;
 use belfry_domain::redrive::{RedriveCounts, RedriveState};
 use belfry_domain::{Key, UnixMs};
+use belfry_request::caller::Caller;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +20,6 @@ use super::verdicts::MAX_CONCURRENT_DEAD_LETTERS;
 use super::{DeadLetter, DeadLetterCursor, DeadLetterId, DeadLetterService, Redrive, Result};
 use crate::deliveries::{ActionOutcome, action_key};
 use crate::events::EventOutcome;
-use crate::request::caller::Caller;
 
 /// Lease duration of one step.
 const STEP_LEASE: Duration = Duration::from_secs(10);

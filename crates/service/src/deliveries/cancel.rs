@@ -9,10 +9,10 @@ use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::{StateName, StopRequest};
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, NotificationId};
+use belfry_request::caller::Caller;
 
 use super::DeliveryService;
 use super::search::search_all_spellings;
-use crate::request::caller::Caller;
 
 /// Result of cancelling a notification, with its deliveries grouped by outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -18,6 +18,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, WriteResult};
 use belfry_core::store_format::StoreFormat;
 use belfry_core::wake_queue::WakeQueue;
+use belfry_directory::endpoints::EndpointRegistry;
 use belfry_domain::delivery::StateName;
 use belfry_domain::endpoint::Endpoint;
 use belfry_domain::outcome::DuplicateProtection;
@@ -27,10 +28,9 @@ use belfry_domain::{
     Action, ActionRequest, Class, Delivery, DeliveryEvent, DeliveryId, Key, KeyKind, StepContext, Transition,
     derive_key,
 };
+use belfry_request::caller::Caller;
 use belfry_templates::inputs::RenderInputs;
 
-use crate::endpoints::EndpointRegistry;
-use crate::request::caller::Caller;
 use crate::workflows::WorkflowHandle;
 
 /// Maximum number of compare-and-set attempts on a delivery that keeps changing concurrently.

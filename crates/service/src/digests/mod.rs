@@ -9,6 +9,14 @@ pub mod worker;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use belfry_accept::Intake;
+use belfry_accept::address_slot::AddressSlot;
+use belfry_accept::content_check::ContentCheck;
+use belfry_accept::digest_items::{FrozenItem, build_digest_data, extract_item};
+use belfry_accept::links::{LinkContext, LinkSealer};
+use belfry_accept::loader::ReferenceLoader;
+use belfry_accept::plan::{Arrival, PlanContext, plan};
+use belfry_accept::submission::Submission;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::policy::Policy;
@@ -21,6 +29,7 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{StepError, step};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, NotificationId, StepContext, UnixMs, hex};
+use belfry_request::caller::Caller;
 use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::cells::Cells;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
@@ -28,16 +37,7 @@ use belfry_templates::people::People;
 use futures::{StreamExt as _, stream};
 use serde_json::value::RawValue;
 
-use crate::accept::Intake;
-use crate::accept::address_slot::AddressSlot;
-use crate::accept::content_check::ContentCheck;
-use crate::accept::digest_items::{FrozenItem, build_digest_data, extract_item};
-use crate::accept::links::{LinkContext, LinkSealer};
-use crate::accept::loader::ReferenceLoader;
-use crate::accept::plan::{Arrival, PlanContext, plan};
-use crate::accept::submission::Submission;
 use crate::deliveries::DeliveryService;
-use crate::request::caller::Caller;
 
 /// Number of records read concurrently.
 const MAX_CONCURRENT_READS: usize = 16;

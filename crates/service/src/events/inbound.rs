@@ -8,9 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use belfry_core::policy::event_routes::PlainEventMapping;
 use belfry_core::ports::events::{MAX_EVENT_BYTES, ReceivedMessage};
 use belfry_core::text::{self, DecodeError};
+use belfry_request::json::{self, Node, ParseJsonError, Value};
 use serde_json::Value as Json;
-
-use crate::request::json::{self, Node, ParseJsonError, Value};
 
 /// Resolves a JSON pointer (RFC 6901). `null` counts as absent.
 pub(super) fn resolve_pointer<'n, 'a>(node: &'n Node<'a>, pointer: &str) -> Option<&'n Node<'a>> {

@@ -13,6 +13,13 @@ mod triggers;
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use belfry_accept::loader::ReferenceLoader;
+use belfry_accept::plan::{Arrival, PlanContext};
+use belfry_accept::regions::find_home_region;
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::stored_recipients::RequestContext;
+use belfry_accept::submission::{Refusal, ValidationContext};
+use belfry_accept::{Candidate, Intake, unreadable};
 use belfry_core::platform::Platform;
 use belfry_core::policy::event_routes::SourceRules;
 use belfry_core::policy::regions::ForeignEvents;
@@ -21,20 +28,13 @@ use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, NewNotification};
 use belfry_core::ports::events::ReceivedMessage;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Class, UnixMs};
+use belfry_request::caller::Caller;
+use belfry_request::canonical::fingerprint;
+use belfry_request::fields::{FieldProblem, summarize_problems};
+use belfry_request::json;
 
 pub use self::pauses::SourcePause;
 pub use self::route::{RoutedEvent, route_event};
-use crate::accept::loader::ReferenceLoader;
-use crate::accept::plan::{Arrival, PlanContext};
-use crate::accept::regions::find_home_region;
-use crate::accept::response::AcceptOutcome;
-use crate::accept::stored_recipients::RequestContext;
-use crate::accept::submission::{Refusal, ValidationContext};
-use crate::accept::{Candidate, Intake, unreadable};
-use crate::request::caller::Caller;
-use crate::request::canonical::fingerprint;
-use crate::request::fields::{FieldProblem, summarize_problems};
-use crate::request::json;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 type Result<T> = std::result::Result<T, StoreError>;

@@ -8,9 +8,8 @@ use belfry_core::slack::connections::Revocation;
 use belfry_domain::Delivery;
 use belfry_domain::notification::Notification;
 use belfry_domain::timeline::{ReceiptKind, TimelineEntry, TimelineEvent};
+use belfry_request::instant::rfc3339;
 use serde_json::json;
-
-use crate::request::instant::rfc3339;
 
 /// Builds the event for `change`. `delivery` is the current state, which may be newer than the change.
 pub(super) fn to_cloud_event(change: &JournalEntry, delivery: &Delivery, notification: &Notification) -> OutboundEvent {

@@ -2,6 +2,7 @@
 
 use std::cell::OnceCell;
 
+use belfry_accept::plan::parse_traceparent;
 use belfry_core::brand;
 use belfry_core::policy::event_routes::{EventRoute, SourceRules};
 use belfry_core::policy::wildcard_match;
@@ -10,17 +11,16 @@ use belfry_core::ports::events::ReceivedMessage;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::workflow::TriggerId;
 use belfry_domain::{Notification, NotificationId, UnixMs, plural};
+use belfry_request::fields::FieldProblem;
+use belfry_request::instant;
+use belfry_request::json::{self, Node, Value};
+use belfry_request::object::RequestObject as _;
+use belfry_request::recipient::ProfileRequest;
 use belfry_templates::expression::ExpressionContext;
 use serde_json::{Map, Value as Json, json};
 
 use super::EventOutcome;
 use super::inbound::{resolve_pointer, text_at, to_structured_json};
-use crate::accept::plan::parse_traceparent;
-use crate::request::fields::FieldProblem;
-use crate::request::instant;
-use crate::request::json::{self, Node, Value};
-use crate::request::object::RequestObject as _;
-use crate::request::recipient::ProfileRequest;
 
 /// The notification request that one route produces from an event.
 pub struct RoutedEvent {

@@ -1,13 +1,13 @@
 //! Submits workflow triggers for events whose route names a `workflow`.
 
+use belfry_accept::unreadable;
 use belfry_core::policy::event_routes::SourceRules;
 use belfry_core::ports::StoreError;
+use belfry_request::caller::Caller;
+use belfry_request::fields::summarize_problems;
 use futures::future::try_join_all;
 
 use super::{EventOutcome, EventService, Result, RoutedEvent};
-use crate::accept::unreadable;
-use crate::request::caller::Caller;
-use crate::request::fields::summarize_problems;
 use crate::workflows::{DerivedOutcome, DerivedTrigger, TriggerTarget};
 
 /// Number of triggers that are written together.

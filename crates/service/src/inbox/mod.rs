@@ -9,11 +9,11 @@ use belfry_core::records::Result;
 use belfry_domain::timeline::ReceiptKind;
 use belfry_domain::{ChannelKind, DeliveryEvent, DeliveryId, Key, NotificationId, UnixMs};
 use belfry_inbox::{Inboxes, Message, RecordInboxes, SeenRecorder, WithdrawalScope};
+use belfry_request::caller::Caller;
 use belfry_templates::inputs::INBOX_SLOT;
 use serde_json::Value;
 
 use crate::deliveries::DeliveryService;
-use crate::request::caller::Caller;
 
 /// How many of a delivery's sends are searched when its record may have expired.
 const SEARCHED_SENDS: u32 = 8;

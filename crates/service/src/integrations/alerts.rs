@@ -6,15 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use belfry_accept::submission::MAX_NAME_CHARS;
 use belfry_core::policy::integrations::{IntegrationTarget, TaggedDestination};
 use belfry_domain::timeline::EntryPoint;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::parse_lenient;
 use serde::Deserialize;
 use serde_json::{Map, json};
 
 use super::{InboundMessage, content_for_all_channels, to_single_line, truncate};
-use crate::accept::submission::MAX_NAME_CHARS;
-use crate::request::fields::FieldProblem;
-use crate::request::json::parse_lenient;
 
 /// Maximum number of alerts listed in a message; the rest are only counted.
 const MAX_LISTED_ALERTS: usize = 20;

@@ -7,6 +7,8 @@ use belfry_core::message::mail::content_type_error;
 use belfry_core::policy::integrations::{Destination, MAX_DESTINATIONS, TaggedDestination};
 use belfry_core::text;
 use belfry_domain::timeline::EntryPoint;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::{JsonKind, RawJson};
 use belfry_templates::plain;
 use mail_parser::MimeHeaders as _;
 use mail_parser::decoders::html::html_to_text;
@@ -15,8 +17,6 @@ use serde_json::{Map, Value, json};
 use super::{
     InboundMessage, content_for_all_channels, content_hashes_json, join_with_spaces, mime, strip_control_chars,
 };
-use crate::request::fields::FieldProblem;
-use crate::request::json::{JsonKind, RawJson};
 
 const MESSAGE_TYPES: [&str; 4] = ["info", "success", "warning", "failure"];
 const BODY_FORMATS: [&str; 3] = ["text", "markdown", "html"];

@@ -10,16 +10,16 @@ mod preserved_headers;
 #[cfg(test)]
 mod tests;
 
+use belfry_accept::plan::{idempotency_key_error, parse_traceparent};
+use belfry_accept::submission::MAX_NAME_CHARS;
 use belfry_core::policy::integrations::{Destination, SmtpRules};
 use belfry_domain::timeline::EntryPoint;
+use belfry_request::address;
 use mail_parser::{Addr, Address, Message};
 use serde_json::{Map, Value, json};
 
 use self::content::EmailContent;
 use super::{Addressee, InboundMessage, mime, to_single_line};
-use crate::accept::plan::{idempotency_key_error, parse_traceparent};
-use crate::accept::submission::MAX_NAME_CHARS;
-use crate::request::address;
 
 const BELFRY_HEADER_PREFIX: &str = "x-belfry-";
 /// `X-Belfry-` headers that become the request members of the same name.

@@ -5,13 +5,13 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_core::message::mail;
+use belfry_request::address;
 use mail_parser::decoders::base64::base64_decode;
 use mail_parser::decoders::quoted_printable::quoted_printable_decode;
 use mail_parser::{Encoding, Message, MessageParser, MessagePart, MimeHeaders as _};
 use serde_json::{Value, json};
 
 use super::mime_size;
-use crate::request::address;
 
 /// Maximum number of Content-Type headers. Each nested message needs one, so this also bounds the recursion depth when
 /// the parsed message is dropped.

@@ -13,21 +13,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::plan::{Arrival, derive_notification_id};
+use belfry_accept::stored_recipients::RequestContext;
+use belfry_accept::{Candidate, Intake};
 use belfry_core::platform::Platform;
 use belfry_core::policy::integrations::Destination;
 use belfry_core::ports::StoreError;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{ChannelKind, hex, sha256};
+use belfry_request::caller::Caller;
+use belfry_request::canonical::fingerprint;
+use belfry_request::fields::FieldProblem;
+use belfry_request::{address, json};
 use serde_json::{Map, Value, json};
 
 use self::dedup_window::DedupWindows;
-use crate::accept::plan::{Arrival, derive_notification_id};
-use crate::accept::stored_recipients::RequestContext;
-use crate::accept::{Candidate, Intake};
-use crate::request::caller::Caller;
-use crate::request::canonical::fingerprint;
-use crate::request::fields::FieldProblem;
-use crate::request::{address, json};
 
 /// Maximum length of an SMS, in characters: two segments.
 const MAX_SMS_CHARS: usize = 300;

@@ -3,11 +3,19 @@
 
 mod request;
 
-use crate::request::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::brands::find_brand_id;
+use belfry_accept::loader::ReferenceLoader;
+use belfry_accept::plan::{Arrival, PlanContext, derive_notification_id, plan};
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::rollout::newer_channel_refusal;
+use belfry_accept::stored_recipients::RequestContext;
+use belfry_accept::submission::{Refusal, Submission, ValidationContext};
+use belfry_accept::templates::find_template_name;
+use belfry_accept::{Candidate, Intake};
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
@@ -18,23 +26,15 @@ use belfry_domain::login_code::{
     CodeCheckResponse, CodeRequestError, CodeRules, CodeVerdict, LoginCode, LoginCodeState, LoginCodeStatus,
 };
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Key, NotificationId, UnixMs};
+use belfry_request::caller::Caller;
+use belfry_request::canonical::fingerprint;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json;
+use belfry_request::json::Node;
 
 use self::request::CodeRequest;
 pub use self::request::{CodeAddresses, CodeHolder, CodeScope, NewCode, scope_part};
-use crate::accept::brands::find_brand_id;
-use crate::accept::loader::ReferenceLoader;
-use crate::accept::plan::{Arrival, PlanContext, derive_notification_id, plan};
-use crate::accept::response::AcceptOutcome;
-use crate::accept::rollout::newer_channel_refusal;
-use crate::accept::stored_recipients::RequestContext;
-use crate::accept::submission::{Refusal, Submission, ValidationContext};
-use crate::accept::templates::find_template_name;
-use crate::accept::{Candidate, Intake};
 use crate::deliveries::DeliveryService;
-use crate::request::caller::Caller;
-use crate::request::canonical::fingerprint;
-use crate::request::fields::FieldProblem;
-use crate::request::json::Node;
 
 const CODE_CLASS: &str = "code";
 /// Maximum time a code check spends cancelling notifications whose code is no longer valid.

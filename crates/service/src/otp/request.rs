@@ -1,20 +1,20 @@
 //! Parses a request for a login code and builds the notification request for it.
 
+use belfry_accept::channels::parse_channel;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_domain::escalation::{Escalation, EscalationStep, SkipCondition};
+use belfry_request::closed_sets::{ALL_PUSH_CHANNELS, login_code_channels};
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::{Node, RawJson};
+use belfry_request::object::{RequestObject as _, check_fields, members, request};
+use belfry_request::recipient::{DeviceRequest, MAX_DEVICES};
+use belfry_request::rules::{Reader, Rule};
+use belfry_request::schema::Kind;
+use belfry_request::{closed_sets, rules};
 use serde_json::Value as Json;
 
 use super::CODE_CLASS;
-use crate::accept::channels::parse_channel;
-use crate::request::closed_sets::{ALL_PUSH_CHANNELS, login_code_channels};
-use crate::request::fields::{FieldProblem, Problems};
-use crate::request::json::{Node, RawJson};
-use crate::request::object::{RequestObject as _, check_fields, members, request};
-use crate::request::recipient::{DeviceRequest, MAX_DEVICES};
-use crate::request::rules::{Reader, Rule};
-use crate::request::schema::Kind;
-use crate::request::{closed_sets, rules};
 
 /// Template variables that Belfry supplies and callers must not set.
 const RESERVED_VARIABLES: [&str; 2] = ["code", "valid_until"];

@@ -11,17 +11,17 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::ports::pauses::{MAX_PAUSES, PauseId, PauseRecord, PutPauseResult};
+use belfry_directory::recipients::Upserted;
 use belfry_domain::pause::{PAUSE_KINDS, Pause, PauseTarget};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::workflow::check_workflow_name;
 use belfry_domain::{ChannelKind, Delivery, Notification, UnixMs};
+use belfry_request::closed_sets;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::Node;
+use belfry_request::object::{Field, RequestObject as _, request};
 use tokio::sync::Mutex;
 
-use crate::recipients::Upserted;
-use crate::request::closed_sets;
-use crate::request::fields::{FieldProblem, Problems};
-use crate::request::json::Node;
-use crate::request::object::{Field, RequestObject as _, request};
 use crate::workflows::TOPIC_NOTIFICATION_WORKFLOW;
 
 /// Maximum length of the reason, in characters.

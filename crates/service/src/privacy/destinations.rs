@@ -2,10 +2,10 @@
 
 use belfry_core::destination::{Destination, DestinationMap, concealed_address};
 use belfry_core::ports::StoreError;
+use belfry_directory::destinations::request::slack_target;
 
 use super::Result;
 use super::erasure::ErasureStep;
-use crate::destinations::request::slack_target;
 
 impl ErasureStep<'_> {
     pub async fn erase_destinations(&mut self, recipient: &str) -> Result<()> {

@@ -14,10 +14,10 @@ use belfry_core::ports::search::SearchQuery;
 use belfry_domain::delivery::StopRequest;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Delivery, DeliveryEvent, Key, State, UnixMs, hex};
+use belfry_request::caller::Caller;
 use serde::{Deserialize, Serialize};
 
 use super::{AddressHashes, DataSubject, PrivacyService, Result};
-use crate::request::caller::Caller;
 
 /// How long an interrupted erasure can be resumed.
 const ERASURE_RETENTION: Duration = Duration::from_secs(30 * 24 * 3_600);

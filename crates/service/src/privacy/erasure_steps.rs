@@ -11,19 +11,19 @@ use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, Schedule, WriteSched
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::store_deadline;
 use belfry_core::store_format::StoreFormat;
+use belfry_directory::recipients::patch::ProfilePatch;
+use belfry_directory::recipients::request::InlineRecipient;
+use belfry_directory::suppressions::update_entry;
 use belfry_domain::Key;
 use belfry_domain::notification::NotificationRecord;
+use belfry_request::{address, instant, phone};
 use serde_json::Value;
 
 use super::erasure::{ErasureStage, ErasureStep, FIRST_RECORDS_STAGE};
 use super::{Result, profile_addresses};
 use crate::dead_letters::DeadLetterId;
 use crate::otp::CodeScope;
-use crate::recipients::patch::ProfilePatch;
-use crate::recipients::request::InlineRecipient;
-use crate::request::{address, instant, phone};
 use crate::schedules::trigger::ScheduledTrigger;
-use crate::suppressions::update_entry;
 
 /// Page size when scanning the outbox for a notification's messages.
 pub(super) const OUTBOX_PAGE_SIZE: u16 = 1_000;

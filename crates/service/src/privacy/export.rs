@@ -10,12 +10,12 @@ use belfry_core::ports::recipients::Recipient;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, RecipientTopic, TopicPage};
+use belfry_directory::topic_details::TopicDetails;
 use belfry_domain::notification::NotificationRecord;
 use belfry_inbox::Page;
 use belfry_templates::inputs::{ContentSource, Destinations, RenderInputs};
 
 use super::{DataSubject, PrivacyService, Result};
-use crate::topic_details::TopicDetails;
 
 /// Records per page. The number is small because each record may have a mebibyte of content.
 const PAGE_SIZE: u16 = 20;

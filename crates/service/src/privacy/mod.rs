@@ -24,20 +24,20 @@ use belfry_core::ports::search::{NamedRecipient, SearchQuery};
 use belfry_core::ports::suppressions::{self, Addressee, SuppressionEntry};
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::RunEraser;
+use belfry_directory::Directory;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, Delivery};
 use belfry_inbox::Inboxes;
+use belfry_request::fields::Problems;
+use belfry_request::object::Field;
+use belfry_request::rules::{Reader, Rule};
+use belfry_request::{address, rules};
 use serde::{Deserialize, Serialize};
 
 pub use self::erasure::ErasureReport;
 pub use self::export::{ExportCursor, ExportedRecord, SubjectExport};
 use crate::deliveries::DeliveryService;
-use crate::directory::Directory;
 use crate::events::dead_events::DeadEventStore;
-use crate::request::fields::Problems;
-use crate::request::object::Field;
-use crate::request::rules::{Reader, Rule};
-use crate::request::{address, rules};
 
 type Result<T> = std::result::Result<T, StoreError>;
 

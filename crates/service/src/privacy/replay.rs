@@ -2,10 +2,10 @@
 
 use belfry_core::ports::changes::CompletedErasure;
 use belfry_core::ports::deliveries::Owner;
+use belfry_request::caller::Caller;
 
 use super::erasure::{ErasureStage, ErasureStep, FIRST_RECORDS_STAGE};
 use super::{AddressHashes, DataSubject, ErasureReport, PrivacyService, Result};
-use crate::request::caller::Caller;
 
 impl PrivacyService {
     /// Returns whether the erasure is complete. If not, the backup has deliveries in flight, which have now been told to

@@ -10,13 +10,13 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::retention::RecordVersion;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::store_deadline;
+use belfry_directory::reset_index::{self, IndexedRecipient};
+use belfry_directory::topic_details;
 use belfry_domain::Key;
+use belfry_request::caller::Caller;
 use futures::future::try_join_all;
 
 use super::{PrivacyService, Result};
-use crate::request::caller::Caller;
-use crate::reset_index::{self, IndexedRecipient};
-use crate::topic_details;
 
 const PAGE_SIZE: u16 = 100;
 

@@ -12,18 +12,18 @@ use belfry_core::ports::mail_receipts::{
 };
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
 use belfry_core::store_format::StoreFormat;
+use belfry_directory::suppressions::write_or_widen;
 use belfry_domain::engagement::Engagement;
 use belfry_domain::report::{DeliveryReport, ReportStatus};
 use belfry_domain::step::StepError;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Notification, Reason, ReasonCode, State, UnixMs};
+use belfry_request::address;
 use serde::{Deserialize, Serialize};
 
 use super::ReceiptService;
 use crate::deliveries::TransitionOutcome;
-use crate::request::address;
-use crate::suppressions::write_or_widen;
 
 /// `(hash of the content that a receipt token first arrived with, expiry of this record)`.
 #[derive(Serialize, Deserialize)]

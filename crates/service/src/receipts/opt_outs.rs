@@ -23,12 +23,12 @@ use belfry_core::ports::suppressions::{Addressee, SuppressionLookupResult, share
 use belfry_core::worker::WorkerContext;
 use belfry_domain::key::{KeyKind, derive_key};
 use belfry_domain::{ChannelKind, DeliveryId, Key, UnixMs};
+use belfry_request::address;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::ReceiptService;
 use crate::background::sleep;
-use crate::request::address;
 
 type Result<T> = std::result::Result<T, StoreError>;
 

@@ -12,8 +12,7 @@ use belfry_core::ports::holds::HoldStore;
 use belfry_domain::delivery::{StateName, StopRequest};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{ChannelKind, Class, Delivery, DeliveryEvent, StepContext, UnixMs, step};
-
-use crate::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 
 /// Number of deliveries listed individually in a preview.
 pub const SAMPLE_SIZE: usize = 20;

@@ -7,6 +7,8 @@ pub mod worker;
 
 use std::sync::Arc;
 
+use belfry_accept::stored_recipients::RequestContext;
+use belfry_accept::{DerivedIntent, Intake};
 use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent};
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
@@ -15,19 +17,17 @@ use belfry_core::ports::schedules::{
     Schedule, SchedulePage, SchedulePause, ScheduleRecord, ScheduleStore, WriteScheduleResult,
 };
 use belfry_core::store_format::StoreFormat;
+use belfry_directory::recipients::Upserted;
 use belfry_domain::UnixMs;
 use belfry_domain::schedule::{MissedSlotPolicy, Recurrence};
+use belfry_request::caller::Caller;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::Node;
+use belfry_request::object::RequestObject as _;
 
 use self::request::NewSchedule;
 use self::trigger::ScheduledTrigger;
-use crate::accept::stored_recipients::RequestContext;
-use crate::accept::{DerivedIntent, Intake};
 use crate::deliveries::MAX_CAS_ATTEMPTS;
-use crate::recipients::Upserted;
-use crate::request::caller::Caller;
-use crate::request::fields::{FieldProblem, Problems};
-use crate::request::json::Node;
-use crate::request::object::RequestObject as _;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 /// Members that set a notification's timing or id. They are not allowed in a schedule, whose slot determines both.

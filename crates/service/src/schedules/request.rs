@@ -1,16 +1,16 @@
 //! The request that creates or updates a schedule.
 
+use belfry_accept::request::NewNotification;
 use belfry_domain::UnixMs;
 use belfry_domain::schedule::{Cron, MAX_CATCH_UP_SLOTS, MAX_CRON_LENGTH, MissedSlotPolicy, Recurrence};
+use belfry_request::closed_set;
+use belfry_request::fields::Problems;
+use belfry_request::json::RawJson;
+use belfry_request::object::{Field, RequestObject as _, request};
+use belfry_request::schema::{Components, Kind, Object, named_schema, without};
 use serde::{Deserialize, Serialize};
 
 use super::FORBIDDEN_NOTIFICATION_MEMBERS;
-use crate::accept::request::NewNotification;
-use crate::closed_set;
-use crate::request::fields::Problems;
-use crate::request::json::RawJson;
-use crate::request::object::{Field, RequestObject as _, request};
-use crate::request::schema::{Components, Kind, Object, named_schema, without};
 
 const SKIP: &str = "skip";
 const CATCH_UP: &str = "catch_up";

@@ -5,13 +5,13 @@ use belfry_core::ports::StoreError;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{TriggerId, check_workflow_name};
+use belfry_request::caller::Caller;
+use belfry_request::fields::Problems;
+use belfry_request::json::{Node, Value, parse};
 use serde_json::json;
 
 use super::request::NewSchedule;
 use super::{FORBIDDEN_NOTIFICATION_MEMBERS, MAX_NOTIFICATION_BYTES};
-use crate::request::caller::Caller;
-use crate::request::fields::Problems;
-use crate::request::json::{Node, Value, parse};
 use crate::workflows::{DerivedOutcome, DerivedTrigger, TriggerTarget, WorkflowHandle};
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,6 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::loader::ReferenceLoader;
+use belfry_accept::references::References;
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::rollout::should_await_rollout;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::{DerivedIntent, Intake};
 use belfry_core::history_status::HistoryFault;
 use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent};
 use belfry_core::platform::Platform;
@@ -17,20 +23,14 @@ use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
 use belfry_domain::schedule::{DueRuns, MissedSlotPolicy};
+use belfry_request::caller::Caller;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json;
 use futures::future::join_all;
 
 use super::trigger::ScheduledTrigger;
-use crate::accept::loader::ReferenceLoader;
-use crate::accept::references::References;
-use crate::accept::response::AcceptOutcome;
-use crate::accept::rollout::should_await_rollout;
-use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
-use crate::accept::{DerivedIntent, Intake};
 use crate::background::TENANT_ROUND_BUDGET;
 use crate::deliveries::DeliveryService;
-use crate::request::caller::Caller;
-use crate::request::fields::FieldProblem;
-use crate::request::json;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
 /// Maximum time between polls. A schedule created on another node may be due before any that this node knows of.

@@ -4,6 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::plan::Arrival;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::crypto::vault::Document;
 use belfry_core::destination::DestinationMap;
 use belfry_core::message::webhook_headers;
@@ -14,15 +18,11 @@ use belfry_core::ports::endpoints::{EndpointCallResult, EndpointStore};
 use belfry_domain::endpoint::{DisabledReason, Endpoint, EndpointHealth};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Key, Reason, ReasonCode, UnixMs};
+use belfry_request::caller::Caller;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::{Result, WebhookEndpointService};
-use crate::accept::brands::LoadedBrands;
-use crate::accept::plan::Arrival;
-use crate::accept::stored_recipients::{RequestContext, StoredRecipients};
-use crate::accept::templates::LoadedTemplates;
-use crate::request::caller::Caller;
 
 /// How long the last failure is stored. It equals the default content retention, because a response may quote the
 /// content.
@@ -131,7 +131,7 @@ impl WebhookEndpointService {
         let content = json!({"subject": subject, "text": text});
         let request =
             json!({"class": "security", "to": {"email": email}, "channels": ["email"], "content": content}).to_string();
-        let Ok(node) = crate::request::json::parse(request.as_bytes()) else { return Ok(()) };
+        let Ok(node) = belfry_request::json::parse(request.as_bytes()) else { return Ok(()) };
         let Owner { tenant, environment } = owner.clone();
         // The space marks an internal namespace; no API key's namespace has one.
         let caller = Caller { tenant, environment, namespace: "disabled endpoints".into(), key_id: "belfry".into() };

@@ -5,26 +5,26 @@ mod health;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::Intake;
+use belfry_accept::plan::derive_notification_id;
 use belfry_core::crypto::webhook_signing::{self, ED25519_PREFIX, HMAC_PREFIX};
 use belfry_core::message::Address;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::search::SearchQuery;
+use belfry_directory::destinations::DestinationService;
+use belfry_directory::endpoints::{EndpointRegistry, endpoint_list_key};
 use belfry_domain::endpoint::{
     CredentialsError, CredentialsUpdate, ENDPOINT_PREFIX, Endpoint, EndpointCredentials, EndpointHealth,
 };
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{Action, ActionRequest, ChannelKind, Delivery, DeliveryEvent, Key, UnixMs};
+use belfry_request::address;
+use belfry_request::caller::Caller;
 
 pub use self::health::LastFailure;
-use crate::accept::Intake;
-use crate::accept::plan::derive_notification_id;
 use crate::deliveries::{DeliveryService, action_key};
-use crate::destinations::DestinationService;
-use crate::endpoints::{EndpointRegistry, endpoint_list_key};
-use crate::request::address;
-use crate::request::caller::Caller;
 
 type Result<T> = std::result::Result<T, StoreError>;
 

@@ -5,11 +5,11 @@
 //! Other tenants' work waits while `drop_if` is evaluated, so a large or slow batch takes several turns to get there.
 //! Each turn stores its decisions.
 
+use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_core::ports::records::Due;
 use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
 use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, Step, decide_item};
 use belfry_domain::{Key, UnixMs};
-use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::background::TENANT_ROUND_BUDGET;
 use futures::future::try_join_all;
 

@@ -17,9 +17,9 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::Due;
 use belfry_core::ports::topics::TopicStore;
 use belfry_core::records::{Change, Index, JsonRecord, Records, Tracked};
+use belfry_directory::preferences::PreferenceService;
 use belfry_domain::workflow::{BatchId, RunId};
 use belfry_domain::{Key, UnixMs};
-use belfry_service::preferences::PreferenceService;
 use serde::{Deserialize, Serialize};
 
 use crate::runs::decisions::Conditions;

@@ -6,9 +6,9 @@ use belfry_core::category::{Categories, CategoryStore};
 use belfry_core::policy::{Policy, PolicySource};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
+use belfry_directory::categories::find_class;
 use belfry_domain::workflow::{DefinitionError, FlatStep, Workflow};
-use belfry_service::categories::find_class;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 
 use super::parse::to_problems;
 

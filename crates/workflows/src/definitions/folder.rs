@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use belfry_core::text::file;
 use belfry_domain::workflow::{Definition, Workflow};
-use belfry_service::request::json;
+use belfry_request::json;
 use serde_json::Value;
 
 use super::MAX_WORKFLOWS;

@@ -1,10 +1,10 @@
 //! Reads definitions from JSON and TOML, and validates everything that needs no store.
 
+use belfry_accept::content_check::ContentCheck;
 use belfry_core::text::suggestions::closest_match;
 use belfry_domain::ChannelKind;
 use belfry_domain::workflow::{Definition, DefinitionError, FlatStep, SendStep, Workflow};
-use belfry_service::accept::content_check::ContentCheck;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 use belfry_templates::conditions::check_expressions;
 use belfry_templates::json::child_pointer;
 use serde::de::DeserializeOwned;

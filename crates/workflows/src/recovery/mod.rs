@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_accept::Intake;
 use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::observe::TelemetrySink;
 use belfry_core::policy::PolicySource;
@@ -21,7 +22,6 @@ use belfry_core::records::{Records, Result};
 use belfry_core::store_format::FormatGate;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, KeyKind, NotificationId, UnixMs, derive_key};
-use belfry_service::accept::Intake;
 use serde::{Deserialize, Serialize};
 
 use crate::lists::{Cursor, List, MAX_PAGE_SIZE, list_keys};

@@ -16,7 +16,7 @@ use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
 use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
 use belfry_domain::workflow::{RunEnd, RunId, TriggerId};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_service::workflows::RunEventBatch;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+use belfry_accept::Candidate;
+use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
+use belfry_accept::replacement::LostOriginal;
+use belfry_accept::response::AcceptOutcome;
+use belfry_accept::rollout::should_await_rollout;
 use belfry_core::observe::{TelemetryEvent, WorkflowEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::records::Result;
@@ -9,12 +14,7 @@ use belfry_domain::delivery::StateName;
 use belfry_domain::notification::Tombstone;
 use belfry_domain::workflow::StepKind;
 use belfry_domain::{Key, UnixMs};
-use belfry_service::accept::Candidate;
-use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
-use belfry_service::accept::replacement::LostOriginal;
-use belfry_service::accept::response::AcceptOutcome;
-use belfry_service::accept::rollout::should_await_rollout;
-use belfry_service::request::caller::Caller;
+use belfry_request::caller::Caller;
 use futures::{StreamExt as _, stream};
 use jiff::tz::Offset;
 

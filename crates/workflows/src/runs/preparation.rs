@@ -1,6 +1,12 @@
 //! Prepares the notification of a `send` step. A channel that cannot be used is left out, and the notification records
 //! why.
 
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::channels::is_missing_address;
+use belfry_accept::rollout::should_await_rollout;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::templates::LoadedTemplates;
+use belfry_accept::{Candidate, DerivedIntent, Intake, StepIntent};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::records::Result;
@@ -8,14 +14,8 @@ use belfry_core::store_format::FormatGate;
 use belfry_domain::UnixMs;
 use belfry_domain::notification::{ChannelSkipReason, SkippedChannels, WorkflowOrigin};
 use belfry_domain::workflow::SendStep;
-use belfry_service::accept::brands::LoadedBrands;
-use belfry_service::accept::channels::is_missing_address;
-use belfry_service::accept::rollout::should_await_rollout;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::accept::{Candidate, DerivedIntent, Intake, StepIntent};
-use belfry_service::request::caller::Caller;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::caller::Caller;
+use belfry_request::fields::FieldProblem;
 use belfry_templates::RenderErrorKind;
 use serde_json::json;
 

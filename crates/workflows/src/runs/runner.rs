@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::{CommitResult, Due};
@@ -12,7 +13,6 @@ use belfry_core::records::{Change, Index, Records, Result};
 use belfry_domain::workflow::{ActionResult, NextAction, RunEnd, RunError};
 use belfry_domain::{Lane, UnixMs};
 use belfry_sandbox::Sandbox;
-use belfry_service::accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_service::background::TENANT_ROUND_BUDGET;
 use futures::{StreamExt as _, stream};
 

@@ -11,8 +11,8 @@ use belfry_domain::workflow::{
     check_trigger, decide_item, next_action,
 };
 use belfry_domain::{Key, UnixMs};
+use belfry_request::instant::rfc3339;
 use belfry_sandbox::{JobError, Purpose, Requester, Sandbox};
-use belfry_service::request::instant::rfc3339;
 use belfry_templates::conditions::{RunEvaluator, RunVariables, evaluate_in_sandbox};
 use belfry_templates::people::People;
 use futures::FutureExt as _;

@@ -2,7 +2,7 @@
 
 use belfry_domain::workflow::{RunId, RunState, SendStep};
 use belfry_domain::{ChannelKind, UnixMs};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_templates::people::People;
 use belfry_templates::preview::{PreviewError, PreviewOptions, preview_on};
 use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog};

@@ -9,10 +9,10 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::topics::{
     MAX_SUBSCRIBER_CHANGES, MAX_TOPIC_PAGE_SIZE, RecipientTopic, SubscriberChanges, TopicStore,
 };
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::json::Node;
-use belfry_service::request::object::{Field, RequestObject as _, request};
-use belfry_service::request::rules;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::Node;
+use belfry_request::object::{Field, RequestObject as _, request};
+use belfry_request::rules;
 
 request! {
     /// Recipient IDs to subscribe and to unsubscribe, at most 1,000 in total. Requires at least one of the two lists, and
@@ -100,7 +100,7 @@ pub fn read_subscriber_changes(
 
 #[cfg(test)]
 mod tests {
-    use belfry_service::request::json::parse;
+    use belfry_request::json::parse;
 
     use super::*;
 

@@ -4,6 +4,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use belfry_accept::Intake;
+use belfry_accept::brands::LoadedBrands;
+use belfry_accept::loader::ReferenceLoader;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::brand::Brand;
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
@@ -14,20 +19,15 @@ use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::records::{Change, Index, Records, Result, Tracked};
 use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
+use belfry_directory::Directory;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::workflow::{TriggerId, Workflow, check_trigger};
 use belfry_domain::{Key, UnixMs};
+use belfry_request::caller::Caller;
+use belfry_request::canonical::fingerprint;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::Node;
 use belfry_sandbox::{Purpose, Requester};
-use belfry_service::accept::Intake;
-use belfry_service::accept::brands::LoadedBrands;
-use belfry_service::accept::loader::ReferenceLoader;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::directory::Directory;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::canonical::fingerprint;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::json::Node;
 use belfry_service::workflows::TriggerTarget;
 use belfry_templates::conditions::RunVariables;
 

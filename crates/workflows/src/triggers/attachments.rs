@@ -10,7 +10,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::records::{Change, Index, Record, Records, Result, Tracked};
 use belfry_domain::workflow::{SendStep, TriggerId, Workflow};
 use belfry_domain::{ChannelKind, Key, KeyKind, derive_key, hex};
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OnceCell, Semaphore, SemaphorePermit};
 

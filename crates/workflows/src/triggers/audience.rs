@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
+use belfry_directory::recipients::profiles::ProfileWrite;
 use belfry_domain::workflow::{RunId, Step, TriggerId, Workflow};
-use belfry_service::recipients::profiles::ProfileWrite;
 use serde::{Deserialize, Serialize};
 
 use super::fan_out::FanOuts;

@@ -14,7 +14,7 @@ use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Records, Result, Tracked,
 use belfry_core::store_deadline;
 use belfry_domain::workflow::{RunEnd, RunId, RunStatus, TriggerId};
 use belfry_domain::{Key, UnixMs};
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 
 use super::record::{Phase, TriggerRecords, TriggerState};
 use super::request::CancelRequest;

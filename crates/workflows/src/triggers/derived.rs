@@ -4,10 +4,10 @@
 use belfry_core::ports::StoreError;
 use belfry_core::records::Result;
 use belfry_domain::UnixMs;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::canonical::fingerprint;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::json::parse;
+use belfry_request::caller::Caller;
+use belfry_request::canonical::fingerprint;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::parse;
 use belfry_service::workflows::{DerivedOutcome, DerivedTrigger};
 
 use super::accept::{NewTrigger, TriggerArrival, TriggerOutcome, Triggers};

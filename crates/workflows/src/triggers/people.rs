@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use belfry_accept::content_check::ContentCheck;
+use belfry_accept::templates::LoadedTemplates;
 use belfry_core::crypto::actors::FrozenActor;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::person::Person;
@@ -11,13 +13,11 @@ use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Result, Tracked};
 use belfry_core::store_format::{FormatGate, StoreFormat};
+use belfry_directory::recipients::RecipientService;
+use belfry_directory::recipients::profiles::PlannedMerge;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::Workflow;
-use belfry_service::accept::content_check::ContentCheck;
-use belfry_service::accept::templates::LoadedTemplates;
-use belfry_service::recipients::RecipientService;
-use belfry_service::recipients::profiles::PlannedMerge;
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 use belfry_service::workflows::ERASED_ACTOR;
 use belfry_templates::people::{People, PeopleUsed};
 

@@ -15,7 +15,8 @@ use belfry_domain::notification::Fingerprint;
 use belfry_domain::time::duration_ms;
 use belfry_domain::workflow::{Definition, RunId, SendStep, TEST_SUFFIX, TriggerId, Workflow};
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
-use belfry_service::request::caller::Caller;
+use belfry_request::caller::Caller;
+pub use belfry_service::workflows::TOPIC_NOTIFICATION_WORKFLOW;
 use serde::{Deserialize, Serialize};
 
 use super::attachments::Attachments;
@@ -24,8 +25,6 @@ use crate::WORK_LEASE;
 use crate::definitions::compile;
 use crate::lists::{Cursor, List, newest_first, step_counter_group};
 use crate::recovery::versions::VersionCopies;
-
-pub use belfry_service::workflows::TOPIC_NOTIFICATION_WORKFLOW;
 
 /// What the worker does next for a trigger.
 #[derive(Clone, Serialize, Deserialize)]

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use belfry_accept::channels::channel_list;
+use belfry_accept::inline::attachment_list;
+use belfry_accept::request::NewNotification;
+use belfry_accept::submission::MAX_NAME_CHARS;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
-use belfry_service::accept::channels::channel_list;
-use belfry_service::accept::inline::attachment_list;
-use belfry_service::accept::request::NewNotification;
-use belfry_service::accept::submission::MAX_NAME_CHARS;
-use belfry_service::recipients::request::{InlineRecipient, id_or_recipient};
-use belfry_service::request::fields::{FieldProblem, Problems};
-use belfry_service::request::json::{MAX_DEPTH, Node};
-use belfry_service::request::object::{Field, RequestObject as _, members, request, require_object};
-use belfry_service::request::rules;
-use belfry_service::request::schema::{Components, Kind, Object, named_schema, without};
+use belfry_directory::recipients::request::{InlineRecipient, id_or_recipient};
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::{MAX_DEPTH, Node};
+use belfry_request::object::{Field, RequestObject as _, members, request, require_object};
+use belfry_request::rules;
+use belfry_request::schema::{Components, Kind, Object, named_schema, without};
 use belfry_templates::stored_attachments::InputAttachment;
 
 use super::audience::Audience;

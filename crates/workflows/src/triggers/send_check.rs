@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use belfry_accept::channels::is_missing_address;
+use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_core::message::Address;
 use belfry_core::policy::Policy;
 use belfry_core::ports::recipients::{Device, DeviceToken, Recipient};
@@ -11,9 +13,7 @@ use belfry_domain::device::DeviceStatus;
 use belfry_domain::notification::Collapse;
 use belfry_domain::workflow::{PossibleSend, SendStep, Workflow};
 use belfry_domain::{ChannelKind, UnixMs};
-use belfry_service::accept::channels::is_missing_address;
-use belfry_service::accept::stored_recipients::{RequestContext, StoredRecipients};
-use belfry_service::request::fields::FieldProblem;
+use belfry_request::fields::FieldProblem;
 
 use super::accept::Triggers;
 use super::people::actors_of;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::submission::MAX_NAME_CHARS;
 use belfry_core::crypto::secret::Secret;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::clock::{Clock, Rng};
@@ -16,13 +17,12 @@ use belfry_core::records::{
 use belfry_core::store_deadline;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{ReceivedEvent, RunId, Step, TriggerId, Workflow, parse_event_name};
-use belfry_service::accept::submission::MAX_NAME_CHARS;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::canonical::fingerprint;
-use belfry_service::request::fields::FieldProblem;
-use belfry_service::request::json::Node;
-use belfry_service::request::object::{RequestObject as _, request};
-use belfry_service::request::schema::Kind;
+use belfry_request::caller::Caller;
+use belfry_request::canonical::fingerprint;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::Node;
+use belfry_request::object::{RequestObject as _, request};
+use belfry_request::schema::Kind;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 

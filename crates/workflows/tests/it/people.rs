@@ -8,7 +8,7 @@ use belfry_core::ports::recipients::{Profile, RecipientStore as _};
 use belfry_core::ports::workflows::RunEraser as _;
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::TriggerId;
-use belfry_service::request::json::parse;
+use belfry_request::json::parse;
 use belfry_service::workflows::{DerivedTrigger, Workflows as _};
 use belfry_templates::TemplateCatalog;
 use belfry_workflows::definitions::parse_workflow;

@@ -17,7 +17,7 @@ use belfry_domain::escalation::{Escalation, EscalationDecision, EscalationStep, 
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, NotificationId, State, StepContext, step};
-use belfry_service::request::instant::rfc3339;
+use belfry_request::instant::rfc3339;
 use belfry_templates::inputs::RenderInputs;
 use belfry_test_support::policy::DAY;
 use belfry_workflows::recovery::{LiveStore, LossDetector};

@@ -16,7 +16,7 @@ use belfry_core::records::Result;
 use belfry_domain::engagement::Tracked;
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_inbox::SeenRecorder as _;
-use belfry_service::request::json::parse;
+use belfry_request::json::parse;
 use belfry_test_support::policy::DAY;
 use belfry_workflows::waits::{EventOutcome, EventRequest};
 use belfry_workflows::{ExportPosition, step_warnings};

@@ -10,11 +10,11 @@ use belfry_core::ports::history::{LiveRecordStore, LiveState};
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::{ActionRequest, ChannelKind, Delivery, DeliveryId, NotificationId, State};
 use belfry_history::CombinedStore;
+use belfry_request::caller::Caller;
 use belfry_service::Services;
 use belfry_service::deliveries::ActionOutcome;
 use belfry_service::deliveries::seen::SeenResult;
 use belfry_service::privacy::DataSubject;
-use belfry_service::request::caller::Caller;
 use tokio::sync::oneshot;
 
 use super::HistoryCluster;

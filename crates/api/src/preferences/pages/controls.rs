@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use belfry_core::crypto::links::LinkPayload;
+use belfry_directory::preferences::pages::{BlockScope, CategoryChoice, Extent, PreferenceChoices, SubscriptionStatus};
+use belfry_directory::preferences::snapshot::Snapshot;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
 use belfry_domain::quiet_hours::OwnQuietHours;
 use belfry_domain::zone::Zone;
-use belfry_service::preferences::pages::{BlockScope, CategoryChoice, Extent, PreferenceChoices, SubscriptionStatus};
-use belfry_service::preferences::snapshot::Snapshot;
 
 use super::html::{escape_html, paragraph, status_note};
 use super::translations::{Translations, localized_title};

@@ -2,10 +2,10 @@
 //! unsubscribe could unsubscribe someone who meant to resubscribe.
 
 use axum::http::{HeaderMap, header};
+use belfry_directory::preferences::pages::{Extent, SubmittedChoices};
 use belfry_domain::channel::ChannelGroup;
 use belfry_domain::quiet_hours::OwnQuietHours;
-use belfry_service::preferences::pages::{Extent, SubmittedChoices};
-use belfry_service::request::json::{JsonKind, parse};
+use belfry_request::json::{JsonKind, parse};
 
 /// Form fields as name and value pairs, in order.
 pub type FormFields = Vec<(String, String)>;

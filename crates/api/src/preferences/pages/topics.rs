@@ -3,8 +3,8 @@
 use belfry_core::ports::StoreError;
 use belfry_core::ports::topics::{RecipientTopic, TopicPage};
 use belfry_core::text::recipient_id::is_valid_id;
-use belfry_service::preferences::PreferenceScope;
-use belfry_service::topic_details::TopicDetails;
+use belfry_directory::preferences::PreferenceScope;
+use belfry_directory::topic_details::TopicDetails;
 
 use super::form::FormFields;
 use super::html::escape_html;

@@ -7,8 +7,8 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use belfry_core::brand::{Brand, DEFAULT_BRAND};
 use belfry_core::crypto::links::LinkPayload;
-use belfry_service::preferences::PreferenceScope;
-use belfry_service::preferences::pages::{Extent, SubmittedChoices};
+use belfry_directory::preferences::PreferenceScope;
+use belfry_directory::preferences::pages::{Extent, SubmittedChoices};
 
 use super::controls::Controls;
 use super::form::{self, FormFields, SubscriptionAction};

@@ -3,17 +3,17 @@
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
+use belfry_accept::plan::idempotency_key_error;
 use belfry_domain::ChannelKind;
 use belfry_domain::broadcast::RowProblem;
+use belfry_request::address;
+use belfry_request::phone::strip_trunk_prefix;
 use belfry_tables::values::phone::Country;
 use belfry_tables::values::{email, id, locale, number, phone, words, zone};
 use belfry_templates::json::JsonEscaped;
 
 use super::row_ids::{ROUNDED_ID_WARNING, RowIdDeriver, SharedIdDetector};
 use super::warnings::Warnings;
-use crate::accept::plan::idempotency_key_error;
-use crate::request::address;
-use crate::request::phone::strip_trunk_prefix;
 
 const UNKNOWN_LOCALE: &str = "is not a known language; use a tag such as en or pt-BR";
 const UNKNOWN_ZONE: &str = "is not a known time zone; use a name such as Europe/Stockholm";

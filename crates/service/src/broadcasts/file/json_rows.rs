@@ -5,6 +5,10 @@ use std::borrow::Cow;
 
 use belfry_core::text::column_name;
 use belfry_domain::broadcast::{AudienceLayout, RowProblem};
+use belfry_request::fields::Problems;
+use belfry_request::json::{Node, ParseJsonError, Value, parse};
+use belfry_request::object::{RequestObject as _, check_fields};
+use belfry_request::recipient::{RecipientRequest, read_to};
 use belfry_tables::{Header, MAX_COLUMNS, OptOutColumn, Options, Row};
 use belfry_templates::json::JsonEscaped;
 
@@ -13,10 +17,6 @@ use super::opt_outs::warn_of_opt_outs;
 use super::table_rows::{data_columns, field_columns, row_cells};
 use super::{RowResult, SCHEMA};
 use crate::broadcasts::row::AudienceRow;
-use crate::request::fields::Problems;
-use crate::request::json::{Node, ParseJsonError, Value, parse};
-use crate::request::object::{RequestObject as _, check_fields};
-use crate::request::recipient::{RecipientRequest, read_to};
 
 const ROW_MEMBERS: &[&str] = &["id", "to", "data"];
 

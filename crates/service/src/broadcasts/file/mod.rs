@@ -12,19 +12,18 @@ mod warnings;
 use std::collections::VecDeque;
 
 use belfry_domain::broadcast::{AudienceLayout, RowProblem};
+use belfry_request::fields::FieldProblem;
 use belfry_tables::{
     EMAIL_SYNONYMS, Field, Item, JOINED_ROWS_MESSAGE, LOCALE_SYNONYMS, LineProblem, Options, PHONE_SYNONYMS, Schema,
     TIME_ZONE_SYNONYMS, TableError, TableReader, Workbook,
 };
-
-use super::row::AudienceRow;
-use crate::request::fields::FieldProblem;
 use destination::RowBuilder;
 use json_rows::JsonRows;
-use table_rows::TableRows;
-
 pub use row_ids::RowIdDeriver;
+use table_rows::TableRows;
 pub use warnings::AudienceWarning;
+
+use super::row::AudienceRow;
 
 /// Maximum length of a row, in bytes.
 pub const MAX_ROW_BYTES: usize = 32 * 1024;

@@ -285,7 +285,7 @@ fn opted_out_rows_are_counted_and_kept() {
 fn a_reformatted_recipient_id_is_a_warning_and_a_masked_address_is_refused() {
     let warnings = format_warnings(&read_file("recipient\nann\nNULL\n1007.0\n'007\nTotal").1);
     assert!(warnings[0].starts_with("3+4 recipient is used as written"), "{warnings:?}");
-    assert_eq!(read_file("email\na…@example.com").0, [bad_row(2, "email", crate::request::address::MASKED_MESSAGE)]);
+    assert_eq!(read_file("email\na…@example.com").0, [bad_row(2, "email", belfry_request::address::MASKED_MESSAGE)]);
 }
 
 #[test]

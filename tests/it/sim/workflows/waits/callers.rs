@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use belfry_domain::engagement::Engagement;
 use belfry_domain::{DeliveryId, UnixMs};
+use belfry_request::caller::Caller;
+use belfry_request::json::parse;
 use belfry_service::Services;
-use belfry_service::request::caller::Caller;
-use belfry_service::request::json::parse;
 use belfry_workflows::waits::EventRequest;
 use serde_json::json;
 

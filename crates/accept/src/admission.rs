@@ -1,0 +1,106 @@
+//! Applies suppressions and preferences at accept time. They are checked again before every provider call.
+
+use std::time::Duration;
+
+use belfry_core::observe::TelemetryEvent;
+use belfry_core::policy::consent::{Consent, ConsentQuery};
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::timeout::with_timeout;
+use belfry_domain::admission::{AdmissionContext, AdmissionRules, AdmissionVerdict};
+use belfry_domain::outcome::DuplicateProtection;
+use belfry_domain::step::{StepTelemetry, step};
+use belfry_domain::subject::CallSubject;
+use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, StepContext};
+use belfry_request::phone;
+
+use super::IntakeService;
+
+/// Timeout for the consent lookup during an accept.
+const CONSENT_LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
+
+impl IntakeService {
+    pub(super) async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>> {
+        let policy = (self.platform.policy)();
+        let (mut delivery_positions, mut queries) = (Vec::new(), Vec::new());
+        for (item_index, new_notification) in batch.iter().enumerate() {
+            let Some(class) = policy.classes.get(&new_notification.notification.class) else { continue };
+            for (delivery_index, delivery) in new_notification.deliveries.iter().enumerate() {
+                let query = ConsentQuery::new(delivery, &new_notification.notification, class.required)
+                    .with_phone_hashes(|| phone::hashes_in_inputs(&self.platform.secret, &new_notification.inputs));
+                if !query.is_empty() || policy.admission_rules(&class.name).defaults.disables_any() {
+                    delivery_positions.push((item_index, delivery_index, class));
+                    queries.push(query);
+                }
+            }
+        }
+        let mut events_by_item = vec![Vec::new(); batch.len()];
+        if queries.is_empty() {
+            return events_by_item;
+        }
+        let mut store_error = None;
+        for ((item_index, delivery_index, class), consent) in
+            delivery_positions.into_iter().zip(self.lookup_consent_with_timeout(queries).await)
+        {
+            let consent = match consent {
+                Ok(consent) => consent,
+                Err(error) => {
+                    store_error = Some(error);
+                    continue;
+                }
+            };
+            let new_notification = &mut batch[item_index];
+            let rules = policy.admission_rules(&class.name);
+            if let Some((suppressed_delivery, events)) = suppress_if_blocked(
+                &new_notification.deliveries[delivery_index],
+                &new_notification.notification,
+                (class, rules),
+                &consent,
+            ) {
+                events_by_item[item_index]
+                    .extend(events.into_iter().map(|event| TelemetryEvent::transition(&suppressed_delivery, event)));
+                new_notification.deliveries[delivery_index] = suppressed_delivery;
+            }
+        }
+        if let Some(error) = store_error {
+            self.platform.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "wishes", error });
+        }
+        events_by_item
+    }
+
+    /// Looks up consent with a short timeout, so that a hanging shard does not block accepts bound for other shards.
+    async fn lookup_consent_with_timeout(&self, queries: Vec<ConsentQuery>) -> Vec<Result<Consent, StoreError>> {
+        let query_count = queries.len();
+        let lookup = self.directory.load_consent(queries);
+        let results = with_timeout(&*self.platform.clock, CONSENT_LOOKUP_TIMEOUT, lookup).await;
+        results.unwrap_or_else(|| vec![Err(StoreError::Unavailable("timed out".into())); query_count])
+    }
+}
+
+/// Returns the delivery in its suppressed state if consent blocks it.
+fn suppress_if_blocked(
+    delivery: &Delivery,
+    notification: &Notification,
+    (class, rules): (&Class, &AdmissionRules),
+    consent: &Consent,
+) -> Option<(Delivery, Vec<StepTelemetry>)> {
+    let now = delivery.created_at;
+    let subject = CallSubject::from_delivery(delivery, notification, class);
+    let context = AdmissionContext {
+        subject,
+        rules,
+        suppressions: &consent.suppressions,
+        preferences: &consent.preferences,
+        tenant_defaults: consent.defaults.for_kind(subject.kind()),
+        max_expiry: delivery.expires_at,
+        time_zone: None,
+        pauses: &[],
+    };
+    // A block that expires before the delivery is due does not apply.
+    let reason = context.block_reason(delivery.due_at.max(now))?;
+    let step_context =
+        StepContext { now, jitter: 0, expects_receipts: false, duplicate_protection: DuplicateProtection::None };
+    let transition =
+        step(delivery, class, DeliveryEvent::Admitted(AdmissionVerdict::Suppress(reason)), step_context).ok()?;
+    Some((transition.next, transition.telemetry))
+}

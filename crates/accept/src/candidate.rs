@@ -1,0 +1,84 @@
+//! A request that has been prepared (validated and planned) but not yet stored.
+
+use belfry_core::ports::deliveries::NewNotification;
+use belfry_domain::notification::Fingerprint;
+use belfry_domain::timeline::EntryPoint;
+use belfry_domain::{Lane, NotificationId};
+use belfry_request::fields::FieldProblem;
+
+use super::submission::Refusal;
+
+/// A request that has been parsed and planned, or refused, but not yet accepted.
+#[derive(Debug)]
+pub struct Candidate {
+    pub(super) id: NotificationId,
+    /// The stage at which a duplicate of this request is detected.
+    pub(super) entry_point: EntryPoint,
+    pub(super) fingerprint: Fingerprint,
+    /// The fingerprint that an earlier release would have computed for this intent, if it differs from the current one.
+    pub(super) legacy_fingerprint: Option<Fingerprint>,
+    /// The planned notification, or why it is refused. Becomes `Ok(None)` once the notification is passed to the store.
+    pub(crate) plan: Result<Option<Box<NewNotification>>, Refusal>,
+}
+
+impl Candidate {
+    /// Builds a candidate for an intent derived from other data. `fingerprint` covers that source data, so that a
+    /// duplicate is recognized even if the derivation has changed.
+    pub fn from_derived_intent(
+        id: NotificationId,
+        entry_point: EntryPoint,
+        fingerprint: Fingerprint,
+        planned: Result<NewNotification, Refusal>,
+    ) -> Self {
+        let planned = planned
+            .map(|notification| Some(Box::new(notification)))
+            .map_err(|refusal| Refusal { transient: true, ..refusal });
+        Self { id, entry_point, fingerprint, legacy_fingerprint: None, plan: planned }
+    }
+
+    /// Also treats a stored intent with this fingerprint as the same request.
+    pub fn with_legacy_fingerprint(self, legacy_fingerprint: Option<Fingerprint>) -> Self {
+        Self { legacy_fingerprint, ..self }
+    }
+
+    /// Returns the problems for which the request is refused; empty if it is valid.
+    #[must_use]
+    pub fn problems(&self) -> &[FieldProblem] {
+        self.plan.as_ref().err().map_or(&[], |refusal| &refusal.errors)
+    }
+
+    /// Whether the request was refused only because a check timed out; see [`Refusal::is_timeout`].
+    pub fn is_timed_out(&self) -> bool {
+        self.plan.as_ref().is_err_and(Refusal::is_timeout)
+    }
+
+    /// Returns the lane of each planned delivery.
+    #[must_use]
+    pub fn lanes(&self) -> Vec<Lane> {
+        self.plan
+            .iter()
+            .flatten()
+            .flat_map(|planned| &planned.deliveries)
+            .map(|delivery| delivery.lane.clone())
+            .collect()
+    }
+
+    /// Adds a reason to refuse the request, and makes the refusal permanent (not `Refusal::transient`).
+    pub fn refuse(&mut self, problem: FieldProblem) {
+        let mut errors = vec![problem];
+        if let Err(refusal) = &mut self.plan {
+            errors.append(&mut refusal.errors);
+        }
+        self.plan = Err(Refusal { too_old: false, transient: false, errors });
+    }
+
+    /// Returns the planned notification, or why it is refused.
+    pub fn into_planned(self) -> Result<NewNotification, Refusal> {
+        match self.plan {
+            Ok(Some(notification)) => Ok(*notification),
+            // Only happens after the plan was passed to the store.
+            Ok(None) => Err(Refusal { too_old: false, transient: true, errors: Vec::new() }),
+            Err(refusal) => Err(refusal),
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! What the accept path needs from templates: pinning a template version, and rendering the message once at accept
+//! time, so that a request that cannot be rendered is rejected while the caller is still waiting for the response.
+
+use std::collections::BTreeSet;
+
+use async_trait::async_trait;
+use belfry_core::message::RenderedContent;
+use belfry_domain::ChannelKind;
+use belfry_domain::notification::TemplateRef;
+use belfry_request::fields::FieldProblem;
+use belfry_sandbox::Requester;
+use belfry_templates::inputs::{ContentSource, RenderInputs};
+use belfry_templates::people::PeopleUsed;
+use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog};
+
+use super::address_slot::AddressSlot;
+
+/// Number of requests that one caller prepares concurrently, so that their jobs reach the sandbox in batches.
+pub const MAX_CONCURRENT_RENDERS: usize = 16;
+
+/// Receives a rendered message and the index of its slot.
+pub type InspectMessage<'a> = &'a mut (dyn FnMut(usize, RenderedContent) + Send);
+
+/// The template operations needed to validate a request's content.
+#[async_trait]
+pub trait ContentCheck: Send + Sync + 'static {
+    /// Returns the current version of a template, in the available locale that best matches `locale`.
+    ///
+    /// # Errors
+    /// A problem at `/template` if the template does not exist.
+    fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem>;
+
+    /// Whether the pinned template uses an unsubscribe or preferences link.
+    fn template_uses_links(&self, template: &TemplateRef) -> bool;
+
+    fn people_used(&self, _template: &TemplateRef) -> PeopleUsed {
+        PeopleUsed::default()
+    }
+
+    /// Returns the names of the workflow steps whose results the current version of a template reads.
+    fn steps_read(&self, _template: &str) -> BTreeSet<String> {
+        BTreeSet::new()
+    }
+
+    /// Whether the current version of a template is known to read an audience's column.
+    fn template_reads_column(&self, _template: &str, _column: &str) -> bool {
+        false
+    }
+
+    /// Whether the current version of a template is known to have no content for a channel.
+    fn template_lacks_channel(&self, _template: &str, _channel: ChannelKind) -> bool {
+        false
+    }
+
+    /// Whether the inputs have a template that uses an unsubscribe or preferences link.
+    fn inputs_use_links(&self, inputs: &RenderInputs) -> bool {
+        inputs.source.template_ref().is_some_and(|template| self.template_uses_links(template))
+    }
+
+    /// Renders the message for every slot and returns each content hash (hex SHA-256 of the message before signing), in
+    /// the order of `slots`. Each message is also passed to `inspect`.
+    ///
+    /// # Errors
+    /// The rendering problems, with pointers into the request (`/data/order`, `/content/sms`).
+    async fn render_and_hash(
+        &self,
+        requester: Requester<'_>,
+        inputs: &RenderInputs,
+        slots: &[AddressSlot],
+        inspect: InspectMessage<'_>,
+    ) -> Result<Vec<String>, Vec<FieldProblem>>;
+}
+
+#[async_trait]
+impl ContentCheck for TemplateCatalog {
+    fn pin_template(&self, template: &str, locale: Option<&str>) -> Result<TemplateRef, FieldProblem> {
+        Self::freeze(self, template, locale).map_err(|problem| FieldProblem {
+            render_error: Some(problem.kind),
+            ..FieldProblem::new("/template", problem.message)
+        })
+    }
+
+    fn template_uses_links(&self, template: &TemplateRef) -> bool {
+        Self::uses_recipient_links(self, &template.version)
+    }
+
+    fn people_used(&self, template: &TemplateRef) -> PeopleUsed {
+        Self::people_used(self, &template.version)
+    }
+
+    fn steps_read(&self, template: &str) -> BTreeSet<String> {
+        Self::steps_read(self, template)
+    }
+
+    fn template_reads_column(&self, template: &str, column: &str) -> bool {
+        Self::reads_column(self, template, column)
+    }
+
+    fn template_lacks_channel(&self, template: &str, channel: ChannelKind) -> bool {
+        // Every template can be sent as a webhook.
+        channel != ChannelKind::Webhook && self.meta(template).is_some_and(|meta| !meta.channels.contains(&channel))
+    }
+
+    async fn render_and_hash(
+        &self,
+        requester: Requester<'_>,
+        inputs: &RenderInputs,
+        slots: &[AddressSlot],
+        inspect: InspectMessage<'_>,
+    ) -> Result<Vec<String>, Vec<FieldProblem>> {
+        let mut hashes = Vec::with_capacity(slots.len());
+        let mut problems: Vec<FieldProblem> = Vec::new();
+        for (index, slot) in slots.iter().enumerate() {
+            match self.render_for(requester, inputs, slot.channel, &slot.name).await {
+                Ok(message) => {
+                    hashes.push(belfry_templates::hash(&message));
+                    inspect(index, message);
+                }
+                Err(error) => {
+                    let problem = to_field_problem(&inputs.source, &error);
+                    if !problems.contains(&problem) {
+                        problems.push(problem);
+                    }
+                    // Each further slot could take as long to fail.
+                    if matches!(error.kind, RenderErrorKind::LimitExceeded | RenderErrorKind::TimedOut) {
+                        break;
+                    }
+                }
+            }
+        }
+        if problems.is_empty() { Ok(hashes) } else { Err(problems) }
+    }
+}
+
+/// Converts a rendering problem into a problem at the corresponding field of the request.
+fn to_field_problem(source: &ContentSource, error: &RenderError) -> FieldProblem {
+    let pointer = match (source, error.kind, &error.pointer) {
+        (ContentSource::Inline(_), _, _) => "/content".into(),
+        (ContentSource::Template { .. }, RenderErrorKind::MissingVariable | RenderErrorKind::Failed, Some(pointer)) => {
+            format!("/data{pointer}")
+        }
+        (ContentSource::Template { .. }, RenderErrorKind::MissingVariable, None) => "/data".into(),
+        (ContentSource::Template { .. }, _, _) => "/template".into(),
+    };
+    let pointer = person_pointer(pointer);
+    FieldProblem {
+        timed_out: error.kind == RenderErrorKind::TimedOut,
+        render_error: Some(error.kind),
+        ..FieldProblem::new(pointer, error.to_string())
+    }
+}
+
+/// Redirects a pointer at a missing part of a person, which is not in the request's data, to where they are named.
+#[must_use]
+pub fn person_pointer(pointer: String) -> String {
+    match pointer.strip_prefix("/data/belfry/") {
+        Some(rest) if rest.starts_with("recipient") => "/to/recipient".into(),
+        Some(rest) if rest.starts_with("actor") => "/actor".into(),
+        _ => pointer,
+    }
+}

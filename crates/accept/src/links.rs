@@ -1,0 +1,143 @@
+//! Links to a recipient's unsubscribe and preference pages, and tracked links. They, or all that they depend on, are
+//! frozen at accept time with the message's other inputs, so that every retry has the same links.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use belfry_core::crypto::links::{LinkPayload, LinkedAddress, SealingKey, open_link};
+use belfry_core::crypto::secret::Secret;
+use belfry_core::crypto::tracked_links::TrackedLink;
+use belfry_core::message::EmailMessage;
+use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::policy::{Policy, PolicySource};
+use belfry_domain::delivery::PRIMARY_SLOT;
+use belfry_domain::engagement::Track;
+use belfry_domain::{ChannelKind, Class, DeliveryId, NotificationId, UnixMs};
+use belfry_request::address;
+use belfry_request::caller::Caller;
+use belfry_templates::inputs::{RecipientLinks, RenderInputs};
+use belfry_templates::tracking::{Tracking, add_tracking};
+
+use super::submission::AddressSlot;
+
+/// How long the link in an email can change preferences. Unsubscribing never expires, because it must still work for
+/// someone who finds the email years later.
+const PREFERENCES_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
+
+/// Encrypts and decrypts link tokens.
+pub struct LinkSealer {
+    /// Key derived from the installation's secret.
+    default_key: SealingKey,
+    secret: Secret,
+    policy: PolicySource,
+    telemetry: Arc<dyn TelemetrySink>,
+}
+
+/// The notification for which links are created.
+#[derive(Clone, Copy)]
+pub struct LinkContext<'a> {
+    pub id: Option<NotificationId>,
+    pub caller: &'a Caller,
+    pub class: &'a Class,
+    pub category: Option<&'a str>,
+    pub inputs: &'a RenderInputs,
+    pub slots: &'a [AddressSlot],
+    /// Whether the template uses an unsubscribe or preferences link.
+    pub template_uses_links: bool,
+    pub now: UnixMs,
+}
+
+impl LinkSealer {
+    #[must_use]
+    pub fn new(policy: PolicySource, secret: &[u8; 32], telemetry: Arc<dyn TelemetrySink>) -> Self {
+        let secret = Secret::new(secret);
+        Self { default_key: SealingKey::new(&secret.hash(&[b"links"])), secret, policy, telemetry }
+    }
+
+    /// Creates a token for each copy of an email whose class allows unsubscribing or whose template uses a link.
+    pub fn create_links(&self, policy: &Policy, context: LinkContext<'_>) -> Option<RecipientLinks> {
+        let LinkContext { id, caller, class, category, inputs, slots, template_uses_links, now } = context;
+        let page = policy.links.pages.get(&class.name);
+        let unsubscribe = page.is_some_and(|page| page.offers_unsubscribe);
+        if !unsubscribe && !template_uses_links {
+            return None;
+        }
+        let create_token = |slot: &AddressSlot| {
+            let address = LinkedAddress {
+                channel: slot.channel,
+                hash: address::hash(&self.secret, slot.channel, &slot.address.0),
+                mask: address::mask(slot.channel, &slot.address),
+            };
+            // A Cc or Bcc copy goes to someone else, so its link covers only its own address.
+            let recipient = inputs.to.recipient.clone().filter(|_| slot.name == PRIMARY_SLOT);
+            self.current_key(policy).seal(&LinkPayload {
+                tenant: caller.tenant.clone(),
+                environment: caller.environment.clone(),
+                recipient,
+                address: Some(address),
+                category: unsubscribe.then(|| category.unwrap_or(&class.name).to_owned()),
+                class: category.filter(|_| unsubscribe).map(|_| class.name.clone()),
+                locale: inputs.locale.clone(),
+                brand: inputs.brand.as_ref().map(|brand| brand.id.clone()),
+                is_workspace: inputs.brand.as_ref().is_some_and(|brand| brand.workspace),
+                expires_at: now.plus(PREFERENCES_LINK_TTL),
+                delivery: id.map(|id| DeliveryId::new(id, slot.channel.name(), &slot.name)),
+            })
+        };
+        let email_slots = slots.iter().filter(|slot| slot.channel == ChannelKind::Email);
+        let tokens: BTreeMap<String, String> =
+            email_slots.map(|slot| (slot.name.clone(), create_token(slot))).collect();
+        (!tokens.is_empty()).then(|| RecipientLinks { base: policy.links.base_url.clone(), unsubscribe, tokens })
+    }
+
+    /// Returns the first configured key, or the default key if none is configured.
+    fn current_key<'a>(&'a self, policy: &'a Policy) -> &'a SealingKey {
+        policy.links.keys.first().map_or(&self.default_key, |key| key)
+    }
+
+    fn keys<'a>(&'a self, policy: &'a Policy) -> impl Iterator<Item = &'a SealingKey> {
+        policy.links.keys.iter().map(AsRef::as_ref).chain([&self.default_key])
+    }
+
+    pub(super) fn freeze_tracking(&self, policy: &Policy, track: Track) -> Tracking {
+        Tracking { track, base: policy.links.base_url.clone(), key: self.current_key(policy).id().to_string() }
+    }
+
+    pub(super) fn report_skipped_tracking(&self, cause: &'static str) {
+        self.telemetry.record(&TelemetryEvent::TrackingSkipped { cause });
+    }
+
+    /// Adds the tracked links and the pixel. Returns `false`, and changes nothing, if the frozen key is not configured.
+    #[must_use]
+    pub fn track(&self, email: &mut EmailMessage, tracking: &Tracking, delivery: DeliveryId) -> bool {
+        let policy = (self.policy)();
+        let Some(key) = self.keys(&policy).find(|key| tracking.key.parse() == Ok(key.id())) else {
+            let cause = "an email was accepted with a key that this node's links.keys_file lacks; add it and reload";
+            self.report_skipped_tracking(cause);
+            return false;
+        };
+        add_tracking(email, &tracking.track, |target| TrackedLink { delivery, target }.url(&tracking.base, key));
+        true
+    }
+
+    /// Like [`Self::open`], for a tracked link or a pixel.
+    #[must_use]
+    pub fn open_tracked(&self, token: &str) -> Option<TrackedLink> {
+        TrackedLink::open(self.keys(&(self.policy)()), token)
+    }
+
+    /// Returns the URL of the page where the person identified by `link` can change their preferences.
+    #[must_use]
+    pub fn url(&self, link: &LinkPayload) -> String {
+        let policy = (self.policy)();
+        format!("{}/u/{}", policy.links.base_url, self.current_key(&policy).seal(link))
+    }
+
+    /// Decrypts a token. Returns `None` if none of Belfry's keys sealed it.
+    #[must_use]
+    pub fn open(&self, token: &str) -> Option<LinkPayload> {
+        let policy = (self.policy)();
+        open_link(self.keys(&policy), token)
+    }
+}

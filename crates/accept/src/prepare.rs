@@ -1,0 +1,266 @@
+//! Turns a request into a [`Candidate`]: validates, fingerprints and plans it. It reads no store, except to
+//! refresh the cache of categories and for a recipient's destinations.
+
+use std::time::Duration;
+
+use belfry_core::policy::Policy;
+use belfry_core::ports::deliveries::NewNotification;
+use belfry_domain::notification::{Fingerprint, WorkflowOrigin};
+use belfry_domain::timeline::EntryPoint;
+use belfry_domain::workflow::Waiter;
+use belfry_domain::{ChannelKind, Notification, NotificationId, State, UnixMs};
+use belfry_request::caller::Caller;
+use belfry_request::canonical::fingerprint;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::Node;
+use belfry_templates::cells::Cells;
+use belfry_templates::people::{People, sample_recipient};
+
+use super::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries, plan_notification};
+use super::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES};
+use super::stored_recipients::RequestContext;
+use super::submission::{Refusal, Submission, ValidationContext, validate_in_any_region, validate_request};
+use super::{Candidate, IntakeService, rollout};
+
+/// Where a request that Belfry has built comes from, which decides its id.
+pub enum DerivedIntent<'a> {
+    Slot {
+        schedule: &'a str,
+        slot: UnixMs,
+    },
+    Step(StepIntent<'a>),
+    /// A row of a broadcast.
+    Row {
+        id: NotificationId,
+        arrival: &'a Arrival,
+        legacy_node: Option<&'a Node<'a>>,
+        cells: Option<&'a Cells>,
+    },
+    /// A test of a template, with sample people.
+    Test {
+        id: NotificationId,
+        arrival: &'a Arrival,
+        people: &'a People,
+    },
+}
+
+/// What a workflow's `send` step has besides its request.
+pub struct StepIntent<'a> {
+    pub id: NotificationId,
+    pub origin: WorkflowOrigin,
+    pub waiter: Option<Waiter>,
+    pub actors: &'a People,
+    pub traceparent: Option<&'a str>,
+}
+
+impl IntakeService {
+    pub(super) async fn prepare(
+        &self,
+        context: RequestContext<'_>,
+        arrival: &Arrival,
+        node: &Node<'_>,
+        ignored_member: Option<&str>,
+    ) -> Candidate {
+        let text = |name| node.member(name).and_then(Node::text);
+        let mut category_class = None;
+        if let (None, Some(category), Some(_)) = (text("class"), text("category"), text("unique")) {
+            category_class = Some(Box::pin(self.business_key_class(&context.caller.owner(), category)).await);
+        }
+        let business_key = text("class").or_else(|| category_class.as_ref()?.as_deref().ok()).zip(text("unique"));
+        let id = derive_notification_id(context.caller, &arrival.key, business_key);
+        let entry_point = if business_key.is_some() { EntryPoint::Unique } else { arrival.via };
+        let mut candidate = self.prepare_with_id((id, entry_point), context, arrival, node, ignored_member).await;
+        // Without the class the id is wrong, even if validation has found the category since.
+        if let Some(Err(problem)) = category_class
+            && !candidate.problems().contains(&problem)
+        {
+            candidate.refuse(problem);
+        }
+        candidate
+    }
+
+    /// Prepares the notification that a schedule sends at time `slot`. The id derives only from the owner, the
+    /// schedule's name and the slot. A slot older than the deduplication window is refused, unless it is a known
+    /// duplicate.
+    pub(super) async fn prepare_slot(
+        &self,
+        context: RequestContext<'_>,
+        schedule_name: &str,
+        slot: UnixMs,
+        node: &Node<'_>,
+    ) -> Candidate {
+        let Caller { tenant, environment, .. } = context.caller;
+        let id = NotificationId::from_schedule_slot(tenant, environment, schedule_name, slot);
+        let arrival = Arrival { key: String::new(), via: EntryPoint::Schedule, traceparent: None };
+        let mut candidate = self.prepare_with_id((id, EntryPoint::Schedule), context, &arrival, node, None).await;
+        let is_too_old = match &candidate.plan {
+            Ok(Some(planned)) => {
+                slot < planned.notification.created_at.minus(deduplication_window(&planned.notification))
+            }
+            Ok(None) | Err(_) => false,
+        };
+        if is_too_old {
+            let detail =
+                "was due before the start of the deduplication window, so it is no longer known whether it was sent";
+            let errors = vec![FieldProblem::new("", detail)];
+            candidate.plan = Err(Refusal { too_old: true, transient: true, errors });
+        }
+        candidate
+    }
+
+    /// Prepares the notification of a workflow run's `send` step.
+    pub(super) async fn prepare_step(
+        &self,
+        step: StepIntent<'_>,
+        context: RequestContext<'_>,
+        node: &Node<'_>,
+    ) -> Candidate {
+        let StepIntent { id, mut origin, waiter, actors, traceparent } = step;
+        let via = EntryPoint::Workflow;
+        let arrival = Arrival { key: String::new(), via, traceparent: traceparent.map(str::to_owned) };
+        let mut candidate = self.prepare_with_people(id, actors, context, &arrival, node).await;
+        if let Ok(Some(planned)) = &mut candidate.plan {
+            if planned.deliveries.iter().all(|delivery| delivery.channel != ChannelKind::Inbox) {
+                origin.sources = None;
+            }
+            planned.deliveries.iter_mut().for_each(|delivery| delivery.waiter = waiter);
+            planned.notification.workflow = Some(Box::new(origin));
+        }
+        candidate
+    }
+
+    /// Prepares a request with people whom it does not name itself.
+    pub(super) async fn prepare_with_people(
+        &self,
+        id: NotificationId,
+        people: &People,
+        context: RequestContext<'_>,
+        arrival: &Arrival,
+        node: &Node<'_>,
+    ) -> Candidate {
+        let policy = (self.platform.policy)();
+        let validation = ValidationContext {
+            people: Some(people),
+            ..self.validation_context(&policy, context, self.platform.clock.now())
+        };
+        self.validate_and_plan((id, arrival.via), validation, arrival, node, None).await
+    }
+
+    /// Prepares a request under an id that was derived elsewhere.
+    pub(super) async fn prepare_with_id(
+        &self,
+        (id, entry_point): (NotificationId, EntryPoint),
+        context: RequestContext<'_>,
+        arrival: &Arrival,
+        node: &Node<'_>,
+        ignored_member: Option<&str>,
+    ) -> Candidate {
+        let policy = (self.platform.policy)();
+        let validation = self.validation_context(&policy, context, self.platform.clock.now());
+        self.validate_and_plan((id, entry_point), validation, arrival, node, ignored_member).await
+    }
+
+    /// Prepares a row of a broadcast. `legacy_node` is the request that an earlier release built from the same row, if
+    /// it differs.
+    pub(super) async fn prepare_row(
+        &self,
+        id: NotificationId,
+        context: RequestContext<'_>,
+        arrival: &Arrival,
+        (node, legacy_node): (&Node<'_>, Option<&Node<'_>>),
+        cells: Option<&Cells>,
+    ) -> Candidate {
+        let policy = (self.platform.policy)();
+        let validation =
+            ValidationContext { cells, ..self.validation_context(&policy, context, self.platform.clock.now()) };
+        Candidate {
+            legacy_fingerprint: legacy_node.map(|legacy_node| fingerprint(&self.platform.secret, legacy_node, None)),
+            ..self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None).await
+        }
+    }
+
+    async fn validate_and_plan(
+        &self,
+        (id, entry_point): (NotificationId, EntryPoint),
+        validation: ValidationContext<'_>,
+        arrival: &Arrival,
+        node: &Node<'_>,
+        ignored_member: Option<&str>,
+    ) -> Candidate {
+        let ValidationContext { policy, now, request_context: RequestContext { caller, .. }, .. } = validation;
+        let is_accepted_work = matches!(entry_point, EntryPoint::Workflow | EntryPoint::Broadcast);
+        let request_fingerprint = fingerprint(&self.platform.secret, node, ignored_member);
+        let plan_context = PlanContext { policy, secret: &self.platform.secret, caller, now };
+        let validation = ValidationContext { id: Some(id), is_accepted_work, ..validation };
+        let planned = validate_request(node, ignored_member, validation).await.map(|submission| {
+            Some(Box::new(self.plan(submission, id, arrival, request_fingerprint.clone(), plan_context)))
+        });
+        Candidate { id, entry_point, fingerprint: request_fingerprint, legacy_fingerprint: None, plan: planned }
+    }
+
+    pub(super) fn plan(
+        &self,
+        mut submission: Submission<'_>,
+        id: NotificationId,
+        arrival: &Arrival,
+        fingerprint: Fingerprint,
+        context: PlanContext<'_>,
+    ) -> NewNotification {
+        let deliveries = plan_deliveries(&submission, id, arrival.via, context);
+        let hashes = std::mem::take(&mut submission.content_hashes);
+        let messages = std::mem::take(&mut submission.messages).into_iter().zip(hashes);
+        let planned = plan_notification(submission, deliveries, id, arrival, fingerprint, context);
+        if self.worker.get().is_none()
+            || !planned.attachments.is_empty()
+            || planned.inputs.len() > MAX_NOTIFICATION_BYTES
+        {
+            return planned;
+        }
+        let now = self.platform.clock.monotonic();
+        for (delivery, (message, hash)) in planned.deliveries.iter().zip(messages) {
+            if delivery.state == State::Queued {
+                self.recent_renders.insert(delivery.id, &planned.inputs, HashedMessage { message, hash }, now);
+            }
+        }
+        planned
+    }
+
+    pub(super) fn validation_context<'a>(
+        &'a self,
+        policy: &'a Policy,
+        context: RequestContext<'a>,
+        now: UnixMs,
+    ) -> ValidationContext<'a> {
+        ValidationContext {
+            id: None,
+            format: &self.platform.format,
+            now,
+            policy,
+            content_check: &*self.content_check,
+            request_context: context,
+            link_sealer: &self.link_sealer,
+            categories: &self.directory.categories,
+            is_accepted_work: false,
+            escalation: None,
+            cells: None,
+            people: None,
+            rules: rollout::render_rules(&self.platform.format),
+        }
+    }
+
+    pub(super) async fn validate(
+        &self,
+        context: RequestContext<'_>,
+        actors: People,
+        node: &Node<'_>,
+    ) -> Vec<FieldProblem> {
+        let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
+        let people = actors.with_recipient(sample_recipient());
+        let validation = ValidationContext { people: Some(&people), ..self.validation_context(&policy, context, now) };
+        validate_in_any_region(node, None, validation).await.err().map(|refusal| refusal.errors).unwrap_or_default()
+    }
+}
+
+fn deduplication_window(notification: &Notification) -> Duration {
+    notification.dedup_until.since(notification.created_at)
+}

@@ -1,0 +1,49 @@
+//! Finds content that a provider cannot send, so that the request is refused instead of failing later.
+
+use belfry_core::message::RenderedContent;
+use belfry_core::policy::Route;
+use belfry_core::policy::routing::RouteSubject;
+use belfry_request::fields::FieldProblem;
+use belfry_templates::inputs::RenderInputs;
+
+use super::submission::{AddressSlot, ValidationContext};
+
+/// Checks that every provider on the message's route can send the message, because weighted routing or failover may
+/// choose any of them. An email for the outbox has no such limits. If the channel is routed by content, one provider is
+/// enough, and the capable ones are returned.
+pub(super) fn check_content(
+    context: &ValidationContext<'_>,
+    class: &str,
+    inputs: &RenderInputs,
+    slot: &AddressSlot,
+    message: &RenderedContent,
+) -> Result<Vec<Route>, FieldProblem> {
+    let pointer = if inputs.source.template_ref().is_some() { "/template" } else { "/content" };
+    let refuse = |detail: String| Err(FieldProblem::new(pointer, detail));
+    if !slot.channel.fails_over() {
+        return super::slack::text_error(message, &slot.address).map_or(Ok(Vec::new()), refuse);
+    }
+    let (policy, caller) = (context.policy, context.request_context.caller);
+    let brand = inputs.brand.as_ref().map(|brand| brand.id.as_str());
+    let routes = policy.route_providers(slot.channel, RouteSubject { class, tenant: &caller.tenant, brand });
+    let capable = if slot.channel.routes_by_content() {
+        policy.capable_routes(routes, message, &slot.address)
+    } else {
+        Vec::new()
+    };
+    let used_routes = if capable.is_empty() { routes } else { &capable };
+    let detail = used_routes.iter().find_map(|Route { provider, .. }| {
+        let adapter = &policy.providers.get(provider)?.adapter;
+        Some(match adapter.unsupported_content(message, &slot.address) {
+            Some(reason) => format!("is not supported by provider {provider}: {reason}"),
+            // The cache may be stale, and no caller could retry.
+            None if context.is_accepted_work => return None,
+            None => {
+                format!("does not fit the template at provider {provider}: {}", adapter.template_mismatch(message)?)
+            }
+        })
+    });
+    detail
+        .filter(|_| slot.channel.uses_phone() || policy.may_send(slot.channel, &caller.environment, &slot.address.0))
+        .map_or(Ok(capable), refuse)
+}

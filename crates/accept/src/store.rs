@@ -1,0 +1,144 @@
+//! Stores a batch of candidates and returns the outcome of each.
+
+use std::sync::Weak;
+
+use belfry_core::observe::AcceptTrace;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{AcceptResult, NewNotification};
+use belfry_domain::NotificationId;
+use belfry_request::caller::Caller;
+
+use super::duplicates::{IntentSummary, StoredIntent};
+use super::response::AcceptOutcome;
+use super::{Candidate, IntakeService, rollout, unreadable};
+
+/// What the store holds under one id of a batch.
+struct BatchEntry {
+    id: NotificationId,
+    intent: StoredIntent,
+    /// Whether a request in the batch has already been given an outcome based on this entry.
+    has_outcome: bool,
+}
+
+impl IntakeService {
+    pub(super) async fn accept(
+        &self,
+        caller: &Caller,
+        mut candidates: Vec<Candidate>,
+    ) -> Result<Vec<AcceptOutcome>, StoreError> {
+        if let Some(error) = candidates.iter().find_map(|candidate| unreadable::store_error(candidate.problems())) {
+            return Err(error);
+        }
+        rollout::require_format_for_channels(&self.platform.format, &mut candidates).await?;
+        rollout::require_format_for_people(&self.platform.format, &mut candidates).await?;
+        self.bind_endpoints(caller, &mut candidates).await?;
+        self.require_slack_connections(&mut candidates).await?;
+        // A batch is small enough to be searched linearly. If an id occurs more than once, its first entry is used.
+        let mut stored_intents = self.store_planned(&mut candidates).await?;
+        let position_of = |entries: &[BatchEntry], id| entries.iter().position(|entry| entry.id == id);
+        let mut outcomes = Vec::with_capacity(candidates.len());
+        let mut candidates = candidates.into_iter();
+        while let Some(candidate) = candidates.next() {
+            let mut position = position_of(&stored_intents, candidate.id);
+            if let Err(refusal) = candidate.plan {
+                // A request with only transient problems may have been accepted earlier, so check for a duplicate.
+                if position.is_none()
+                    && refusal.transient
+                    && let Some(intent) = Box::pin(self.find_stored_intent(caller, candidate.id)).await?
+                {
+                    position = Some(stored_intents.len());
+                    stored_intents.push(BatchEntry { id: candidate.id, intent, has_outcome: false });
+                }
+                if !position
+                    .is_some_and(|index| stored_intents[index].intent.matches_fingerprint(&candidate.fingerprint))
+                {
+                    outcomes.push(AcceptOutcome::Refused(refusal));
+                    continue;
+                }
+            }
+            let entry = &mut stored_intents[position.ok_or_else(incomplete_reply_error)?];
+            // The first request with a new id is the intent itself; the rest are duplicates of it.
+            let is_first_in_batch = !std::mem::replace(&mut entry.has_outcome, true);
+            // The receipt is copied only if a later request needs it too.
+            if is_first_in_batch
+                && let StoredIntent::Created(summary) = &mut entry.intent
+                && candidates.as_slice().iter().all(|later| later.id != candidate.id)
+            {
+                outcomes.push(AcceptOutcome::Created(std::mem::take(&mut summary.receipt)));
+                continue;
+            }
+            let existing = &entry.intent;
+            let legacy_fingerprint = candidate
+                .legacy_fingerprint
+                .filter(|legacy_fingerprint| existing.matches_fingerprint(legacy_fingerprint));
+            outcomes.push(self.build_accept_outcome(
+                candidate.id,
+                candidate.entry_point,
+                &legacy_fingerprint.unwrap_or(candidate.fingerprint),
+                existing,
+                is_first_in_batch,
+            ));
+        }
+        Ok(outcomes)
+    }
+
+    /// Passes the planned notifications to the store, which counts duplicates. Returns its result for each of them.
+    async fn store_planned(&self, candidates: &mut [Candidate]) -> Result<Vec<BatchEntry>, StoreError> {
+        let take_planned = |candidate: &mut Candidate| {
+            Some(NewNotification { entry_point: candidate.entry_point, ..*candidate.plan.as_mut().ok()?.take()? })
+        };
+        let mut batch: Vec<NewNotification> = candidates.iter_mut().filter_map(take_planned).collect();
+        if batch.is_empty() {
+            return Ok(Vec::new());
+        }
+        let events = self.apply_suppressions(&mut batch).await;
+        self.assign_digest_slots(&mut batch).await?;
+        let summaries: Vec<IntentSummary> =
+            batch.iter().zip(events).map(|(planned, events)| IntentSummary::new(planned, events)).collect();
+        let tracer_and_traces =
+            self.platform.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));
+        let store_results = self.store_batch(batch).await?;
+        if let Some((tracer, traces)) = tracer_and_traces {
+            traces.iter().zip(&store_results).for_each(|(trace, outcome)| tracer.record_accept(trace, outcome));
+        }
+        if store_results.len() != summaries.len() {
+            return Err(incomplete_reply_error());
+        }
+        let entries = summaries.into_iter().zip(store_results).map(|(summary, store_result)| {
+            let id = summary.id;
+            let intent = match store_result {
+                AcceptResult::Created => {
+                    std::iter::once(&summary.accepted_event())
+                        .chain(&summary.events)
+                        .for_each(|event| self.platform.telemetry.record(event));
+                    StoredIntent::Created(summary)
+                }
+                AcceptResult::Duplicate(record) => StoredIntent::Record(record),
+                AcceptResult::Tombstoned(tombstone) => {
+                    StoredIntent::Tombstone(tombstone, summary.dedup_until.since(summary.created_at))
+                }
+            };
+            BatchEntry { id, intent, has_outcome: false }
+        });
+        Ok(entries.collect())
+    }
+
+    /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately. Otherwise
+    /// the worker returns the batch as `Err`, and the batch is stored directly.
+    async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+        self.urgent_traffic.observe(&*self.platform.clock, &batch);
+        let store = &self.deliveries;
+        let worker_result = match self.worker.get().and_then(Weak::upgrade) {
+            Some(worker) => worker.try_accept(store, batch),
+            None => Err(batch),
+        };
+        match worker_result {
+            Ok(pending_accept) => pending_accept.await,
+            Err(batch) => store.accept(batch).await,
+        }
+    }
+}
+
+fn incomplete_reply_error() -> StoreError {
+    StoreError::Corrupt("the store returned fewer results than the number of items submitted".into())
+}

@@ -1,0 +1,118 @@
+//! Loads the stored recipients that a request refers to. This happens before validation. A duplicate
+//! request is recognised even if its recipient has changed since.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use belfry_core::message::Address;
+use belfry_core::person::Person;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::recipients::Recipient;
+use belfry_domain::device::{DeviceStatus, SkippedDevice};
+use belfry_request::caller::Caller;
+use belfry_request::recipient::ParsedRecipient;
+use belfry_request::{address, phone};
+use belfry_templates::inputs::Device;
+
+use super::brands::LoadedBrands;
+use super::destinations::LazyDestinations;
+use super::loader::ReferenceLoader;
+use super::templates::LoadedTemplates;
+
+/// The caller, and the stored recipients, brands and templates that the request refers to.
+#[derive(Clone, Copy)]
+pub struct RequestContext<'a> {
+    pub caller: &'a Caller,
+    pub recipients: &'a StoredRecipients,
+    pub brands: &'a LoadedBrands,
+    pub templates: &'a LoadedTemplates,
+}
+
+/// Stored recipients by id. Ids that are not stored are absent.
+#[derive(Default)]
+pub struct StoredRecipients {
+    by_id: BTreeMap<String, (Recipient, Person)>,
+    pub(super) destinations: Option<LazyDestinations>,
+}
+
+impl ReferenceLoader {
+    /// Loads the stored recipients with these ids.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn load_stored_recipients(
+        &self,
+        caller: &Caller,
+        ids: BTreeSet<String>,
+    ) -> Result<StoredRecipients, StoreError> {
+        let (owner, ids) = (caller.owner(), Vec::from_iter(ids));
+        let mut recipients = BTreeMap::new();
+        for (stored, id) in self.recipients.read_recipients(&owner, &ids).await?.into_iter().zip(&ids) {
+            let Some(stored) = stored else { continue };
+            let person = Person::new(id, self.vault.readable_identity(&owner, id, &stored.profile));
+            recipients.insert(id.clone(), (stored, person));
+        }
+        let destinations = Some(LazyDestinations::new(self.vault.clone(), owner, ids));
+        Ok(StoredRecipients { by_id: recipients, destinations })
+    }
+}
+
+impl StoredRecipients {
+    /// Creates a set with a single recipient that need not be stored, such as a sample for validation.
+    #[must_use]
+    pub fn with_recipient(id: &str, recipient: Recipient) -> Self {
+        Self { by_id: [(id.to_owned(), (recipient, Person::default()))].into(), destinations: None }
+    }
+
+    /// Returns a stored recipient's time zone.
+    pub fn recipient_time_zone(&self, recipient: &str) -> Option<&str> {
+        self.by_id.get(recipient)?.0.profile.time_zone.as_deref()
+    }
+
+    pub(super) fn person(&self, id: &str) -> Option<Person> {
+        let (stored, person) = self.by_id.get(id)?;
+        Some(Person { attributes: stored.profile.attributes.clone(), ..person.clone() })
+    }
+
+    /// Fills in the fields that the request omits from the stored recipient; values in the request take precedence.
+    /// Returns the stored devices that were left out because nothing may be sent to them.
+    pub(super) fn fill_from_profile(&self, parsed: &mut ParsedRecipient) -> Vec<SkippedDevice> {
+        let Some((stored_recipient, person)) = parsed.to.recipient.as_ref().and_then(|id| self.by_id.get(id)) else {
+            return Vec::new();
+        };
+        let Recipient { profile, devices } = stored_recipient;
+        let to = &mut parsed.to;
+        // An earlier release may have stored a masked address.
+        let stored_email = profile.email.as_ref().filter(|mailbox| !address::is_masked(&mailbox.email.0));
+        let requested_name = to.email.as_mut().and_then(|mailbox| mailbox.name.take());
+        to.email = to.email.take().or_else(|| stored_email.cloned());
+        if let Some(mailbox) = &mut to.email {
+            mailbox.name = requested_name.or_else(|| person.name.clone()).or_else(|| mailbox.name.take());
+        }
+        // A profile from an earlier release holds the number as it was written.
+        let stored_phone = profile.phone.as_ref().map(|number| Address(phone::normalize(&number.0).into_owned()));
+        to.phone = to.phone.take().or(stored_phone);
+        parsed.locale = parsed.locale.take().or_else(|| profile.locale.clone());
+        parsed.time_zone = parsed.time_zone.take().or_else(|| profile.time_zone.clone());
+        if !to.devices.is_empty() {
+            return Vec::new();
+        }
+        let live_devices = devices.iter().filter(|device| device.status == DeviceStatus::Live);
+        to.devices = live_devices.map(to_input_device).collect();
+        devices
+            .iter()
+            .filter_map(|stored_device| {
+                SkippedDevice::from_status(&stored_device.id, stored_device.kind, stored_device.status)
+            })
+            .collect()
+    }
+}
+
+fn to_input_device(stored: &belfry_core::ports::recipients::Device) -> Device {
+    Device {
+        kind: stored.kind,
+        token: stored.token.token.clone(),
+        app: stored.app.clone(),
+        environment: stored.environment.clone(),
+        id: Some(stored.id.clone()),
+    }
+}

@@ -1,0 +1,556 @@
+//! Validates a request for one notification. The result is checked, typed and resolved, so nothing later reads the
+//! caller's JSON again. A rejection lists every invalid field at once.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use belfry_core::brand::Brand;
+use belfry_core::category::CategoryStore;
+use belfry_core::message::{Address, RenderedContent};
+use belfry_core::policy::{Policy, Route};
+use belfry_core::store_format::FormatGate;
+use belfry_domain::device::SkippedDevice;
+use belfry_domain::escalation::Escalation;
+use belfry_domain::notification::Collapse;
+use belfry_domain::{ChannelKind, Class, NotificationId, Priority, UnixMs};
+use belfry_request::address;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::{Node, RawJson};
+use belfry_request::object::RequestObject as _;
+use belfry_request::recipient::ParsedRecipient;
+use belfry_sandbox::{Purpose, Requester};
+use belfry_templates::RenderRules;
+use belfry_templates::cells::Cells;
+use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, InlineMessage, RecipientLinks, RenderInputs};
+use belfry_templates::people::People;
+use belfry_templates::push::PushFormat;
+use futures::future::BoxFuture;
+use serde_json::value::RawValue;
+
+use super::address_slot::slot_pointer;
+pub use super::address_slot::{AddressSlot, device_scope};
+use super::content_check::ContentCheck;
+use super::inline::{self, ParsedContent};
+use super::links::{LinkContext, LinkSealer};
+use super::request::NewNotification;
+use super::stored_recipients::RequestContext;
+use super::{brands, categories, channels, digest_items, provider_limits, recent_renders, send_window};
+
+/// Maximum number of deliveries per notification.
+pub const MAX_DELIVERIES: usize = 50;
+/// Maximum size of the metadata, as canonical JSON.
+pub const MAX_METADATA_BYTES: usize = 4096;
+/// How far in the future `send_at` may be.
+pub const MAX_SCHEDULE_AHEAD: Duration = Duration::from_secs(90 * 24 * 3600);
+/// Maximum length of `scope`, `reference`, `group`, `unique` and `collapse`, in characters.
+pub const MAX_NAME_CHARS: usize = 255;
+
+/// Everything that a request is validated against.
+#[derive(Clone, Copy)]
+pub struct ValidationContext<'a> {
+    /// `None` for a login code, and for a request that is only checked. Neither is tracked.
+    pub id: Option<NotificationId>,
+    pub format: &'a FormatGate,
+    pub now: UnixMs,
+    pub policy: &'a Policy,
+    pub content_check: &'a dyn ContentCheck,
+    pub request_context: RequestContext<'a>,
+    pub link_sealer: &'a LinkSealer,
+    pub categories: &'a CategoryStore,
+    /// Whether the request is part of an accepted trigger or broadcast, which outlives its category.
+    pub is_accepted_work: bool,
+    /// Overrides the class's escalation.
+    pub escalation: Option<&'a Escalation>,
+    /// Present if the request's data comes from a row of a table.
+    pub cells: Option<&'a Cells>,
+    pub rules: RenderRules,
+    /// The actors, and any recipient who takes the place of the stored one.
+    pub people: Option<&'a People>,
+}
+
+impl<'a> ValidationContext<'a> {
+    /// Validates one request.
+    pub fn validate<'n>(self, node: &'n Node<'_>) -> BoxFuture<'n, Result<Submission<'a>, Refusal>>
+    where
+        'a: 'n,
+    {
+        Box::pin(validate_request(node, None, self))
+    }
+
+    /// Returns a context that checks content against the tenant's published version of the template, if there is one.
+    fn for_template(self, name: Option<&str>) -> Self {
+        Self { content_check: self.request_context.templates.content_check(name, self.content_check), ..self }
+    }
+
+    fn is_digest_class(&self, class: &Class) -> bool {
+        self.policy.admission_rules(&class.name).digest.is_some()
+    }
+
+    /// Returns the inputs without their links.
+    fn freeze(
+        &self,
+        recipient: ParsedRecipient,
+        mut source: ContentSource,
+        brand: Option<Box<Brand>>,
+        slots: &[AddressSlot],
+    ) -> RenderInputs {
+        if let Some(inline) = source.inline_content_mut() {
+            // An unused part would keep version 0.2 from sending the others.
+            inline.whatsapp.take_if(|_| slots.iter().all(|slot| slot.channel != ChannelKind::WhatsApp));
+        }
+        let ParsedRecipient { to, locale, time_zone } = recipient;
+        let used = source.template_ref().map(|template| self.content_check.people_used(template)).unwrap_or_default();
+        let mut people = self.people.cloned().unwrap_or_default();
+        if used.recipient && people.recipient.is_none() {
+            people.recipient = to.recipient.as_ref().and_then(|id| self.request_context.recipients.person(id));
+        }
+        let people = people.retain_used(used, slots.iter().any(|slot| slot.channel == ChannelKind::Inbox));
+        RenderInputs {
+            people,
+            to,
+            source,
+            locale,
+            time_zone,
+            links: None,
+            code: None,
+            push_format: push_format(slots),
+            tracking: None,
+            brand,
+        }
+    }
+
+    fn create_links(
+        &self,
+        class: &Class,
+        category: Option<&str>,
+        inputs: &RenderInputs,
+        slots: &[AddressSlot],
+    ) -> Option<RecipientLinks> {
+        let uses_links = self.content_check.inputs_use_links(inputs);
+        let link_context = LinkContext {
+            id: self.id,
+            caller: self.request_context.caller,
+            class,
+            category,
+            inputs,
+            slots,
+            template_uses_links: uses_links,
+            now: self.now,
+        };
+        self.link_sealer.create_links(self.policy, link_context)
+    }
+}
+
+/// A validated request, ready to be planned.
+#[derive(Debug)]
+pub struct Submission<'a> {
+    pub class: &'a Class,
+    /// `None` if it is the class.
+    pub category: Option<String>,
+    pub inputs: RenderInputs,
+    pub slots: Vec<AddressSlot>,
+    /// The order in which channels are tried, if not all at once.
+    pub escalation: Option<Escalation>,
+    /// Stored devices that were skipped because nothing may be sent to them.
+    pub skipped_devices: Vec<SkippedDevice>,
+    /// Per slot: hex SHA-256 of the message.
+    pub content_hashes: Vec<String>,
+    /// The messages of the first slots, as many as may be kept for their first attempt.
+    pub messages: Vec<RenderedContent>,
+    /// The providers that can send the message of a channel that is routed by content.
+    pub capable_routes: Vec<Route>,
+    pub scope: Option<String>,
+    pub reference: Option<String>,
+    pub group: Option<String>,
+    pub collapse: Option<Collapse>,
+    /// The request's digest key. Only items with the same key share a digest.
+    pub digest: Option<String>,
+    pub send_at: Option<UnixMs>,
+    pub expires_at: Option<UnixMs>,
+    pub metadata: Option<String>,
+}
+
+/// Why a request is rejected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    /// The request is valid but so old that it can no longer be distinguished from a duplicate.
+    pub too_old: bool,
+    /// The rejection depends only on the current time or configuration. The request may have been accepted earlier, and
+    /// is then an ordinary duplicate.
+    pub transient: bool,
+    pub errors: Vec<FieldProblem>,
+}
+
+impl Refusal {
+    /// Whether validation timed out. The request is not invalid, and may be accepted later.
+    #[must_use]
+    pub fn is_timeout(&self) -> bool {
+        self.errors.iter().any(|problem| problem.timed_out) && super::unreadable::subject(&self.errors).is_none()
+    }
+}
+
+/// Validates one request. `extra_member` names a member that is allowed but is not part of the request (a batch item's
+/// `key`).
+///
+/// # Errors
+/// Every invalid field.
+pub(super) async fn validate_request<'a>(
+    node: &Node<'_>,
+    extra_member: Option<&str>,
+    context: ValidationContext<'a>,
+) -> Result<Submission<'a>, Refusal> {
+    if let Some(refusal) =
+        super::regions::other_region_refusal(&context.policy.regions, context.request_context.caller, node)
+    {
+        return Err(refusal);
+    }
+    // Boxed, because the future holds the whole parsed request, and would be copied with each caller's.
+    Box::pin(async {
+        let mut submission = validate_in_any_region(node, extra_member, context).await?;
+        submission.inputs.tracking = super::tracking::decide(&submission, &context).await;
+        Ok(submission)
+    })
+    .await
+}
+
+/// Validates one request, regardless of the region it belongs to.
+pub(super) async fn validate_in_any_region<'a>(
+    node: &Node<'_>,
+    extra_member: Option<&str>,
+    context: ValidationContext<'a>,
+) -> Result<Submission<'a>, Refusal> {
+    let mut problems = Problems::default();
+    let extended_names = extra_member.map(|name| [NewNotification::field_names(), &[name]].concat());
+    let known_names = extended_names.as_deref().unwrap_or(NewNotification::field_names());
+    let Some(request) = NewNotification::read_known(node, known_names, &mut problems) else {
+        return Err(to_refusal(problems, false, false));
+    };
+    let context = context.for_template(node.member("template").and_then(Node::text));
+    let mut validator = RequestValidator::new(request, node, context, problems);
+    let (class, category) = validator.read_class().await;
+    let is_digest_class = class.is_some_and(|class| context.is_digest_class(class));
+    let mut parsed_to = validator.request.to.take().map(ParsedRecipient::from).unwrap_or_default();
+    let mut skipped_devices = context.request_context.recipients.fill_from_profile(&mut parsed_to);
+    let ParsedRecipient { to, locale, time_zone } = parsed_to;
+    let names_recipient = to.recipient.is_some();
+    let (source, cc_and_bcc) = validator.read_source(locale.as_deref(), is_digest_class);
+    let mut to = belfry_templates::inputs::Destinations { cc: cc_and_bcc.0, bcc: cc_and_bcc.1, ..to };
+    let escalation = validator.resolve_escalation(class);
+    let selection = validator.select_channels(class, escalation.as_ref(), &mut to).await;
+    skipped_devices.retain(|device| selection.considered.contains(&device.channel));
+    let slots = validator.build_slots(&selection.channels, &to, source.as_ref());
+    validator.check_sender(source.as_ref(), &slots);
+    let brand = brands::read_brand(&mut validator.request, context, &slots, &mut validator.problems);
+    let scope = validator.request.scope.take(&mut validator.problems);
+    let reference = validator.request.reference.take(&mut validator.problems);
+    let group = validator.request.group.take(&mut validator.problems);
+    validator.request.unique.take(&mut validator.problems);
+    let collapse = validator.read_collapse();
+    let RequestValidator { request, problems, .. } = &mut validator;
+    let digest = digest_items::read_digest_key(request, node, class, is_digest_class, problems);
+    let (send_at, expires_at) = send_window::read_send_window(request, (context.now, time_zone.as_deref()), problems);
+    let metadata = request.metadata.take(problems);
+    let is_too_old = validator.check_too_old(class);
+    if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
+        let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
+        inputs.links = context.create_links(class, category.as_deref(), &inputs, &slots);
+        if let Some(content_hashes) = validator.render_content_hashes(class, &inputs, &slots, is_digest_class).await {
+            return Ok(Submission {
+                class,
+                category,
+                inputs,
+                slots,
+                escalation,
+                skipped_devices,
+                content_hashes,
+                messages: validator.messages,
+                capable_routes: validator.capable_routes,
+                scope,
+                reference,
+                group,
+                collapse,
+                digest,
+                send_at,
+                expires_at,
+                metadata,
+            });
+        }
+    }
+    Err(to_refusal(validator.problems, is_too_old, names_recipient))
+}
+
+/// Returns the push format to store. A notification without push gets the default, which takes no space in a store.
+fn push_format(slots: &[AddressSlot]) -> PushFormat {
+    let has_push = slots.iter().any(|slot| ChannelKind::PUSH.contains(&slot.channel));
+    if has_push { PushFormat::CURRENT } else { PushFormat::default() }
+}
+
+/// Builds the refusal. If the request names a stored recipient, the refusal is transient, because the errors may be
+/// caused by that recipient's current data.
+fn to_refusal(problems: Problems, too_old: bool, names_recipient: bool) -> Refusal {
+    let transient = problems.permanent.is_empty();
+    let too_old = too_old && transient && problems.transient.len() == 1;
+    Refusal { too_old, transient: transient || names_recipient, errors: problems.into_sorted() }
+}
+
+struct RequestValidator<'c, 'n, 'a> {
+    request: NewNotification<'a>,
+    node: &'n Node<'a>,
+    context: ValidationContext<'c>,
+    problems: Problems,
+    messages: Vec<RenderedContent>,
+    capable_routes: Vec<Route>,
+}
+
+impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
+    fn new(
+        request: NewNotification<'a>,
+        node: &'n Node<'a>,
+        context: ValidationContext<'c>,
+        problems: Problems,
+    ) -> Self {
+        Self { request, node, context, problems, capable_routes: Vec::new(), messages: Vec::new() }
+    }
+
+    /// Returns the class, and the category if it is not the class.
+    async fn read_class(&mut self) -> (Option<&'c Class>, Option<String>) {
+        let names = categories::read_class_and_category(&mut self.request, self.context, &mut self.problems).await;
+        let Some((name, category)) = names else { return (None, None) };
+        let class = self.context.policy.classes.get(&name);
+        if class.is_none() {
+            let class_names: Vec<_> = self.context.policy.classes.keys().map(String::as_str).collect();
+            let detail = format!("is not a configured class; must be one of {}", class_names.join(", "));
+            self.problems.add_transient(FieldProblem::new("/class", detail));
+        }
+        (class, category)
+    }
+
+    /// Selects the channels, and adds the stored recipient's destinations for them to `to`.
+    async fn select_channels(
+        &mut self,
+        class: Option<&Class>,
+        escalation: Option<&Escalation>,
+        to: &mut belfry_templates::inputs::Destinations,
+    ) -> channels::ChannelSelection {
+        if let Some(destinations) = &self.context.request_context.recipients.destinations
+            && let Err(problem) = destinations.fill(to, self.node, class, escalation).await
+        {
+            self.problems.add_transient(problem);
+            return channels::ChannelSelection::default();
+        }
+        let selection = channels::select_channels(
+            &mut self.request,
+            class,
+            (escalation, self.context.policy),
+            to,
+            &mut self.problems,
+        );
+        to.stored.retain(|stored| selection.channels.contains(&stored.channel));
+        selection
+    }
+
+    /// Renders the message for every slot and returns the hashes, or records why it cannot be rendered or sent.
+    async fn render_content_hashes(
+        &mut self,
+        class: &Class,
+        inputs: &RenderInputs,
+        slots: &[AddressSlot],
+        is_digest_class: bool,
+    ) -> Option<Vec<String>> {
+        let (context, mut unsupported_problem) = (self.context, None::<FieldProblem>);
+        let mut message_bytes = 0;
+        let mut inspect = |index: usize, message: RenderedContent| {
+            if unsupported_problem.is_none() {
+                match provider_limits::check_content(&context, &class.name, inputs, &slots[index], &message) {
+                    Ok(routes) => self.capable_routes.extend(routes),
+                    Err(problem) => unsupported_problem = Some(problem),
+                }
+            }
+            message_bytes += recent_renders::estimated_bytes(&message);
+            if message_bytes <= recent_renders::MAX_NOTIFICATION_BYTES && index == self.messages.len() {
+                self.messages.push(message);
+            }
+        };
+        let tenant = &context.request_context.caller.tenant;
+        let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
+        let rendered = match &context.request_context.templates.render_cache {
+            Some(cache) => cache.render_and_hash(context.content_check, requester, inputs, slots, &mut inspect).await,
+            None => context.content_check.render_and_hash(requester, inputs, slots, &mut inspect).await,
+        };
+        match unsupported_problem.map_or(rendered, |problem| Err(vec![problem])) {
+            Ok(hashes) => Some(hashes),
+            Err(render_problems) => {
+                for problem in render_problems {
+                    let problem = if is_digest_class { digest_items::to_request_problem(problem) } else { problem };
+                    self.problems.add_transient(problem);
+                }
+                None
+            }
+        }
+    }
+
+    /// Returns the escalation to use. A request that names its channels gets all of them at once instead.
+    fn resolve_escalation(&self, class: Option<&Class>) -> Option<Escalation> {
+        let class_escalation = self.context.policy.admission_rules(&class?.name).escalation.as_ref();
+        self.context.escalation.or(class_escalation).filter(|_| !self.request.channels.is_present()).cloned()
+    }
+
+    /// Reads the message's source (template or inline content), with its Cc and Bcc.
+    fn read_source(
+        &mut self,
+        locale: Option<&str>,
+        is_digest_class: bool,
+    ) -> (Option<ContentSource>, (Vec<belfry_core::message::Mailbox>, Vec<belfry_core::message::Mailbox>)) {
+        let no_cc_or_bcc = (Vec::new(), Vec::new());
+        match (self.request.template.is_present(), self.node.member("content")) {
+            (true, Some(node)) => {
+                let ParsedContent { inline, cc, bcc } =
+                    inline::read_envelope(&mut self.request.content, node, &mut self.problems);
+                (self.read_template(locale, Some(Box::new(inline)), is_digest_class), (cc, bcc))
+            }
+            (false, None) => {
+                self.problems.add("", "must have template or content");
+                (None, no_cc_or_bcc)
+            }
+            (true, None) => (self.read_template(locale, None, is_digest_class), no_cc_or_bcc),
+            (false, Some(_)) => {
+                if self.request.data.is_present() {
+                    self.problems.add("/data", "is allowed only with template, not with inline content");
+                }
+                let ParsedContent { inline, cc, bcc } =
+                    self.request.content.take(&mut self.problems).unwrap_or_default();
+                (Some(ContentSource::Inline(Box::new(inline))), (cc, bcc))
+            }
+        }
+    }
+
+    fn read_template(
+        &mut self,
+        locale: Option<&str>,
+        envelope: Option<Box<InlineMessage>>,
+        is_digest_class: bool,
+    ) -> Option<ContentSource> {
+        let data = &mut self.request.data;
+        let raw_data = if data.is_present() { data.take(&mut self.problems).map(RawJson::as_str) } else { Some("{}") };
+        let template_name = self.request.template.take(&mut self.problems)?;
+        match self.context.content_check.pin_template(&template_name, locale) {
+            Ok(template) => {
+                let data = if is_digest_class {
+                    digest_items::single_item_digest_data(raw_data?, self.context.now)
+                } else {
+                    raw_data?.to_owned()
+                };
+                let data = RawValue::from_string(data).ok()?;
+                let cells = self.context.cells.cloned();
+                let cells = if is_digest_class { Cells::for_digest(vec![cells]) } else { cells }.map(Box::new);
+                Some(ContentSource::Template { template, data, envelope, cells, rules: self.context.rules })
+            }
+            Err(problem) => {
+                self.problems.add_transient(problem);
+                None
+            }
+        }
+    }
+
+    /// Returns one slot per distinct address on `channels`, and reports missing content and unroutable devices.
+    fn build_slots(
+        &mut self,
+        channels: &[ChannelKind],
+        to: &belfry_templates::inputs::Destinations,
+        source: Option<&ContentSource>,
+    ) -> Vec<AddressSlot> {
+        let mut slots: Vec<AddressSlot> = Vec::new();
+        for &channel in channels {
+            for (name, address) in to.iter_slots(channel) {
+                slots.push(AddressSlot { channel, name: name.into_owned(), address: Address(address.to_owned()) });
+            }
+            if let Some(ContentSource::Inline(content)) = source
+                && let Some((pointer, detail)) = inline::find_missing_part(content, channel)
+                && !self.problems.has_any_at(pointer)
+            {
+                // Transient for webhooks: a request with `"webhook": null` may have been accepted earlier, and its
+                // retry must still be recognized as a duplicate.
+                match channel {
+                    ChannelKind::Webhook => self.problems.add_transient(FieldProblem::new(pointer, detail)),
+                    _ => self.problems.add(pointer, detail),
+                }
+            }
+        }
+        if slots.len() > MAX_DELIVERIES {
+            let detail = format!("must result in at most {MAX_DELIVERIES} deliveries, got {}", slots.len());
+            self.problems.add("/to", detail);
+        }
+        self.check_device_routes(to, &slots);
+        self.deduplicate_slots(slots)
+    }
+
+    /// Refuses an email from another tenant's domain. The only other source of a sender is the brand.
+    fn check_sender(&mut self, source: Option<&ContentSource>, slots: &[AddressSlot]) {
+        let tenant = &self.context.request_context.caller.tenant;
+        if let Some(from) = source.and_then(|source| source.inline_content()?.from.as_ref())
+            && slots.iter().any(|slot| slot.channel == ChannelKind::Email)
+            && self.context.policy.senders.belongs_to_other_tenant(tenant, from)
+        {
+            let detail = "is on a domain that the operator has assigned to other tenants (senders.<name>.tenants)";
+            self.problems.add_transient(FieldProblem::new("/content/from", detail));
+        }
+    }
+
+    /// Keeps one slot per address, and reports duplicates. Stored devices with the same token are not reported, since
+    /// the caller can neither see nor fix them.
+    fn deduplicate_slots(&mut self, slots: Vec<AddressSlot>) -> Vec<AddressSlot> {
+        if slots.len() < 2 {
+            return slots;
+        }
+        let mut seen_addresses = HashSet::new();
+        let mut unique_slots = Vec::with_capacity(slots.len());
+        for slot in slots {
+            if seen_addresses.insert((slot.channel, address::normalize(slot.channel, &slot.address.0).into_owned())) {
+                unique_slots.push(slot);
+            } else if !slot.name.starts_with(DEVICE_SLOT_PREFIX) {
+                self.problems.add(slot_pointer(&slot), "duplicates another address in this notification");
+            }
+        }
+        unique_slots
+    }
+
+    /// Checks that some provider serves the app of each device given in the request. A delivery to a stored device
+    /// instead waits until such a provider is configured.
+    fn check_device_routes(&mut self, to: &belfry_templates::inputs::Destinations, slots: &[AddressSlot]) {
+        let environment = &self.context.request_context.caller.environment;
+        for slot in slots {
+            let Some(device) = to.device(&slot.name).filter(|device| device.id.is_none()) else { continue };
+            let route = self.context.policy.route(slot.channel, environment, &slot.address.0, device_scope(device));
+            if route.is_err() {
+                let detail =
+                    format!("belongs to an app or environment that no provider in channels.{} serves", slot.channel);
+                self.problems.add_transient(FieldProblem::new(slot_pointer(slot), detail));
+            }
+        }
+    }
+
+    fn read_collapse(&mut self) -> Option<Collapse> {
+        let version = self.request.version.take(&mut self.problems);
+        let key = self.request.collapse.take(&mut self.problems);
+        if self.request.version.is_present() && !self.request.collapse.is_present() {
+            self.problems.add("/version", "is allowed only together with collapse");
+        }
+        key.map(|key| Collapse { key, version })
+    }
+
+    /// Rejects an intent older than the deduplication window, so that it is never mistaken for a new one. Returns
+    /// whether it is too old.
+    fn check_too_old(&mut self, class: Option<&Class>) -> bool {
+        let intent_at = self.request.intent_at.take(&mut self.problems);
+        let is_too_old = match (intent_at, class) {
+            (Some(at), Some(class)) => self.context.now.since(at) > class.dedup_window,
+            _ => false,
+        };
+        if is_too_old {
+            let detail =
+                "is older than the deduplication window, so it is no longer known whether this request is a duplicate";
+            self.problems.add_transient(FieldProblem::new("/intent_at", detail));
+        }
+        is_too_old
+    }
+}

@@ -1,0 +1,35 @@
+//! Decides whether a new notification's email is tracked. If tracking cannot work, the email is sent without it.
+
+use belfry_core::store_format::StoreFormat;
+use belfry_directory::categories::SECURITY_TEMPLATES;
+use belfry_domain::ChannelKind;
+use belfry_domain::engagement::is_trackable_class;
+use belfry_templates::tracking::Tracking;
+
+use super::submission::{Submission, ValidationContext};
+
+pub(super) async fn decide(submission: &Submission<'_>, context: &ValidationContext<'_>) -> Option<Box<Tracking>> {
+    let Submission { class, category, inputs, slots, .. } = submission;
+    let links = &context.policy.links;
+    if context.id.is_none()
+        || links.is_unreachable
+        || !is_trackable_class(&class.name)
+        || slots.iter().all(|slot| slot.channel != ChannelKind::Email)
+        || inputs.source.template_ref().is_some_and(|template| SECURITY_TEMPLATES.contains(&template.name.as_str()))
+    {
+        return None;
+    }
+    let mut track = None;
+    if let Some(name) = category {
+        let categories = Box::pin(context.categories.all(&context.request_context.caller.owner())).await.ok()?;
+        track.clone_from(&categories.find(name)?.track);
+    }
+    let track =
+        track.or_else(|| Some(links.pages.get(&class.name)?.track.clone())).filter(|track| !track.is_empty())?;
+    // Version 0.2 would send a copy without tracking, and answer the links with 404.
+    if let Err(blocker) = Box::pin(context.format.raise(StoreFormat::V0_3)).await.ok()? {
+        context.link_sealer.report_skipped_tracking(blocker.message());
+        return None;
+    }
+    Some(Box::new(context.link_sealer.freeze_tracking(context.policy, track)))
+}

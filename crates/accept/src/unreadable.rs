@@ -1,0 +1,44 @@
+//! Problems that stand for a failed read during validation. The request may be valid, so it must be retried.
+
+use belfry_core::crypto::links::KeyId;
+use belfry_core::ports::StoreError;
+use belfry_request::fields::{FieldProblem, Unreadable};
+
+const RECIPIENT: &str = "/to/recipient";
+const RETRY: &str = "cannot be read from the store; retry the request";
+const MISSING_KEY: &str = "has destinations whose encryption key is missing; see the runbook encryption_key_missing";
+
+pub fn category() -> FieldProblem {
+    FieldProblem { unreadable: Some(Unreadable::Categories), ..FieldProblem::new("/category", RETRY) }
+}
+
+pub(super) fn destinations() -> FieldProblem {
+    FieldProblem { unreadable: Some(Unreadable::Destinations), ..FieldProblem::new(RECIPIENT, RETRY) }
+}
+
+/// Unlike the other problems, this one concerns one recipient, so the rest of a batch is accepted.
+pub(super) fn destinations_key(key: KeyId) -> FieldProblem {
+    FieldProblem { unreadable: Some(Unreadable::DestinationsKey(key)), ..FieldProblem::new(RECIPIENT, MISSING_KEY) }
+}
+
+pub fn missing_key(problems: &[FieldProblem]) -> Option<KeyId> {
+    problems.iter().find_map(|problem| match problem.unreadable? {
+        Unreadable::DestinationsKey(key) => Some(key),
+        Unreadable::Categories | Unreadable::Destinations => None,
+    })
+}
+
+/// Names what could not be read, if anything.
+#[must_use]
+pub fn subject(problems: &[FieldProblem]) -> Option<&'static str> {
+    Some(match problems.iter().find_map(|problem| problem.unreadable)? {
+        Unreadable::Categories => "categories",
+        Unreadable::Destinations | Unreadable::DestinationsKey(_) => "recipient's destinations",
+    })
+}
+
+pub(super) fn store_error(problems: &[FieldProblem]) -> Option<StoreError> {
+    subject(problems)
+        .filter(|_| missing_key(problems).is_none())
+        .map(|subject| StoreError::Unavailable(format!("the {subject} cannot be read")))
+}

@@ -1,0 +1,342 @@
+//! The requests that set a recipient's preferences, and that create a link to their page.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use belfry_domain::frequency::Frequency;
+use belfry_domain::preferences::{ChannelToggles, Settings};
+use belfry_domain::quiet_hours::{OwnQuietHours, parse_time_of_day};
+use belfry_domain::{ChannelKind, UnixMs};
+use belfry_request::closed_sets;
+use belfry_request::fields::Problems;
+use belfry_request::json::{Node, Value, child_pointer};
+use belfry_request::object::{Field, RequestObject as _, members, request, require_object};
+use belfry_request::rules::{self, Reader, Rule};
+use belfry_request::schema::{Components, Kind, SchemaOrRef, ToSchema, reference};
+use serde::{Deserialize, Serialize};
+use utoipa::openapi::{ObjectBuilder, OneOfBuilder, Type};
+
+use crate::categories::Catalog;
+
+/// Maximum lifetime of a link to a recipient's preferences page.
+const MAX_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
+
+request! {
+    /// A recipient's preferences: the general ones, or those in one workspace.
+    pub struct PreferencesRequest as Preferences {
+        #[flatten]
+        pub settings: DefaultSettings,
+        /// A daily period in which messages wait, except those of required classes and the inbox. `null` removes it.
+        pub quiet_hours: Field<OwnQuietHours> =
+            nested().then(QuietHours::validate).doc_kind(Kind::Custom(nullable::<QuietHours>)),
+    }
+
+    /// A daily period, which may span midnight.
+    #[derive(Debug, Serialize, Deserialize)]
+    pub struct QuietHours {
+        pub start: Option<String> = time_of_day().example("22:00"),
+        pub end: Option<String> = time_of_day().example("07:00"),
+        /// Defaults to the recipient's time zone, or else UTC.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub time_zone: Option<String> = time_zone(),
+    }
+
+    /// What a recipient agrees to receive again.
+    pub struct NewConsent {
+        /// A category or class.
+        pub category: Option<String> = text(64).required().example("marketing"),
+        pub channel: Option<ChannelKind> = text(16)
+            .parse(one_of(ChannelKind::ALL, ChannelKind::name, "must be a channel, such as email or sms"))
+            .required()
+            .doc_as::<closed_sets::Channel>(),
+    }
+
+    /// What applies in a workspace to recipients without a setting of their own.
+    #[derive(Serialize)]
+    pub struct DefaultSettings as WorkspaceDefaults {
+        /// Settings for all categories. A setting for a specific category and channel takes precedence. If a category's own
+        /// `all` and the channel's setting here disagree, the channel is off.
+        pub every: Option<Switches> = nested::<Switches>(),
+        /// Settings by category or class. A class's cover its categories. Required classes cannot be turned off.
+        pub categories: Option<BTreeMap<String, Switches>> = custom(Kind::Custom(categories_schema), read_categories),
+        /// How often to send, by category or class. `null` removes a choice.
+        pub frequency: Option<BTreeMap<String, Option<Frequency>>> =
+            custom(Kind::Custom(frequencies_schema), read_frequencies),
+    }
+
+    /// On/off settings by channel. A more specific setting takes precedence, and an omitted one falls back to a more
+    /// general one.
+    #[derive(Debug, Default, Serialize, Deserialize)]
+    pub struct Switches {
+        /// Applies to every channel that is not set individually.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub all: Option<bool> = boolean(),
+        /// Sets `apns`, `fcm` and `web_push`. Responses show those three fields instead.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub push: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub email: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub apns: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub fcm: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub web_push: Option<bool> = boolean(),
+        /// If unset, Expo follows `apns` and `fcm`: it is off if either of them is.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub expo: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub sms: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub webhook: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub chat: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub inbox: Option<bool> = boolean(),
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub whatsapp: Option<bool> = boolean(),
+    }
+
+    /// Options for a new preferences link.
+    pub struct NewPreferencesLink {
+        /// The page's language, as a language tag. Defaults to the browser's preferred language.
+        pub locale: Option<String> = language_tag().example("de-AT"),
+        /// When the link expires: at most 180 days from now. Defaults to one day from now.
+        pub until: Option<UnixMs> = timestamp(),
+        /// The id of the brand that the page shows. Defaults to the brand named `default`, if there is one.
+        /// For a workspace, the page changes the settings in it.
+        pub brand: Option<String> = brand_id(),
+    }
+}
+
+fn map_schema(value: SchemaOrRef) -> SchemaOrRef {
+    let name = ObjectBuilder::new().schema_type(Type::String);
+    ObjectBuilder::new().additional_properties(Some(value)).property_names(Some(name)).into()
+}
+
+fn nullable<T: ToSchema>(components: &mut Components) -> SchemaOrRef {
+    OneOfBuilder::new().item(reference::<T>(components)).item(ObjectBuilder::new().schema_type(Type::Null)).into()
+}
+
+fn categories_schema(components: &mut Components) -> SchemaOrRef {
+    map_schema(reference::<Switches>(components))
+}
+
+fn frequencies_schema(components: &mut Components) -> SchemaOrRef {
+    map_schema(nullable::<closed_sets::Frequency>(components))
+}
+
+pub(crate) fn frequency_name<'a>() -> Rule<impl Reader<'a, Frequency>> {
+    rules::string(rules::one_of(Frequency::ALL, Frequency::name, "must be instant, daily or weekly"))
+        .doc_as::<closed_sets::Frequency>()
+}
+
+fn time_of_day<'a>() -> Rule<impl Reader<'a, String>> {
+    rules::line()
+        .ensure(|text| parse_time_of_day(text).is_some(), "must be a time from 00:00 to 23:59")
+        .required()
+        .doc_pattern("^([01][0-9]|2[0-3]):[0-5][0-9]$")
+}
+
+fn read_categories(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, Switches>> {
+    require_object(node, problems)?;
+    let entries = members(node).filter_map(|(name, node)| {
+        Some((name.to_owned(), problems.within(name, |problems| Switches::read_object(node, problems))?))
+    });
+    Some(entries.collect())
+}
+
+fn read_frequencies(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, Option<Frequency>>> {
+    require_object(node, problems)?;
+    let Value::Object(members) = &node.value else { return None };
+    let entries = members.iter().map(|(name, node)| {
+        let read = |problems: &mut Problems| frequency_name().read(node, problems);
+        (name.to_string(), if node.is_null() { None } else { problems.within(name, read) })
+    });
+    Some(entries.collect())
+}
+
+/// A validated request. `None` stands for an omitted field.
+pub struct SettingsChange {
+    every: ChannelToggles,
+    categories: BTreeMap<String, ChannelToggles>,
+    frequency: Option<BTreeMap<String, Option<Frequency>>>,
+    quiet_hours: Option<Option<OwnQuietHours>>,
+}
+
+impl SettingsChange {
+    /// Returns a field whose value version 0.2 could not read.
+    #[must_use]
+    pub fn new_field(&self) -> Option<&'static str> {
+        let has_frequency = self.frequency.iter().flatten().any(|(_, choice)| choice.is_some());
+        let channels = self.categories.values().chain([&self.every]).flat_map(|toggles| toggles.channels.keys());
+        has_frequency
+            .then_some("frequency")
+            .or(matches!(self.quiet_hours, Some(Some(_))).then_some("quiet_hours"))
+            .or(ChannelKind::find_newer(channels.copied()))
+    }
+
+    /// Applies the request, and keeps all other settings.
+    pub fn merge_into(&self, settings: &mut Settings) {
+        settings.every.merge(&self.every);
+        for (name, toggles) in &self.categories {
+            settings.categories.entry(name.clone()).or_default().merge(toggles);
+        }
+        for (name, choice) in self.frequency.iter().flatten() {
+            settings.frequency.remove(name);
+            settings.frequency.extend(choice.map(|frequency| (name.clone(), frequency)));
+        }
+        if let Some(quiet_hours) = &self.quiet_hours {
+            settings.quiet_hours.clone_from(quiet_hours);
+        }
+    }
+
+    /// Replaces the settings, but keeps an omitted `frequency` or `quiet_hours`. A request with neither may come from a
+    /// program that knows only classes, so it also keeps the switches that it omits and that `is_category` selects.
+    pub fn replace(&self, settings: &mut Settings, is_category: impl Fn(&str) -> bool) {
+        let may_be_old = self.frequency.is_none() && self.quiet_hours.is_none();
+        settings.every = ChannelToggles::default();
+        settings.categories.retain(|name, _| may_be_old && is_category(name) && !self.categories.contains_key(name));
+        if self.every.disables_any() || self.categories.values().any(ChannelToggles::disables_any) {
+            // A kept opt-in would override the request's opt-out.
+            settings.categories.retain(|_, toggles| {
+                toggles.channels.retain(|_, is_on| !*is_on);
+                toggles.all = toggles.all.filter(|is_on| !is_on);
+                toggles.disables_any()
+            });
+        }
+        if self.frequency.is_some() {
+            settings.frequency.clear();
+        }
+        self.merge_into(settings);
+    }
+}
+
+impl PreferencesRequest {
+    pub fn validate(mut self, catalog: &Catalog, problems: &mut Problems) -> SettingsChange {
+        let quiet_hours =
+            if self.quiet_hours.is_null() { Some(None) } else { self.quiet_hours.take(problems).map(Some) };
+        SettingsChange { quiet_hours, ..self.settings.validate(catalog, problems) }
+    }
+}
+
+impl DefaultSettings {
+    pub fn validate(self, catalog: &Catalog, problems: &mut Problems) -> SettingsChange {
+        let categories: BTreeMap<_, _> =
+            self.categories.into_iter().flatten().map(|(name, switches)| (name, switches.into_toggles())).collect();
+        for (name, toggles) in &categories {
+            let pointer = child_pointer("/categories", name);
+            if let Some(class) = problems.check(&pointer, catalog.class_of(name))
+                && catalog.is_required(class)
+                && toggles.disables_any()
+            {
+                let verb = if class == name { "is" } else { "is in" };
+                problems.add(
+                    pointer,
+                    format!("{verb} a required class and cannot be turned off; omit it or set it to true"),
+                );
+            }
+        }
+        for (name, choice) in self.frequency.iter().flatten() {
+            if let Some(choice) = choice {
+                problems.check(&child_pointer("/frequency", name), check_frequency(catalog, name, *choice));
+            }
+        }
+        SettingsChange {
+            every: self.every.unwrap_or_default().into_toggles(),
+            categories,
+            frequency: self.frequency,
+            quiet_hours: None,
+        }
+    }
+}
+
+impl From<&Settings> for DefaultSettings {
+    fn from(settings: &Settings) -> Self {
+        Self {
+            every: Some((&settings.every).into()),
+            categories: Some(
+                settings.categories.iter().map(|(name, toggles)| (name.clone(), toggles.into())).collect(),
+            ),
+            frequency: Some(settings.frequency.iter().map(|(name, choice)| (name.clone(), Some(*choice))).collect()),
+        }
+    }
+}
+
+pub(super) fn check_frequency(catalog: &Catalog, name: &str, choice: Frequency) -> Result<(), String> {
+    if catalog.is_required(catalog.class_of(name)?) {
+        return Err("cannot be chosen for a required class".into());
+    }
+    match catalog.categories.live.get(name) {
+        Some(category) if !category.frequencies.contains(&choice) => {
+            Err("is not among the category's `frequencies`".into())
+        }
+        _ => Ok(()),
+    }
+}
+
+impl QuietHours {
+    fn validate(self, problems: &mut Problems) -> Option<OwnQuietHours> {
+        let hours = OwnQuietHours { start: self.start?, end: self.end?, time_zone: self.time_zone };
+        problems.check("/end", (hours.start != hours.end).then_some(hours).ok_or("must differ from `start`"))
+    }
+}
+
+impl From<&OwnQuietHours> for QuietHours {
+    fn from(hours: &OwnQuietHours) -> Self {
+        Self { start: Some(hours.start.clone()), end: Some(hours.end.clone()), time_zone: hours.time_zone.clone() }
+    }
+}
+
+impl From<&ChannelToggles> for Switches {
+    fn from(toggles: &ChannelToggles) -> Self {
+        Self::new(toggles.all, &toggles.channels)
+    }
+}
+
+impl Switches {
+    #[must_use]
+    pub fn new(all: Option<bool>, channels: &BTreeMap<ChannelKind, bool>) -> Self {
+        let mut switches = Self { all, ..Self::default() };
+        for (channel, is_enabled) in channels {
+            *switches.channel_mut(*channel) = Some(*is_enabled);
+        }
+        switches
+    }
+
+    pub(crate) fn into_toggles(mut self) -> ChannelToggles {
+        let mut toggles = ChannelToggles { all: self.all, ..ChannelToggles::default() };
+        // `push` comes first, so that a setting for one device kind overrides it.
+        if let Some(is_enabled) = self.push {
+            toggles.set(ChannelKind::PUSH, is_enabled);
+        }
+        for &channel in ChannelKind::ALL {
+            toggles.channels.extend(self.channel_mut(channel).map(|is_enabled| (channel, is_enabled)));
+        }
+        toggles
+    }
+
+    const fn channel_mut(&mut self, channel: ChannelKind) -> &mut Option<bool> {
+        match channel {
+            ChannelKind::Email => &mut self.email,
+            ChannelKind::Apns => &mut self.apns,
+            ChannelKind::Fcm => &mut self.fcm,
+            ChannelKind::WebPush => &mut self.web_push,
+            ChannelKind::Expo => &mut self.expo,
+            ChannelKind::Sms => &mut self.sms,
+            ChannelKind::Webhook => &mut self.webhook,
+            ChannelKind::Chat => &mut self.chat,
+            ChannelKind::Inbox => &mut self.inbox,
+            ChannelKind::WhatsApp => &mut self.whatsapp,
+        }
+    }
+}
+
+impl NewPreferencesLink {
+    pub fn validate(self, now: UnixMs, problems: &mut Problems) -> Option<Self> {
+        if self.until.is_some_and(|until| until <= now || until > now.plus(MAX_LINK_TTL)) {
+            problems.add("/until", "must be between now and 180 days from now");
+        }
+        Some(self)
+    }
+}

@@ -1,0 +1,129 @@
+//! Stored recipients. Their data is validated as in a notification request, and device tokens are stored under the same
+//! hash that deliveries to them use.
+
+mod erasure_marker;
+pub mod patch;
+pub mod preview;
+pub mod profiles;
+pub mod request;
+pub mod tokens;
+
+use std::sync::Arc;
+
+use belfry_core::platform::Platform;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
+use belfry_core::ports::recipients::{
+    DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Recipient, RecipientStore, RegisterDeviceResult,
+};
+use belfry_domain::{ChannelKind, UnixMs};
+use belfry_request::address;
+use belfry_request::fields::FieldProblem;
+use belfry_request::json::Node;
+use belfry_request::object::RequestObject as _;
+use belfry_request::recipient::{DeviceRequest, token_format_error};
+use belfry_templates::inputs;
+
+/// Result of a create-or-update operation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Upserted<T> {
+    pub value: T,
+    /// Whether the value was created rather than updated.
+    pub is_new: bool,
+}
+
+pub struct RecipientService {
+    pub(crate) platform: Arc<Platform>,
+    pub store: Arc<dyn RecipientStore>,
+}
+
+impl RecipientService {
+    /// # Errors
+    /// [`StoreError`]: this and every other method here is safe to retry.
+    pub async fn get_recipient(&self, owner: &Owner, id: &str) -> Result<Option<Recipient>, StoreError> {
+        self.store.get_recipient(owner, id).await
+    }
+
+    /// # Errors
+    /// As [`Self::get_recipient`].
+    pub async fn remove_recipient(&self, owner: &Owner, id: &str) -> Result<bool, StoreError> {
+        self.store.remove_recipient(owner, id).await
+    }
+
+    /// Registers a device. Returns `None` if the recipient already has the maximum number of other devices.
+    ///
+    /// # Errors
+    /// As [`Self::get_recipient`].
+    pub async fn register_device(
+        &self,
+        owner: &Owner,
+        device_ref: &DeviceRef,
+        device: inputs::Device,
+    ) -> Result<Option<Upserted<Device>>, StoreError> {
+        let existing_device = self.store.get_device(owner, device_ref).await?;
+        let new_device = self.new_device(&device_ref.device, device);
+        Ok(
+            match self
+                .store
+                .register_device(owner, &device_ref.recipient, &new_device, self.platform.clock.now())
+                .await?
+            {
+                RegisterDeviceResult::Stored(stored) => {
+                    Some(Upserted { value: *stored, is_new: existing_device.is_none() })
+                }
+                RegisterDeviceResult::TooMany => None,
+            },
+        )
+    }
+
+    fn new_device(&self, id: &str, device: inputs::Device) -> NewDevice {
+        let inputs::Device { kind, token, app, environment, id: _ } = device;
+        let hash = address::hash(&self.platform.secret, kind, &token.0);
+        let mask = address::mask(kind, &token);
+        NewDevice { id: id.to_owned(), kind, app, environment, token: DeviceToken { token, hash, mask } }
+    }
+
+    /// # Errors
+    /// As [`Self::get_recipient`].
+    pub async fn get_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<Option<Device>, StoreError> {
+        self.store.get_device(owner, device_ref).await
+    }
+
+    /// # Errors
+    /// As [`Self::get_recipient`].
+    pub async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<bool, StoreError> {
+        self.store.remove_device(owner, device_ref).await
+    }
+
+    /// # Errors
+    /// As [`Self::get_recipient`].
+    pub async fn list_dead_tokens(
+        &self,
+        owner: &Owner,
+        since: UnixMs,
+        after: Option<&str>,
+        limit: u16,
+    ) -> Result<DeadTokensPage, StoreError> {
+        self.store.list_dead_tokens(owner, since, after, limit).await
+    }
+}
+
+/// Parses a device.
+///
+/// # Errors
+/// Every invalid field.
+pub fn read_device(node: &Node<'_>) -> Result<inputs::Device, Vec<FieldProblem>> {
+    let device = DeviceRequest::parse_with(node, |request, problems| {
+        let has_token = request.token.is_present();
+        let device = request.validate(problems)?;
+        if device.kind == ChannelKind::WebPush && has_token {
+            let detail = "is not allowed for web_push; pass the result of PushSubscription.toJSON() in `subscription`";
+            problems.add("/token", detail);
+        }
+        Some(device)
+    })?;
+    match token_format_error(&device) {
+        None => Ok(device),
+        Some((pointer, detail)) => Err(vec![FieldProblem::new(pointer, detail)]),
+    }
+}

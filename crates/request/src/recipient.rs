@@ -1,0 +1,259 @@
+//! Parses `to`: the recipient and their addresses.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use belfry_core::message::{Address, Mailbox, mail};
+use belfry_core::ports::recipients::MAX_ATTRIBUTES;
+use belfry_domain::ChannelKind;
+use belfry_templates::inputs::{Destinations, Device};
+
+use super::address;
+use super::fields::{FieldProblem, Problems};
+use super::json::Node;
+use crate::canonical::to_canonical_json;
+use crate::json::{RawJson, child_pointer};
+use crate::object::{Field, members, request, require_object};
+use crate::rules::{Reader, Rule};
+use crate::schema::Kind;
+use crate::{closed_sets, rules};
+
+/// Maximum length of an attribute's name, in characters.
+pub const MAX_ATTRIBUTE_NAME_CHARS: usize = 64;
+/// Maximum length of an attribute's value, in characters.
+pub const MAX_ATTRIBUTE_VALUE_CHARS: usize = 255;
+/// Maximum number of devices per recipient.
+pub const MAX_DEVICES: usize = 50;
+/// Maximum length of a device token or Web Push subscription, in characters.
+pub const MAX_TOKEN_CHARS: usize = 4096;
+
+/// The parsed `to` object.
+#[derive(Debug, Default)]
+pub struct ParsedRecipient {
+    pub to: Destinations,
+    pub locale: Option<String>,
+    pub time_zone: Option<String>,
+}
+
+const LOCALE_PATTERN: &str = "^[A-Za-z0-9]{1,8}([-_][A-Za-z0-9]{1,8})*$";
+
+request! {
+    /// The recipient and their addresses. At least one address must be usable by a channel.
+    pub struct RecipientRequest as Recipient {
+        /// Your own id for the recipient; also the address for the inbox channel.
+        pub recipient: Option<String> = text(255).then(report_masked),
+        /// `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
+        pub email: Option<Mailbox> = mailbox().example("ann@example.com"),
+        /// A phone number in E.164 format.
+        pub phone: Option<Address> = phone_number(),
+        pub devices: Vec<Device> = list(MAX_DEVICES, nested().then(DeviceRequest::validate)),
+        /// A URL, or `endpoint:` followed by the name of a registered endpoint.
+        pub webhook: Option<Address> =
+            string(address::parse_webhook_target).doc_pattern("^(https?://|endpoint:)").doc_bounds(..=2048),
+        pub chat: Option<String> =
+            text(2048).then(report_masked).ensure(address::is_chat_address, address::SLACK_ADDRESS_RULE),
+        /// A language tag.
+        pub locale: Option<String> = language_tag().doc_pattern(LOCALE_PATTERN),
+        /// An IANA time zone.
+        pub time_zone: Option<String> = time_zone(),
+    }
+
+    /// A recipient's stored details, excluding devices.
+    pub struct ProfileRequest as Profile {
+        /// The display name, for templates and an email's To header.
+        pub name: Option<String> = text(255).example("Ann Lee"),
+        /// The URL of the recipient's picture.
+        pub avatar_url: Option<String> = text(2048).ensure(is_avatar_url, INVALID_AVATAR_MESSAGE).doc_pattern("^https?://"),
+        /// `ann@example.com` or `Ann Lee <ann@example.com>`. Internationalized names are accepted.
+        pub email: Option<Mailbox> = mailbox().example("ann@example.com"),
+        /// A phone number in E.164 format.
+        pub phone: Option<Address> = phone_number(),
+        /// A language tag.
+        pub locale: Option<String> = language_tag().doc_pattern(LOCALE_PATTERN),
+        /// An IANA time zone.
+        pub time_zone: Option<String> = time_zone(),
+        /// Custom string attributes, used to select broadcast audiences. At most 20, with names of 1 to 64 characters.
+        pub attributes: Option<BTreeMap<String, String>> = custom(Kind::StringMap, read_attributes),
+    }
+
+    /// A push device: a `token` or, for `web_push`, the `subscription` object from the browser.
+    pub struct DeviceRequest<'a> as Device {
+        pub kind: Option<ChannelKind> = text(16)
+            .parse(one_of(&ChannelKind::PUSH, ChannelKind::name, "must be apns, fcm, web_push or expo"))
+            .required()
+            .doc_as::<closed_sets::DeviceKind>(),
+        pub token: Field<String> = text(MAX_TOKEN_CHARS).then(report_masked),
+        pub subscription: Field<RawJson<'a>> = raw_object(),
+        pub app: Option<String> = text(255),
+        pub environment: Option<String> = text(64),
+    }
+}
+
+impl From<RecipientRequest> for ParsedRecipient {
+    fn from(request: RecipientRequest) -> Self {
+        let RecipientRequest { recipient, email, phone, devices, webhook, chat, locale, time_zone } = request;
+        let chat = chat.map(Address);
+        let to = Destinations { recipient, email, phone, devices, webhook, chat, ..Destinations::default() };
+        Self { to, locale, time_zone }
+    }
+}
+
+/// Parses a `to` that is not part of a request yet, such as that of an audience's row.
+pub fn read_to(node: Option<&Node<'_>>, problems: &mut Problems) -> ParsedRecipient {
+    let rule = rules::nested::<RecipientRequest>().required();
+    problems.within("to", |problems| rule.read_optional(node, problems)).map(Into::into).unwrap_or_default()
+}
+
+/// Reports a masked address. The problem is transient, so that the retry of a request that an earlier release accepted
+/// is still recognized as a duplicate.
+fn report_masked<T: AsRef<str>>(text: T, problems: &mut Problems) -> Option<T> {
+    if address::is_masked(text.as_ref()) {
+        problems.add_transient(FieldProblem::new("", address::MASKED_MESSAGE));
+    }
+    Some(text)
+}
+
+pub const INVALID_AVATAR_MESSAGE: &str = "must be an http or https URL, with spaces and quotes percent-encoded";
+
+#[must_use]
+pub fn is_avatar_url(text: &str) -> bool {
+    let is_web_url = |url: http::Uri| matches!(url.scheme_str(), Some("http" | "https"));
+    !text.contains(|c: char| c.is_whitespace() || "\"'<>\\".contains(c)) && text.parse().is_ok_and(is_web_url)
+}
+
+fn phone_number<'a>() -> Rule<impl Reader<'a, Address>> {
+    rules::string(address::parse_phone).doc_pattern("^\\+[1-9][0-9]{6,14}$")
+}
+
+/// Parses the name-value attributes by which audiences are selected.
+pub fn read_attributes(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, String>> {
+    require_object(node, problems)?;
+    let value_rule = rules::text(MAX_ATTRIBUTE_VALUE_CHARS);
+    let mut attributes = BTreeMap::new();
+    for (name, value) in members(node) {
+        let length = name.chars().count();
+        if length == 0 || length > MAX_ATTRIBUTE_NAME_CHARS || name.chars().any(char::is_control) {
+            problems.add(
+                child_pointer("", name),
+                format!("must have a name of 1 to {MAX_ATTRIBUTE_NAME_CHARS} characters"),
+            );
+        } else if let Some(value) = problems.within(name, |problems| value_rule.read(value, problems)) {
+            attributes.insert(name.to_owned(), value);
+        }
+    }
+    if attributes.len() > MAX_ATTRIBUTES {
+        problems.add("", format!("must have at most {MAX_ATTRIBUTES} members, got {}", attributes.len()));
+    }
+    Some(attributes)
+}
+
+/// An email address, with or without a display name.
+pub fn mailbox<'a>() -> Rule<impl Reader<'a, Mailbox>> {
+    rules::custom(Kind::String, read_mailbox).doc_bounds(..=512)
+}
+
+fn read_mailbox(node: &Node<'_>, problems: &mut Problems) -> Option<Mailbox> {
+    let text = rules::require_string(node, problems)?;
+    match address::parse_stored_mailbox(text) {
+        Ok(mailbox) => {
+            // The problem is transient, because an earlier release may have accepted such an address, and a retry of
+            // that request must still be recognized as a duplicate.
+            if mail::is_address_list(text) {
+                problems.add_transient(FieldProblem::new("", mail::ADDRESS_LIST_MESSAGE));
+            }
+            report_masked(&mailbox.email.0, problems);
+            Some(mailbox)
+        }
+        Err(detail) => {
+            problems.add("", if mail::is_address_list(text) { mail::ADDRESS_LIST_MESSAGE } else { detail });
+            None
+        }
+    }
+}
+
+impl DeviceRequest<'_> {
+    /// Token syntax is left to the provider, so that a malformed token fails only its own delivery, not the whole
+    /// request and its other recipients.
+    pub fn validate(self, problems: &mut Problems) -> Option<Device> {
+        let Self { kind, mut token, mut subscription, app, environment } = self;
+        match (kind, environment.as_deref()) {
+            (None, _) | (_, None) | (Some(ChannelKind::Apns), Some("production" | "sandbox")) => {}
+            (Some(ChannelKind::Apns), _) => problems.add("/environment", "must be production or sandbox"),
+            _ => problems.add("/environment", "is allowed only for apns"),
+        }
+        let token = match (token.is_present(), subscription.is_present()) {
+            (true, true) => problems.check("", Err("must have token or subscription, not both")),
+            (true, false) => token.take(problems).map(Address),
+            (false, true) => {
+                let node = Node::from(subscription.take(problems)?);
+                problems.check("/subscription", parse_subscription(&node, kind))
+            }
+            (false, false) => problems.check("", Err("must have a token, or for web_push a subscription")),
+        };
+        Some(Device { kind: kind?, token: token?, app, environment, id: None })
+    }
+}
+
+/// Checks a token's format and returns the pointer and detail of any error. Used at device registration, where the
+/// token is the whole request and no other delivery depends on it.
+#[must_use]
+pub fn token_format_error(device: &Device) -> Option<(&'static str, &'static str)> {
+    let text = &device.token.0;
+    match device.kind {
+        ChannelKind::Apns => {
+            let is_valid = text.len().is_multiple_of(2) && (16..=200).contains(&text.len());
+            let is_valid = is_valid && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+            (!is_valid)
+                .then_some(("/token", "must be the token in hexadecimal, 16 to 200 digits, without spaces or <>"))
+        }
+        ChannelKind::WebPush => subscription_format_error(text),
+        ChannelKind::Expo => (!belfry_core::message::push_token::is_expo_token(text))
+            .then_some(("/token", "must be the result of getExpoPushTokenAsync(), such as ExponentPushToken[…]")),
+        _ => text.contains(char::is_whitespace).then_some(("/token", "must not contain white space")),
+    }
+}
+
+fn subscription_format_error(text: &str) -> Option<(&'static str, &'static str)> {
+    let json = serde_json::from_str::<serde_json::Value>(text).ok().filter(serde_json::Value::is_object);
+    let Some(json) = json else {
+        return Some((
+            "/token",
+            "is not allowed for web_push; pass the result of PushSubscription.toJSON() in `subscription`",
+        ));
+    };
+    let endpoint = json["endpoint"].as_str().and_then(|endpoint| endpoint.parse::<http::Uri>().ok());
+    if !endpoint.is_some_and(|endpoint| endpoint.scheme_str() == Some("https") && endpoint.host().is_some()) {
+        return Some(("/subscription/endpoint", "must be an https URL"));
+    }
+    let decode_key = |name: &str| {
+        let text = json["keys"][name].as_str()?.trim_end_matches('=').replace('+', "-").replace('/', "_");
+        URL_SAFE_NO_PAD.decode(text).ok()
+    };
+    if !decode_key("p256dh").is_some_and(|key| key.len() == 65 && key[0] == 4) {
+        return Some(("/subscription/keys/p256dh", "must be an uncompressed P-256 point: 65 bytes in base64url"));
+    }
+    if decode_key("auth").is_none_or(|auth| auth.len() != 16) {
+        return Some(("/subscription/keys/auth", "must be 16 bytes in base64url"));
+    }
+    None
+}
+
+fn parse_subscription(node: &Node<'_>, kind: Option<ChannelKind>) -> Result<Address, String> {
+    if kind.is_some_and(|kind| kind != ChannelKind::WebPush) {
+        return Err("is allowed only for web_push".into());
+    }
+    // Keep only the endpoint and keys: the other fields a browser adds vary over time, and one browser must not become
+    // two devices.
+    let text = match (node.member("endpoint").and_then(Node::text), node.member("keys")) {
+        (Some(endpoint), Some(keys)) => {
+            let endpoint = serde_json::Value::from(endpoint);
+            format!("{{\"endpoint\":{endpoint},\"keys\":{}}}", to_canonical_json(keys))
+        }
+        _ => to_canonical_json(node),
+    };
+    if text.len() > MAX_TOKEN_CHARS {
+        return Err(format!("must have at most {MAX_TOKEN_CHARS} bytes"));
+    }
+    Ok(Address(text))
+}
