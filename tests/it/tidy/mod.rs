@@ -4,6 +4,7 @@
 mod constructs;
 mod dependencies;
 mod exceptions;
+mod feature_cycles;
 mod schema_names;
 mod source;
 mod unused_files;
@@ -59,6 +60,12 @@ fn crates_have_only_allowed_dependencies() {
     assert_no_findings(
         &source::files("Cargo.toml").iter().flat_map(dependencies::find_disallowed_dependencies).collect::<Vec<_>>(),
     );
+}
+
+#[test]
+fn no_feature_imports_itself_through_another() {
+    let folder = "crates/service/src";
+    assert_eq!(feature_cycles::find_modules_in_cycles(folder, &source::files_in(folder, ".rs")), [""; 0]);
 }
 
 #[test]
