@@ -1,14 +1,11 @@
 //! The API reference at `/docs`: Scalar's viewer and the script that configures it, embedded in the binary.
 
-use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, header};
 use axum::response::{Html, IntoResponse as _, Response};
 
-use crate::handler::RouterExt as _;
 use crate::request::decoding::Compression;
 use crate::request::headers::accepts_gzip;
-use crate::state::SharedApi;
 
 static PAGE: &str = include_str!("../../../dashboard/api-reference/index.html");
 static MAIN_SCRIPT: &str = include_str!("../../../dashboard/api-reference/dist/main.js");
@@ -18,11 +15,7 @@ static VIEWER_GZIP: &[u8] = include_bytes!("../../../dashboard/api-reference/dis
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'unsafe-inline'; \
     img-src data: blob:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-pub(crate) fn routes() -> Router<SharedApi> {
-    Router::new().get("/docs", page).get("/docs/main.js", main_script).get("/docs/scalar.js", viewer_script)
-}
-
-async fn page() -> Response {
+pub(crate) async fn page() -> Response {
     let headers = [
         ("content-security-policy", CONTENT_SECURITY_POLICY),
         ("referrer-policy", "no-referrer"),
@@ -33,12 +26,12 @@ async fn page() -> Response {
     (headers, Html(PAGE)).into_response()
 }
 
-async fn main_script() -> Response {
+pub(crate) async fn main_script() -> Response {
     ([(header::CONTENT_TYPE, "text/javascript"), (header::CACHE_CONTROL, "no-cache")], MAIN_SCRIPT).into_response()
 }
 
 /// Serves the viewer's script gzipped, or decompresses it as a stream for a client that does not accept gzip.
-async fn viewer_script(request_headers: HeaderMap) -> Response {
+pub(crate) async fn viewer_script(request_headers: HeaderMap) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "text/javascript"),
         (header::CACHE_CONTROL, "max-age=3600"),

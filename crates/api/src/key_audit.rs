@@ -16,18 +16,6 @@ use belfry_core::store_deadline;
 use crate::problem::Problem;
 use crate::state::{Api, SharedApi};
 
-/// Prefixes of the routes whose handlers can use [`KeyAudit`].
-pub const AUDITED_PREFIXES: [&str; 8] = [
-    "/v1/test/",
-    "/v1/categories/",
-    "/v1/templates/",
-    "/v1/brands/",
-    "/v1/workflows/",
-    "/v1/promotions",
-    "/v1/slack/",
-    "/v1/recipients/{id}/slack",
-];
-
 /// A stored audit entry that has no status yet.
 pub struct PendingAudit<'a> {
     api: &'a Api,
@@ -72,12 +60,12 @@ pub struct KeyAudit {
 impl FromRequestParts<SharedApi> for KeyAudit {
     type Rejection = Infallible;
 
-    async fn from_request_parts(parts: &mut Parts, _: &SharedApi) -> Result<Self, Infallible> {
+    async fn from_request_parts(parts: &mut Parts, api: &SharedApi) -> Result<Self, Infallible> {
         let session = parts.extensions.get::<Session>();
         let user_can_operate =
             session.is_some_and(|session| session.permissions.contains(&DashboardPermission::Operate));
         let user = session.map(|session| session.name.clone());
-        let admin = parts.extensions.get::<Arc<Admin>>().cloned();
+        let admin = api.dashboard.as_ref().map(|dashboard| Arc::clone(&dashboard.admin));
         Ok(Self { admin, action: format!("{} {}", parts.method, parts.uri.path()), user, user_can_operate })
     }
 }

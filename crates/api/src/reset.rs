@@ -12,12 +12,7 @@ use crate::key_audit::KeyAudit;
 use crate::openapi::ResetProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanSend};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-
-pub(super) fn routes() -> Routes {
-    routes![reset]
-}
 
 /// Reset the test environment
 ///
@@ -32,7 +27,7 @@ pub(super) fn routes() -> Routes {
     responses((status = 204, description = "The environment is empty on every node."), ResetProblems),
     security(("key" = []))
 )]
-async fn reset(
+pub(crate) async fn reset(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     audit: KeyAudit,

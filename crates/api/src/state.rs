@@ -48,7 +48,7 @@ use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::handler::Middleware;
+use crate::handler::Dashboard;
 use crate::inbox::budget::StreamBudget;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Identity, KeyCache};
@@ -179,7 +179,7 @@ pub struct Api {
     pub features: Features,
     pub key_cache: KeyCache,
     pub(super) bootstrap_identity: Option<Identity>,
-    pub(super) middleware: Option<Middleware>,
+    pub(super) dashboard: Option<Dashboard>,
     pub hold_cache: HoldCache,
     pub rate_limiter: ApiRateLimiter,
     pub(super) stream_budget: Arc<StreamBudget>,
@@ -190,10 +190,10 @@ pub type SharedApi = Arc<Opaque<Api>>;
 impl Api {
     #[must_use]
     pub fn shared(deps: Deps) -> SharedApi {
-        Self::with_middleware(deps, None)
+        Self::with_dashboard(deps, None)
     }
 
-    pub(crate) fn with_middleware(deps: Deps, middleware: Option<Middleware>) -> SharedApi {
+    pub(crate) fn with_dashboard(deps: Deps, dashboard: Option<Dashboard>) -> SharedApi {
         let key_cache = KeyCache::new(deps.limits.key_cache_ttl);
         let limiter = ApiRateLimiter::new(deps.rate_limit.clone(), deps.clock.clone());
         Arc::new(Opaque::new(Self {
@@ -202,7 +202,7 @@ impl Api {
             features: Features::new(&deps.services),
             stream_budget: StreamBudget::new(deps.limits.max_streams, deps.telemetry.clone()),
             bootstrap_identity: deps.bootstrap_key.clone().map(Identity::new),
-            middleware,
+            dashboard,
             deps,
             key_cache,
             hold_cache: HoldCache::default(),

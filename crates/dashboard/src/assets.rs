@@ -1,12 +1,10 @@
 //! Serves the files of `dashboard/dist` under `/admin`. `build.rs` embeds and compresses them.
 
-use axum::Router;
 use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use belfry_api::handler::RouterExt as _;
 use belfry_api::request::headers::accepts_gzip;
-use belfry_api::state::SharedApi;
+use belfry_api::routes::Route;
 
 /// The Content Security Policy. Inline styles are allowed for emails shown in sandboxed frames, which inherit this
 /// policy. Those frames cannot contact other hosts. The hash is that of the script in `dashboard/index.html`, which
@@ -33,13 +31,16 @@ static ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
 /// Returns the routes for the embedded files. Those in [`HASHED_FOLDER`] share one route, so that their number does not
 /// affect the router's size or start-up time.
-pub(crate) fn routes() -> Router<SharedApi> {
+pub(crate) fn routes() -> Vec<Route> {
     let serve_hashed =
         async |Path(name): Path<String>, headers: HeaderMap| serve_asset(&format!("{HASHED_FOLDER}{name}"), &headers);
-    let mut routes = Router::new().get("/admin/assets/{name}", serve_hashed);
+    let mut routes = vec![Route::get("/admin/assets/{name}", serve_hashed)];
     for asset in ASSETS.iter().filter(|asset| !asset.path.starts_with(HASHED_FOLDER)) {
-        let route = if asset.path == "index.html" { "/admin".to_owned() } else { format!("/admin/{}", asset.path) };
-        routes = routes.get(&route, move |headers: HeaderMap| std::future::ready(asset.response(&headers)));
+        let serve = move |headers: HeaderMap| std::future::ready(asset.response(&headers));
+        routes.push(match asset.path {
+            "index.html" => Route::get("/admin", serve).labelled(),
+            path => Route::get(&format!("/admin/{path}"), serve),
+        });
     }
     routes
 }

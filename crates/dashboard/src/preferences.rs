@@ -1,8 +1,7 @@
 //! Lets support staff change a recipient's preferences. The recipient's id is in the body, because it may be an address.
 
+use axum::Json;
 use axum::extract::{Request, State};
-use axum::{Json, Router};
-use belfry_api::handler::RouterExt as _;
 use belfry_api::preferences::access::{PreferenceAccess, SaveMode};
 use belfry_api::preferences::view::PreferencesView;
 use belfry_api::problem::Problem;
@@ -20,10 +19,6 @@ request! {
     }
 }
 
-pub(crate) fn routes() -> Router<SharedApi> {
-    Router::new().post("/admin/api/recipient/preferences", update).post("/admin/api/recipient/resubscribe", resubscribe)
-}
-
 fn parse_access(auth: Authorized<CanSend>, body: &Node<'_>) -> Result<PreferenceAccess, Problem> {
     Problems::collect(|problems| {
         let Target { recipient, brand } = Target::read_fields(body, problems);
@@ -32,7 +27,7 @@ fn parse_access(auth: Authorized<CanSend>, body: &Node<'_>) -> Result<Preference
     .map_err(Problem::invalid)
 }
 
-async fn update(
+pub(crate) async fn update(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     request: Request,
@@ -43,7 +38,7 @@ async fn update(
     access.view(&api).await.map(Json)
 }
 
-async fn resubscribe(
+pub(crate) async fn resubscribe(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     request: Request,

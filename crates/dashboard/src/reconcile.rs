@@ -1,9 +1,8 @@
 //! Reconciliation endpoints for the dashboard and for `belfry reconcile`. A reconciliation compares against a
 //! provider's log, which covers all tenants, so the command needs an operator key.
 
+use axum::Json;
 use axum::extract::{RawQuery, Request, State};
-use axum::{Json, Router};
-use belfry_api::handler::RouterExt as _;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::auth::{Authorized, CanAdmin};
 use belfry_api::request::body::MAX_BODY_BYTES;
@@ -24,16 +23,6 @@ request! {
         from: Option<UnixMs> = timestamp(),
         until: Option<UnixMs> = timestamp(),
     }
-}
-
-pub(crate) fn routes() -> Router<SharedApi> {
-    Router::new()
-        .get("/admin/api/reconcile", list_reports)
-        .post("/admin/api/reconcile", request_run)
-        .get("/admin/reconcile/scope", read_scope)
-        .post("/admin/reconcile/intents", list_intents)
-        .get("/admin/reconcile/reports", list_reports)
-        .post("/admin/reconcile/reports", save_report)
 }
 
 /// Checks for an operator key and returns the reconciliation store. A session's key counts as an operator key on the
@@ -63,7 +52,7 @@ async fn parse_body<T: DeserializeOwned>(api: &SharedApi, request: Request) -> R
         .map_err(|_| Problem::new(Code::InvalidJson, detail))
 }
 
-async fn list_reports(
+pub(crate) async fn list_reports(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanAdmin>,
@@ -77,7 +66,7 @@ async fn list_reports(
     Ok(Json(json!({"open": open_runs, "data": reports, "next_cursor": next_cursor})))
 }
 
-async fn request_run(
+pub(crate) async fn request_run(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanAdmin>,
@@ -98,12 +87,16 @@ async fn request_run(
     is_queued.then_some(()).ok_or_else(|| Problem::new(Code::InvalidState, detail))
 }
 
-async fn read_scope(State(api): State<SharedApi>, admin: AdminExtension, auth: Authorized<CanAdmin>) -> JsonResult {
+pub(crate) async fn read_scope(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    auth: Authorized<CanAdmin>,
+) -> JsonResult {
     let reconcile_store = authorize_reconcile_store(&api, &admin, &auth)?;
     Ok(Json(json!(api.call_store("reconcile", reconcile_store.scope()).await?)))
 }
 
-async fn list_intents(
+pub(crate) async fn list_intents(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanAdmin>,
@@ -114,7 +107,7 @@ async fn list_intents(
     Ok(Json(json!(api.call_store("search", reconcile_store.fetch_page(&page_request)).await?)))
 }
 
-async fn save_report(
+pub(crate) async fn save_report(
     State(api): State<SharedApi>,
     admin: AdminExtension,
     auth: Authorized<CanAdmin>,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::{MatchedPath, Request};
+use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -12,11 +12,11 @@ use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::api_keys::secret;
 use belfry_api::broadcasts::MAX_CREATE_BYTES;
-use belfry_api::handler::Next;
-use belfry_api::key_audit::{AUDITED_PREFIXES, PendingAudit};
+use belfry_api::key_audit::PendingAudit;
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::body::{MAX_BODY_BYTES, MAX_SMALL_BODY_BYTES};
 use belfry_api::request::budget::BodySender;
+use belfry_api::routes::Route;
 use belfry_api::state::SharedApi;
 use belfry_api::templates::MAX_TEMPLATE_BODY_BYTES;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
@@ -25,13 +25,6 @@ use belfry_domain::UnixMs;
 use serde_json::Value;
 
 pub(crate) const SESSION_COOKIE: &str = "belfry_session=";
-const SEND_ROUTES: [&str; 5] = [
-    "/v1/notifications",
-    "/v1/notifications/batch",
-    "/v1/codes",
-    "/v1/workflows/{name}/trigger",
-    "/v1/topics/{topic}/notifications",
-];
 /// Request fields whose values are written to the audit log. None is a secret, and none is a recipient's address unless
 /// a caller uses addresses as recipient ids.
 const AUDITED_FIELDS: &[&str] = &[
@@ -94,33 +87,32 @@ pub(crate) async fn session_middleware(
     api: SharedApi,
     admin: Arc<Admin>,
     mut request: Request,
-    next: Next,
+    route: &Route,
 ) -> Response {
-    let route = request.extensions().get::<MatchedPath>().cloned();
-    let route = route.as_ref().map_or("", MatchedPath::as_str);
+    let path = route.path.as_str();
     let bearer =
         request.headers().get(header::AUTHORIZATION).filter(|value| !value.as_bytes().starts_with(b"Basic ")).cloned();
-    if route.starts_with("/admin/") || AUDITED_PREFIXES.iter().any(|prefix| route.starts_with(prefix)) {
+    if path.starts_with("/admin/") {
         request.extensions_mut().insert(Arc::clone(&admin));
     }
-    if route.starts_with("/admin/api/")
-        || route.starts_with("/v1/") && bearer.is_none() && session_token(request.headers()).is_some()
+    if path.starts_with("/admin/api/")
+        || path.starts_with("/v1/") && bearer.is_none() && session_token(request.headers()).is_some()
     {
         return (
             [(header::CACHE_CONTROL, "no-store")],
-            Box::pin(handle_session_request(&api, &admin, route, request, next)).await,
+            Box::pin(handle_session_request(&api, &admin, route, request)).await,
         )
             .into_response();
     }
     let method = request.method().clone();
-    let response = next.run(&api, request).await;
+    let response = route.run(&api, request).await;
     let Some(bearer) = bearer else { return response };
-    if method == Method::POST && SEND_ROUTES.contains(&route) {
-        record_send_outcome(&admin, route, &bearer, &response);
+    if route.is_send {
+        record_send_outcome(&admin, path, &bearer, &response);
     }
     if response.status() == StatusCode::FORBIDDEN {
         let reason = response.extensions().get::<Problem>().map(|problem| problem.detail.clone()).unwrap_or_default();
-        Box::pin(audit_key_denial(&api, &admin, &bearer, &format!("{method} {route}"), &reason)).await;
+        Box::pin(audit_key_denial(&api, &admin, &bearer, &format!("{method} {path}"), &reason)).await;
     }
     response
 }
@@ -165,12 +157,15 @@ fn record_send_outcome(admin: &Admin, route: &str, bearer: &HeaderValue, respons
 fn authorize(
     api: &SharedApi,
     session: &Session,
-    route: &str,
+    route: &Route,
     parts: &Parts,
 ) -> Result<(ApiKey, Option<String>), &'static str> {
-    let requirement = crate::permissions::sufficient_permissions(&format!("{} {route}", parts.method))
-        .find(|(permission, _)| session.permissions.contains(permission));
-    let (_, is_audited) = requirement.ok_or("Your role does not allow this action.")?;
+    // A GET route also handles HEAD, which is not granted.
+    let grant = route
+        .session_grants
+        .iter()
+        .find(|grant| parts.method == route.method && session.permissions.contains(&grant.permission));
+    let is_audited = grant.ok_or("Your role does not allow this action.")?.is_audited;
     if (is_audited || parts.method != Method::GET)
         && header_text(&parts.headers, "belfry-csrf").map(secret::hash) != Some(secret::hash(&session.csrf_token))
     {
@@ -189,9 +184,8 @@ fn authorize(
 async fn handle_session_request(
     api: &SharedApi,
     admin: &Admin,
-    route: &str,
+    route: &Route,
     request: Request,
-    next: Next,
 ) -> Result<Response, Problem> {
     let (mut parts, body) = request.into_parts();
     let unauthenticated = || Problem::new(Code::Unauthenticated, "Sign in.");
@@ -203,7 +197,9 @@ async fn handle_session_request(
         Ok(authorized) => authorized,
         Err(reason) => {
             // Log the route template, not the path: the path of a disallowed route can contain an address.
-            admin.audit_denial(DeniedActor::User(&session.name), &format!("{} {route}", parts.method), reason).await;
+            admin
+                .audit_denial(DeniedActor::User(&session.name), &format!("{} {}", parts.method, route.path), reason)
+                .await;
             return Err(Problem::new(Code::Forbidden, reason));
         }
     };
@@ -211,23 +207,23 @@ async fn handle_session_request(
     parts.extensions.insert(key);
     parts.extensions.insert(session.clone());
     let Some(reason) = reason else {
-        let response = next.run(api, Request::from_parts(parts, body)).await;
+        let response = route.run(api, Request::from_parts(parts, body)).await;
         let sees_personal_data = session.permissions.contains(&DashboardPermission::Support);
-        return if sees_personal_data || crate::masking::is_authored_content(route) {
+        return if sees_personal_data || crate::masking::is_authored_content(&route.path) {
             Ok(response)
         } else {
             crate::masking::mask_response(response).await
         };
     };
     parts.extensions.insert(BodySender::Key(session.name.as_str().into()));
-    let (summary, body) = summarize_body(api, route, &mut parts, body).await?;
+    let (summary, body) = summarize_body(api, &route.path, &mut parts, body).await?;
     let audit_entry = admin.new_log_line(
         &session.name,
         &format!("{} {} in {owner}{summary}", parts.method, parts.uri.path()),
         &reason,
     );
     let audit = PendingAudit::begin(api, admin, audit_entry).await?;
-    let response = next.run(api, Request::from_parts(parts, body)).await;
+    let response = route.run(api, Request::from_parts(parts, body)).await;
     let status = response.status();
     audit.finish(status).await;
     Ok(response)

@@ -3,7 +3,7 @@
 use super::source::SourceFile;
 use super::{Finding, Rule};
 
-/// Finds `let _ =` on a call, unbounded queues, API routes that bypass `RouterExt`, and placeholder or debugging macros.
+/// Finds `let _ =` on a call, unbounded queues, API routes that bypass the route table, and placeholder or debugging macros.
 pub(super) fn find_forbidden_constructs(file: &SourceFile) -> Vec<Finding> {
     let has_call_before_semicolon =
         |index: usize| file.tokens[index..].iter().take_while(|token| token.text != ";").any(|token| token.text == "(");

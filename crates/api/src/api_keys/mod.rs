@@ -31,14 +31,9 @@ use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 type KeyPager = Pager<u64, MAX_KEY_PAGE_SIZE, MAX_KEY_PAGE_SIZE>;
-
-pub(super) fn routes() -> Routes {
-    routes![list, create, revoke]
-}
 
 request! {
     /// A key to create. Omitted fields, except `can`, default to those of the calling key.

@@ -21,15 +21,10 @@ use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathI
 use crate::paging::{NOT_FROM_RESPONSE, Page, Pager};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 /// The page size is fixed: the route does not accept `limit`.
 type BrandPager = Pager<Key, 100, 100>;
-
-pub(super) fn routes() -> Routes {
-    routes![list, put, read, remove]
-}
 
 /// Permission to read brands and categories: for keys that edit them, send with them, or investigate messages.
 pub(crate) struct CanReadBrands;
@@ -75,7 +70,7 @@ fn invalid_id_problem(detail: impl Into<String>) -> Problem {
     ),
     security(("key" = []))
 )]
-async fn put(
+pub(crate) async fn put(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
@@ -120,7 +115,7 @@ async fn put(
     responses((status = 200, description = "The brand.", body = BrandView), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadBrands>,
     BrandPath(id): BrandPath,
@@ -141,7 +136,7 @@ async fn read(
     responses((status = 200, description = "A page of brands.", body = BrandPage), ListProblems),
     security(("key" = []))
 )]
-async fn list(
+pub(crate) async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadBrands>,
     uri: Uri,
@@ -166,7 +161,7 @@ async fn list(
     responses((status = 204, description = "The brand was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
-async fn remove(
+pub(crate) async fn remove(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,

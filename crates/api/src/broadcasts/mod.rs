@@ -1,9 +1,9 @@
 //! Broadcast endpoints: create, upload an audience as a streamed file, preview, start and stop.
 
-mod audience;
+pub(crate) mod audience;
 pub mod view;
 
-pub use audience::{__path_upload, UPLOAD_PARAMETERS, upload};
+pub use audience::UPLOAD_PARAMETERS;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
@@ -27,15 +27,10 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Maximum size of a create request. It is small because the content is combined with many rows in memory at once.
 pub const MAX_CREATE_BYTES: usize = 128 * 1024;
-
-pub(super) fn routes() -> Routes {
-    routes![create, list, read, upload, preview, start, resume, pause, abort]
-}
 
 /// Create a broadcast
 ///

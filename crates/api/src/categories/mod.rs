@@ -21,12 +21,7 @@ use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathI
 use crate::paging::{Page, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![list, put, read, remove]
-}
 
 /// A stored category.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -65,7 +60,7 @@ impl From<Category> for CategoryView {
 }
 
 /// Extracts a category's name, which has the syntax of a brand's id, from the path.
-struct CategoryPath(String);
+pub(crate) struct CategoryPath(String);
 
 impl FromRequestParts<SharedApi> for CategoryPath {
     type Rejection = Problem;
@@ -98,7 +93,7 @@ fn invalid(pointer: &str, detail: impl Into<String>) -> Problem {
     ),
     security(("key" = []))
 )]
-async fn put(
+pub(crate) async fn put(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
@@ -138,7 +133,7 @@ async fn put(
     responses((status = 200, description = "The category.", body = CategoryView), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadBrands>,
     CategoryPath(name): CategoryPath,
@@ -158,7 +153,10 @@ async fn read(
     responses((status = 200, description = "The categories.", body = CategoryPage), ListProblems),
     security(("key" = []))
 )]
-async fn list(State(api): State<SharedApi>, auth: Authorized<CanReadBrands>) -> Result<Json<CategoryPage>, Problem> {
+pub(crate) async fn list(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanReadBrands>,
+) -> Result<Json<CategoryPage>, Problem> {
     let categories = api.call_store("category", api.directory.categories.read(&auth.caller.owner())).await?;
     Ok(Json(Page::new(categories.live.into_values().map(CategoryView::from), None)))
 }
@@ -176,7 +174,7 @@ async fn list(State(api): State<SharedApi>, auth: Authorized<CanReadBrands>) -> 
     responses((status = 204, description = "The category was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
-async fn remove(
+pub(crate) async fn remove(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,

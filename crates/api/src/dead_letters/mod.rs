@@ -22,16 +22,11 @@ use crate::paging::{NOT_FROM_PAGE, Page, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::request::query::QueryParams;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(super) const PARAMETERS: &[&str] = &["kind", "source", "class", "channel", "since", "cursor"];
 const INVALID_KIND_MESSAGE: &str = "must be event or delivery";
 const INVALID_CHANNEL_MESSAGE: &str = "must be a channel, such as email, sms or apns";
-
-pub(super) fn routes() -> Routes {
-    routes![list, read, remove].merge(redrives::routes())
-}
 
 pub(super) fn parse_kind(text: &str) -> Result<String, &'static str> {
     ["event", "delivery"].contains(&text).then(|| text.into()).ok_or(INVALID_KIND_MESSAGE)
@@ -129,7 +124,7 @@ impl From<DeadLetter> for DeadLetterView {
     responses((status = 200, description = "A page of dead letters.", body = DeadLetterPage), ListProblems),
     security(("key" = []))
 )]
-async fn list(
+pub(crate) async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     uri: Uri,
@@ -169,7 +164,7 @@ async fn list(
     responses((status = 200, description = "The stored dead letter.", body = DeadLetterView), ReadProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<DeadLetterId>,
@@ -199,7 +194,7 @@ async fn read(
     responses((status = 204, description = "The dead event was deleted or did not exist."), DeadLetterProblems),
     security(("key" = []))
 )]
-async fn remove(
+pub(crate) async fn remove(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<DeadLetterId>,

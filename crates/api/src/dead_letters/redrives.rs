@@ -23,14 +23,9 @@ use crate::openapi::{DeadLetterProblems, ListProblems, ReadProblems, RedriveProb
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::request::headers::{KeyHeader, idempotency_key};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 const DEFAULT_RATE: u32 = 100;
-
-pub(super) fn routes() -> Routes {
-    routes![create, list, read, start, resume, abort]
-}
 
 request! {
     /// Selects the dead letters to redrive (all, if no filter is given) and sets how they are redriven.
@@ -86,7 +81,7 @@ struct AskedView {
 
 #[derive(Serialize, ToSchema)]
 #[schema(as = Redrive)]
-struct RedriveView {
+pub(crate) struct RedriveView {
     id: String,
     /// `previewing`, `ready`, `running`, `canary`, `done` or `aborted`.
     state: &'static str,
@@ -110,7 +105,7 @@ struct RedriveView {
 }
 
 #[derive(Serialize, ToSchema)]
-struct RedriveList {
+pub(crate) struct RedriveList {
     data: Vec<RedriveView>,
 }
 
@@ -173,7 +168,7 @@ fn validate_request(request: NewRedrive, problems: &mut Problems) -> Option<(Dea
     responses((status = 202, description = "The redrive's current state.", body = RedriveView), RedriveProblems),
     security(("key" = []))
 )]
-async fn create(
+pub(crate) async fn create(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     request: Request,
@@ -209,7 +204,10 @@ async fn create(
     responses((status = 200, description = "The most recent redrives.", body = RedriveList), ListProblems),
     security(("key" = []))
 )]
-async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> Result<Json<RedriveList>, Problem> {
+pub(crate) async fn list(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanRead>,
+) -> Result<Json<RedriveList>, Problem> {
     let redrives =
         api.call_store("dead_letters", api.features.dead_letters.list_redrives(&auth.caller.owner())).await?;
     Ok(Json(RedriveList { data: redrives.into_iter().map(Into::into).collect() }))
@@ -225,7 +223,7 @@ async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> Result
     responses((status = 200, description = "The redrive's current state.", body = RedriveView), ReadProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     Id(id): Id<String>,
@@ -252,7 +250,7 @@ async fn read(
     responses((status = 200, description = "The redrive's current state.", body = RedriveView), DeadLetterProblems),
     security(("key" = []))
 )]
-async fn start(
+pub(crate) async fn start(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<String>,
@@ -272,7 +270,7 @@ async fn start(
     responses((status = 200, description = "The redrive's current state.", body = RedriveView), DeadLetterProblems),
     security(("key" = []))
 )]
-async fn resume(
+pub(crate) async fn resume(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<String>,
@@ -292,7 +290,7 @@ async fn resume(
     responses((status = 200, description = "The redrive's current state.", body = RedriveView), DeadLetterProblems),
     security(("key" = []))
 )]
-async fn abort(
+pub(crate) async fn abort(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<String>,

@@ -21,12 +21,7 @@ use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::restore::wait_context;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![redrive, send_again, resolve, seen::report_seen]
-}
 
 request! {
     struct AfterSend {

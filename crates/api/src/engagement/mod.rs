@@ -17,18 +17,13 @@ use crate::openapi::ListProblems;
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanRead};
 use crate::request::query::QueryParams;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(crate) const PARAMETERS: &[&str] = &["range", "workflow", "step", "template"];
 
-pub(super) fn routes() -> Routes {
-    routes![read]
-}
-
 /// What happened to the deliveries that were sent in a time range.
 #[derive(Serialize, ToSchema)]
-struct Engagement {
+pub(crate) struct Engagement {
     /// The start of the first interval.
     #[schema(format = DateTime)]
     from: String,
@@ -129,7 +124,11 @@ impl From<FunnelReport> for Engagement {
     responses((status = 200, description = "The counts.", body = Engagement), ListProblems),
     security(("key" = []))
 )]
-async fn read(State(api): State<SharedApi>, auth: Authorized<CanRead>, uri: Uri) -> Result<Json<Engagement>, Problem> {
+pub(crate) async fn read(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanRead>,
+    uri: Uri,
+) -> Result<Json<Engagement>, Problem> {
     let mut params = QueryParams::from_uri(&uri, PARAMETERS);
     let range = params
         .parsed("range", "must be one of 24h, 7d, 30d, 90d", |text| text.parse().ok().filter(TimeRange::has_funnels));

@@ -12,16 +12,11 @@ use crate::notifications::Id;
 use crate::openapi::{ListProblems, ReadProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![list, pause, resume]
-}
 
 #[derive(Serialize, ToSchema)]
 #[schema(as = EventSource)]
-struct SourceView {
+pub(crate) struct SourceView {
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, required = false, nullable = false)]
@@ -40,7 +35,7 @@ struct SourceView {
 }
 
 #[derive(Serialize, ToSchema)]
-struct EventSourceList {
+pub(crate) struct EventSourceList {
     data: Vec<SourceView>,
 }
 
@@ -75,7 +70,10 @@ async fn load_source_view(api: &SharedApi, owner: &Owner, name: String) -> Resul
     responses((status = 200, description = "All event sources.", body = EventSourceList), ListProblems),
     security(("key" = []))
 )]
-async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> Result<Json<EventSourceList>, Problem> {
+pub(crate) async fn list(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanRead>,
+) -> Result<Json<EventSourceList>, Problem> {
     let owner = auth.caller.owner();
     let data = futures::future::try_join_all(
         source_names(&api, &owner).into_iter().map(|name| load_source_view(&api, &owner, name)),
@@ -96,7 +94,7 @@ async fn list(State(api): State<SharedApi>, auth: Authorized<CanRead>) -> Result
     responses((status = 200, description = "The source's current state.", body = SourceView), ReadProblems),
     security(("key" = []))
 )]
-async fn pause(
+pub(crate) async fn pause(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(source_name): Id<String>,
@@ -120,7 +118,7 @@ async fn pause(
     responses((status = 200, description = "The source's current state.", body = SourceView), ReadProblems),
     security(("key" = []))
 )]
-async fn resume(
+pub(crate) async fn resume(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(source_name): Id<String>,

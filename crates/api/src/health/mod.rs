@@ -19,15 +19,10 @@ use utoipa::ToSchema;
 
 use crate::openapi::OpsProblems;
 use crate::restore::current_hold_time;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 /// Maximum number of pauses that are listed individually.
 const MAX_LISTED_PAUSES: usize = 8;
-
-pub(super) fn routes() -> Routes {
-    routes![livez, readyz, metrics]
-}
 
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Alive {

@@ -17,7 +17,7 @@ use crate::request::recipient_auth::{KeyOrToken, OwnInbox, other_brand_problem};
 use crate::state::{Api, SharedApi};
 
 /// Access to the inbox named in the path, granted by the recipient's own token or by an API key with permission `P`.
-pub(super) struct InboxAccess<P> {
+pub(crate) struct InboxAccess<P> {
     pub recipient_ref: RecipientRef,
     /// When access expires. An open event stream must be closed at this time.
     pub expires_at: UnixMs,

@@ -18,15 +18,10 @@ use super::{Unread, parse_message_id, record_inboxes};
 use crate::openapi::InboxProblems;
 use crate::problem::Problem;
 use crate::request::auth::CanSend;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 const SEEN_STATES: &[MessageState] = &[MessageState::Read, MessageState::Archived];
 const NOT_IN_INBOX: &str = "is not a message of this inbox";
-
-pub(super) fn routes() -> Routes {
-    routes![mark_all, delete, snooze, complete]
-}
 
 request! {
     struct InboxMarkAll {
@@ -93,7 +88,7 @@ fn has_action(message: &Message, id: &str) -> bool {
     responses((status = 200, description = "The request is stored.", body = InboxMarkedAll), InboxProblems),
     security(("key" = []))
 )]
-async fn mark_all(
+pub(crate) async fn mark_all(
     State(api): State<SharedApi>,
     access: InboxAccess<CanSend>,
     request: Request,
@@ -127,7 +122,7 @@ async fn mark_all(
     responses((status = 200, description = "The messages are deleted.", body = Unread), InboxProblems),
     security(("key" = []))
 )]
-async fn delete(
+pub(crate) async fn delete(
     State(api): State<SharedApi>,
     access: InboxAccess<CanSend>,
     request: Request,
@@ -152,7 +147,7 @@ async fn delete(
     responses((status = 200, description = "The messages are snoozed.", body = Unread), InboxProblems),
     security(("key" = []))
 )]
-async fn snooze(
+pub(crate) async fn snooze(
     State(api): State<SharedApi>,
     access: InboxAccess<CanSend>,
     request: Request,
@@ -182,7 +177,7 @@ async fn snooze(
     responses((status = 200, description = "The action has the requested state.", body = Unread), InboxProblems),
     security(("key" = []))
 )]
-async fn complete(
+pub(crate) async fn complete(
     State(api): State<SharedApi>,
     access: InboxAccess<CanSend>,
     request: Request,

@@ -76,7 +76,7 @@ impl From<(Group, [u32; 4])> for InboxGroup {
     responses((status = 200, description = "The numbers of matching messages.", body = InboxCounts), InboxProblems),
     security(("key" = []))
 )]
-pub(super) async fn counts(
+pub(crate) async fn counts(
     State(api): State<SharedApi>,
     access: InboxAccess<CanReadOrSend>,
     uri: Uri,

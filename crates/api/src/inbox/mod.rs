@@ -1,11 +1,11 @@
 //! In-app inbox endpoints, accessible with an API key or with a recipient's own token.
 
 mod access;
-mod actions;
+pub(crate) mod actions;
 pub(crate) mod budget;
-mod filters;
-mod stream;
-mod withdrawal;
+pub(crate) mod filters;
+pub(crate) mod stream;
+pub(crate) mod withdrawal;
 
 use std::time::Duration;
 
@@ -32,7 +32,6 @@ use crate::problem::{Code, Problem};
 use crate::recipients::token::{issue_token, token_lifetime};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::query::{self, QueryParams};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 pub(super) const LIST_ROUTE: &str = "/v1/inbox/{recipient}";
@@ -49,11 +48,6 @@ pub(super) const FILTERS: &[&str] = &["state", "limit", "cursor", "snoozed", "br
 pub(super) const GROUP_FILTERS: &[&str] = &["brand", "class", "category"];
 pub(super) const STREAM_FILTERS: &[&str] = &["brand"];
 const INVALID_STATE_MESSAGE: &str = "must be unread, read or archived";
-
-pub(super) fn routes() -> Routes {
-    routes![list, clear, mark_messages, token, stream::stream_events, filters::counts, withdrawal::withdraw]
-        .merge(actions::routes())
-}
 
 /// Returns the operations that version 0.2 lacks, or why they are not available yet.
 async fn record_inboxes(api: &Api) -> Result<&RecordInboxes, Problem> {
@@ -216,7 +210,7 @@ pub struct InboxToken {
     responses((status = 200, description = "A page of inbox messages.", body = InboxPage), InboxProblems),
     security(("key" = []))
 )]
-async fn list(
+pub(crate) async fn list(
     State(api): State<SharedApi>,
     access: InboxAccess<CanReadOrSend>,
     uri: Uri,
@@ -265,7 +259,7 @@ async fn list(
     responses((status = 200, description = "The messages now have the requested state.", body = Unread), InboxProblems),
     security(("key" = []))
 )]
-async fn mark_messages(
+pub(crate) async fn mark_messages(
     State(api): State<SharedApi>,
     access: InboxAccess<CanSend>,
     request: Request,
@@ -288,7 +282,7 @@ async fn mark_messages(
     responses((status = 204, description = "The inbox was emptied."), InboxProblems),
     security(("key" = []))
 )]
-async fn clear(
+pub(crate) async fn clear(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     Id(recipient): Id<String>,
@@ -311,7 +305,7 @@ async fn clear(
     responses((status = 200, description = "The inbox token.", body = InboxToken), InboxProblems),
     security(("key" = []))
 )]
-async fn token(
+pub(crate) async fn token(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     Id(recipient): Id<String>,

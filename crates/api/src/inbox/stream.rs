@@ -138,7 +138,7 @@ impl InboxStream {
     ),
     security(("key" = []))
 )]
-pub(super) async fn stream_events(
+pub(crate) async fn stream_events(
     State(api): State<SharedApi>,
     access: InboxAccess<CanReadOrSend>,
     uri: Uri,

@@ -100,7 +100,7 @@ impl NewWithdrawal {
     responses((status = 200, description = "The withdrawal is stored.", body = Withdrawal), InboxProblems),
     security(("key" = []))
 )]
-pub(super) async fn withdraw(
+pub(crate) async fn withdraw(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     request: Request,

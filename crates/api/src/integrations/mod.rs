@@ -32,19 +32,14 @@ use crate::request::auth::{Authorized, CanSendBatch};
 use crate::request::body::{MAX_BATCH_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES};
 use crate::request::headers::{IDEMPOTENCY_KEY, idempotency_key, traceparent};
 use crate::request::query::QueryParams;
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Path prefixes of the integration endpoints.
-pub(super) const PATH_PREFIXES: [&str; 2] = ["/notify", "/v1/alerts/"];
+const PATH_PREFIXES: [&str; 2] = ["/notify", "/v1/alerts/"];
 pub(super) const PARAMETERS: &[&str] = &["tag", "title", "type", "format"];
 /// Maximum total size of the per-destination copies that are prepared and accepted in one batch. A batch has at least
 /// one copy.
 const MAX_COPY_BATCH_BYTES: usize = 2 * 1024 * 1024;
-
-pub(super) fn routes() -> Routes {
-    routes![notify, notify_target, receive_alertmanager, receive_grafana].with_undocumented_post("/notify/", notify)
-}
 
 /// Returns the API key given as the password of `Authorization: Basic`, the only scheme that some integration clients
 /// support. Only applies to integration paths.
@@ -180,7 +175,7 @@ pub struct AppriseQuery {
     ),
     security(("key" = []))
 )]
-async fn notify(
+pub(crate) async fn notify(
     State(api): State<SharedApi>,
     auth: Authorized<CanSendBatch>,
     request: Request,
@@ -219,7 +214,7 @@ async fn notify(
     ),
     security(("key" = []))
 )]
-async fn notify_target(
+pub(crate) async fn notify_target(
     State(api): State<SharedApi>,
     auth: Authorized<CanSendBatch>,
     Id(target_name): Id<String>,
@@ -294,7 +289,7 @@ async fn handle_apprise(
     ),
     security(("key" = []))
 )]
-async fn receive_alertmanager(
+pub(crate) async fn receive_alertmanager(
     State(api): State<SharedApi>,
     auth: Authorized<CanSendBatch>,
     Id(target_name): Id<String>,
@@ -347,7 +342,7 @@ async fn receive_alertmanager(
     ),
     security(("key" = []))
 )]
-async fn receive_grafana(
+pub(crate) async fn receive_grafana(
     api: State<SharedApi>,
     auth: Authorized<CanSendBatch>,
     target_name: Id<String>,

@@ -39,12 +39,7 @@ use crate::request::body::{
 };
 use crate::request::headers::{IDEMPOTENCY_REPLAYED, KeyHeader, idempotency_key, traceparent};
 use crate::restore::wait_context;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![send, lists::list, send_batch, lists::search, read, cancel, cancellations::cancel_many, read_by_delivery]
-}
 
 /// Extracts an id from the path. A malformed id gets the same 404 as an unknown one.
 pub struct Id<T>(pub T);

@@ -9,15 +9,19 @@ mod problem_sets;
 
 use std::collections::BTreeMap;
 
-pub use belfry_request::closed_sets;
-pub use problem_sets::*;
+use axum::http::{Method, header};
+use axum::response::IntoResponse;
 use utoipa::OpenApi as _;
-use utoipa::openapi::path::Operation;
+use utoipa::openapi::path::{Operation, Paths};
 use utoipa::openapi::schema::{AnyOf, ObjectBuilder, Schema, Type};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{ContentBuilder, Header, OpenApi, Ref, RefOr, Response, ResponseBuilder};
 
 use crate::problem::{Code, ErrorBody, ProblemBody};
+use crate::routes::{Operations, ROUTES, Region, Route};
+
+pub use belfry_request::closed_sets;
+pub use problem_sets::*;
 
 #[derive(utoipa::OpenApi)]
 #[openapi(
@@ -30,9 +34,20 @@ use crate::problem::{Code, ErrorBody, ProblemBody};
 )]
 struct BaseDocument;
 
-/// Returns the base document to which the routes are added.
+/// Serves the committed document, which a test compares with [`document`].
+pub(crate) async fn serve_document() -> impl IntoResponse {
+    ([(header::CONTENT_TYPE, "application/json")], include_str!("../../../../docs/openapi.json"))
+}
+
+/// Generates `docs/openapi.json`. The server must not call this, or its binary would include every schema's builder.
 #[must_use]
-pub fn base_document() -> OpenApi {
+pub fn document() -> OpenApi {
+    let mut document = base_document().merge_from(Operations::openapi());
+    finalize(&mut document);
+    document
+}
+
+fn base_document() -> OpenApi {
     let mut document = BaseDocument::openapi();
     contents::add_tags(&mut document);
     let bearer = HttpBuilder::new()
@@ -46,21 +61,19 @@ pub fn base_document() -> OpenApi {
 }
 
 /// Completes the generated document: adds shared responses, headers, ordering and examples.
-pub fn finalize(document: &mut OpenApi) {
+fn finalize(document: &mut OpenApi) {
     let examples = examples::Examples::load();
-    for (path, path_item) in &mut document.paths.paths {
-        let operations =
-            [&mut path_item.get, &mut path_item.put, &mut path_item.patch, &mut path_item.post, &mut path_item.delete];
-        for operation in operations.into_iter().flatten() {
-            // Only operations that require an API key (those with a 401) have a tenant, so only they can return the
-            // `misdirected` (wrong region) error.
-            if crate::request::regions::is_region_bound(path) && operation.responses.responses.contains_key("401") {
-                operation.responses.responses.extend(problem_responses(&[Code::Misdirected]));
-            }
-            add_rate_limit_headers(operation);
-            contents::add_position(operation);
-            examples.add_to(operation);
+    let mut positions = contents::Positions::default();
+    for route in ROUTES.iter() {
+        let Some(operation) = find_operation(&mut document.paths, route) else { continue };
+        // Only operations that require an API key (those with a 401) have a tenant, so only they can return the
+        // `misdirected` (wrong region) error.
+        if route.region != Region::Local && operation.responses.responses.contains_key("401") {
+            operation.responses.responses.extend(problem_responses(&[Code::Misdirected]));
         }
+        add_rate_limit_headers(operation);
+        positions.append(operation);
+        examples.add_to(operation);
     }
     let Some(components) = &mut document.components else { return };
     for (name, description) in RATE_LIMIT_HEADERS {
@@ -77,6 +90,18 @@ pub fn finalize(document: &mut OpenApi) {
         if let RefOr::T(schema) = schema {
             pages::finalize(name, schema);
         }
+    }
+}
+
+fn find_operation<'a>(paths: &'a mut Paths, route: &Route) -> Option<&'a mut Operation> {
+    let item = paths.paths.get_mut(&route.path)?;
+    match route.method {
+        Method::GET => item.get.as_mut(),
+        Method::POST => item.post.as_mut(),
+        Method::PUT => item.put.as_mut(),
+        Method::PATCH => item.patch.as_mut(),
+        Method::DELETE => item.delete.as_mut(),
+        _ => None,
     }
 }
 

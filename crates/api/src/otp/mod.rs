@@ -20,12 +20,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_SMALL_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![send, check, read_status, unlock]
-}
 
 #[derive(Serialize, ToSchema)]
 pub struct CodeSent {

@@ -24,7 +24,6 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Maximum time that a request may wait for a message, in seconds.
@@ -35,10 +34,6 @@ pub const LIST_PARAMETERS: &[&str] = &["to", "after", "cursor", "wait", "limit"]
 pub const CLEAR_PARAMETERS: &[&str] = &["to"];
 
 type OutboxPager = Pager<u64, 100, 100>;
-
-pub(super) fn routes() -> Routes {
-    routes![list, clear, get_simulated_failures, set_simulated_failures]
-}
 
 /// Messages that would have been sent.
 #[derive(Debug, Serialize, ToSchema)]

@@ -19,12 +19,7 @@ use crate::openapi::{ListProblems, PathIdProblems, PauseProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-
-pub(super) fn routes() -> Routes {
-    routes![put, list, remove]
-}
 
 /// A stored pause.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

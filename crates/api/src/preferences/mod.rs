@@ -24,25 +24,9 @@ use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub(crate) const PARAMETERS: &[&str] = &["brand"];
-
-pub(super) fn routes() -> Routes {
-    routes![
-        put,
-        update,
-        get_preferences,
-        remove,
-        resubscribe,
-        link,
-        pages::open_link,
-        pages::submit_link,
-        pages::open_preferences,
-        pages::save_preferences
-    ]
-}
 
 /// Set a recipient's preferences
 ///
@@ -99,7 +83,7 @@ pub async fn put(
     responses((status = 200, description = "The new preferences.", body = PreferencesView), ConflictProblems),
     security(("key" = []))
 )]
-async fn update(
+pub(crate) async fn update(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanSend, OwnPreferences>,
     RecipientPath(id): RecipientPath,
@@ -129,7 +113,7 @@ async fn update(
     responses((status = 200, description = "The new preferences.", body = PreferencesView), ConflictProblems),
     security(("key" = []))
 )]
-async fn resubscribe(
+pub(crate) async fn resubscribe(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanSend, OwnPreferences>,
     RecipientPath(id): RecipientPath,
@@ -157,7 +141,7 @@ async fn resubscribe(
     responses((status = 200, description = "The recipient's preferences.", body = PreferencesView), PathIdProblems),
     security(("key" = []))
 )]
-async fn get_preferences(
+pub(crate) async fn get_preferences(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanReadOrSend, OwnPreferences>,
     RecipientPath(id): RecipientPath,

@@ -31,14 +31,9 @@ use crate::recipients::RecipientView;
 use crate::recipients::destinations::DestinationView;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::restore::wait_context;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 use crate::suppressions::SuppressionView;
 use crate::topics::view::RecipientTopicView;
-
-pub(super) fn routes() -> Routes {
-    routes![erase, export]
-}
 
 /// Serialises a finished record as one line for the archive: the API's view of it, plus its tenant and environment.
 #[must_use]
@@ -135,7 +130,7 @@ const NOT_ERASABLE: [&str; 5] = [
     ),
     security(("key" = []))
 )]
-async fn erase(
+pub(crate) async fn erase(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     request: Request,
@@ -240,7 +235,7 @@ pub struct ExportedNotification {
     responses((status = 200, description = "A page of the person's data.", body = ExportPage), BodyProblems),
     security(("key" = []))
 )]
-async fn export(
+pub(crate) async fn export(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     request: Request,

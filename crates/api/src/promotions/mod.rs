@@ -24,12 +24,7 @@ use crate::offload::poll_on_blocking_pool;
 use crate::openapi::{BodyProblems, PromotionProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanEditTemplates, Permission as _};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![promote, preview]
-}
 
 request! {
     /// What to copy.
@@ -67,7 +62,7 @@ fn parse_workflow_name(name: &str) -> Result<String, String> {
     responses((status = 200, description = "What was copied, or would be.", body = Promotion), PromotionProblems),
     security(("key" = []))
 )]
-async fn promote(
+pub(crate) async fn promote(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
@@ -88,7 +83,7 @@ async fn promote(
     responses((status = 200, description = "What would be copied.", body = Promotion), BodyProblems),
     security(("key" = []))
 )]
-async fn preview(
+pub(crate) async fn preview(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,

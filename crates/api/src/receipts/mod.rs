@@ -12,7 +12,6 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use crate::notifications::Id;
 use crate::openapi::ReceiptProblems;
 use crate::problem::{Code, Problem};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Maximum body size in bytes. It is small because the body is read before its signature is verified. A callback with
@@ -22,10 +21,6 @@ const MAX_BODY_BYTES: usize = 64 * 1024;
 const MAX_EMAIL_BODY_BYTES: usize = 1024 * 1024;
 /// Maximum number of events processed concurrently.
 const MAX_CONCURRENT_EVENTS: usize = 32;
-
-pub(super) fn routes() -> Routes {
-    routes![receive, answer_challenge]
-}
 
 /// Receive a provider callback
 ///

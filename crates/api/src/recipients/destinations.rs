@@ -22,12 +22,7 @@ use crate::paging::{Page, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{CanReadOrSend, CanSend};
 use crate::request::recipient_auth::{KeyOrToken, OwnSlack};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(crate) fn routes() -> Routes {
-    routes![list, put, read, remove]
-}
 
 /// A stored destination.
 #[derive(Serialize, ToSchema)]
@@ -77,7 +72,7 @@ impl DestinationView {
     }
 }
 
-struct DestinationPath {
+pub(crate) struct DestinationPath {
     recipient: String,
     id: String,
 }
@@ -121,7 +116,7 @@ fn forbidden() -> Problem {
     ),
     security(("key" = []))
 )]
-async fn put(
+pub(crate) async fn put(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanSend, OwnSlack>,
     DestinationPath { recipient, id }: DestinationPath,
@@ -161,7 +156,7 @@ async fn put(
     responses((status = 200, description = "The destination.", body = DestinationView), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanReadOrSend, OwnSlack>,
     DestinationPath { recipient, id }: DestinationPath,
@@ -183,7 +178,7 @@ async fn read(
     responses((status = 200, description = "The destinations.", body = DestinationPage), PathIdProblems),
     security(("key" = []))
 )]
-async fn list(
+pub(crate) async fn list(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanReadOrSend, OwnSlack>,
     RecipientPath(recipient): RecipientPath,
@@ -208,7 +203,7 @@ async fn list(
     responses((status = 204, description = "The destination was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
-async fn remove(
+pub(crate) async fn remove(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanSend, OwnSlack>,
     DestinationPath { recipient, id }: DestinationPath,

@@ -3,8 +3,8 @@
 
 pub mod dead_tokens;
 pub mod destinations;
-mod list;
-mod merge;
+pub(crate) mod list;
+pub(crate) mod merge;
 pub mod token;
 
 use std::collections::BTreeMap;
@@ -32,24 +32,7 @@ use crate::openapi::{ConflictProblems, DeviceProblems, PathIdLookupProblems, Pat
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-
-pub(super) fn routes() -> Routes {
-    routes![
-        list::list,
-        merge::merge_many,
-        merge::patch,
-        put,
-        read,
-        remove,
-        register,
-        get_device,
-        remove_device,
-        dead_tokens::list,
-        token::create_token
-    ]
-}
 
 /// A stored recipient.
 #[derive(Debug, Serialize, ToSchema)]

@@ -79,7 +79,7 @@ pub struct RecipientToken {
     responses((status = 200, description = "The recipient token.", body = RecipientToken), ConflictProblems),
     security(("key" = []))
 )]
-pub(super) async fn create_token(
+pub(crate) async fn create_token(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(recipient): RecipientPath,

@@ -3,7 +3,7 @@
 
 use axum::extract::MatchedPath;
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method, Uri, header};
+use axum::http::{HeaderValue, Uri, header};
 use axum::response::Response;
 use belfry_core::policy::regions::HomeRegion;
 use belfry_core::ports::api_keys::ApiKey;
@@ -11,52 +11,8 @@ use belfry_request::caller::Caller;
 use percent_encoding::percent_decode_str;
 
 use crate::problem::{Code, Problem};
+use crate::routes::{self, Region};
 use crate::state::Api;
-
-/// Route prefixes that are followed by a recipient id.
-const RECIPIENT_ROUTES: [&str; 3] = ["/v1/recipients/", "/v1/preferences/", "/v1/inbox/"];
-/// Route prefixes for data that belongs to a tenant. Keys, pauses, sources, dead letters and restore holds are per
-/// region.
-const TENANT_ROUTES: [&str; 15] = [
-    "/v1/recipients",
-    "/v1/notifications",
-    "/v1/deliveries",
-    "/v1/cancellations",
-    "/v1/codes",
-    "/v1/devices",
-    "/v1/endpoints",
-    "/v1/suppressions",
-    "/v1/broadcasts",
-    "/v1/schedules",
-    "/v1/topics",
-    "/v1/workflows/{name}/",
-    "/v1/triggers",
-    "/v1/runs",
-    "/v1/withdrawals",
-];
-/// Routes whose region check is left to the accept path, which recognises duplicates of requests accepted before the
-/// tenant changed region, and checks each item of a batch separately. A withdrawal applies here before its check.
-const SEND_ROUTES: [&str; 6] = [
-    "/v1/notifications",
-    "/v1/notifications/batch",
-    "/v1/codes",
-    "/v1/workflows/{name}/trigger",
-    "/v1/topics/{topic}/notifications",
-    "/v1/withdrawals",
-];
-
-/// Whether the route can respond with 421.
-pub(crate) fn is_region_bound(route: &str) -> bool {
-    // Every region has its own definitions.
-    let is_authoring =
-        matches!(route.strip_prefix("/v1/workflows/{name}/"), Some("draft" | "publish" | "versions" | "play"));
-    !is_authoring
-        && RECIPIENT_ROUTES
-            .iter()
-            .chain(&TENANT_ROUTES)
-            .chain(&crate::integrations::PATH_PREFIXES)
-            .any(|prefix| route.starts_with(prefix))
-}
 
 impl Problem {
     #[must_use]
@@ -90,14 +46,16 @@ impl Api {
         if !regions.is_enabled() || parts.extensions.get::<ApiKey>().is_some() {
             return Ok(());
         }
-        let route = parts.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
-        if !is_region_bound(route) || parts.method == Method::POST && SEND_ROUTES.contains(&route) {
-            return Ok(());
-        }
-        let after_prefix = RECIPIENT_ROUTES.iter().find_map(|prefix| parts.uri.path().strip_prefix(prefix));
-        let other_region = match after_prefix.and_then(|rest| rest.split('/').next()) {
-            Some(id) => regions.intent_home(&key.tenant, Some(&percent_decode_str(id).decode_utf8_lossy())),
-            None => regions.tenant_home(&key.tenant),
+        let path = parts.extensions.get::<MatchedPath>().map_or("", MatchedPath::as_str);
+        let Some(route) = routes::find(&parts.method, path) else { return Ok(()) };
+        let other_region = match route.region {
+            Region::Local | Region::Deferred => None,
+            Region::Tenant => regions.tenant_home(&key.tenant),
+            Region::Recipient => {
+                let after_prefix = parts.uri.path().strip_prefix(route.prefix()).unwrap_or_default();
+                let id = after_prefix.split('/').next().unwrap_or_default();
+                regions.intent_home(&key.tenant, Some(&percent_decode_str(id).decode_utf8_lossy()))
+            }
         };
         other_region.map_or(Ok(()), |other_region| Err(Problem::misdirected(other_region)))
     }

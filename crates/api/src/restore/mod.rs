@@ -25,17 +25,12 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// How long the result of looking up the hold is cached.
 const HOLD_CACHE_TTL: Duration = Duration::from_secs(1);
 const MAX_CLASSES: usize = 100;
 const MAX_CURSOR_CHARS: usize = 512;
-
-pub(super) fn routes() -> Routes {
-    routes![preview, release, cancel]
-}
 
 request! {
     struct ReleaseHeld {

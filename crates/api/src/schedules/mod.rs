@@ -24,17 +24,12 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// Query parameters for creating or updating a schedule.
 pub const PUT_PARAMS: &[&str] = &["dry_run"];
 
 type SchedulePager = Pager<String, MAX_SCHEDULE_PAGE_SIZE, MAX_SCHEDULE_PAGE_SIZE>;
-
-pub(super) fn routes() -> Routes {
-    routes![list, put, read, remove, pause, resume]
-}
 
 /// Extracts and validates the schedule name in the path.
 pub struct ScheduleName(String);

@@ -4,7 +4,7 @@
 mod cors;
 pub mod drain;
 pub mod guarded_io;
-pub mod observe;
+pub(crate) mod observe;
 pub(crate) mod slots;
 pub mod startup;
 

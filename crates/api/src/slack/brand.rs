@@ -15,12 +15,7 @@ use crate::key_audit::KeyAudit;
 use crate::openapi::{PathIdLookupProblems, PathIdProblems, SlackProblems};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![put, read, remove, authorize, channels]
-}
 
 request! {
     struct NewSlackConnection {
@@ -55,7 +50,7 @@ fn is_web_url(text: &str) -> bool {
     responses((status = 200, description = "The connection.", body = SlackConnection), SlackProblems),
     security(("key" = []))
 )]
-async fn put(
+pub(crate) async fn put(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     audit: KeyAudit,
@@ -88,7 +83,7 @@ async fn put(
     responses((status = 200, description = "The connection.", body = SlackConnection), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadBrands>,
     BrandPath(brand): BrandPath,
@@ -108,7 +103,7 @@ async fn read(
     responses((status = 204, description = "The token was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
-async fn remove(
+pub(crate) async fn remove(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     audit: KeyAudit,
@@ -131,7 +126,7 @@ async fn remove(
     responses((status = 200, description = "The URL to open.", body = SlackAuthorization), SlackProblems),
     security(("key" = []))
 )]
-async fn authorize(
+pub(crate) async fn authorize(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     audit: KeyAudit,
@@ -158,7 +153,7 @@ async fn authorize(
     responses((status = 200, description = "A page of channels.", body = SlackChannelPage), SlackProblems),
     security(("key" = []))
 )]
-async fn channels(
+pub(crate) async fn channels(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     BrandPath(brand): BrandPath,

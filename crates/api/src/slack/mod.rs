@@ -1,8 +1,8 @@
 //! Endpoints that connect a brand to a Slack workspace and list its channels.
 
-mod brand;
+pub(crate) mod brand;
 pub mod callback;
-mod recipient;
+pub(crate) mod recipient;
 mod view;
 
 use axum::Json;
@@ -18,14 +18,9 @@ use crate::key_audit::{KeyAudit, PendingAudit};
 use crate::paging::{CURSOR_PARAMETER, NOT_FROM_ENDPOINT, Page};
 use crate::problem::{Code, Problem};
 use crate::request::query::QueryParams;
-use crate::routes::Routes;
 use crate::state::Api;
 
 const MAX_CURSOR_CHARS: usize = 512;
-
-pub(super) fn routes() -> Routes {
-    brand::routes().merge(recipient::routes())
-}
 
 impl From<SlackError> for Problem {
     fn from(error: SlackError) -> Self {

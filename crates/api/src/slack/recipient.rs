@@ -11,14 +11,9 @@ use crate::openapi::{PathIdLookupProblems, PathIdProblems, SlackProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::CanSend;
 use crate::request::recipient_auth::{KeyOrToken, OwnSlack};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 type Token = KeyOrToken<CanSend, OwnSlack>;
-
-pub(super) fn routes() -> Routes {
-    routes![read, remove, authorize, channels]
-}
 
 fn connection_of(token: Token) -> Result<ConnectionRef, Problem> {
     let detail = "This route needs a recipient token. With an API key, use /v1/brands/{id}/connections/slack.";
@@ -37,7 +32,7 @@ fn connection_of(token: Token) -> Result<ConnectionRef, Problem> {
     responses((status = 200, description = "The connection.", body = SlackConnection), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn read(State(api): State<SharedApi>, token: Token) -> Result<Json<SlackConnection>, Problem> {
+pub(crate) async fn read(State(api): State<SharedApi>, token: Token) -> Result<Json<SlackConnection>, Problem> {
     super::read(&api, connection_of(token)?).await
 }
 
@@ -53,7 +48,7 @@ async fn read(State(api): State<SharedApi>, token: Token) -> Result<Json<SlackCo
     responses((status = 204, description = "The token was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
-async fn remove(State(api): State<SharedApi>, token: Token, audit: KeyAudit) -> Result<StatusCode, Problem> {
+pub(crate) async fn remove(State(api): State<SharedApi>, token: Token, audit: KeyAudit) -> Result<StatusCode, Problem> {
     let id = connection_of(token)?;
     let entry = super::begin_audit(&api, &audit, "recipient token", "DELETE", &id).await?;
     let status = super::remove(&api, id).await?;
@@ -75,7 +70,7 @@ async fn remove(State(api): State<SharedApi>, token: Token, audit: KeyAudit) -> 
     responses((status = 200, description = "The URL to open.", body = SlackAuthorization), SlackProblems),
     security(("key" = []))
 )]
-async fn authorize(State(api): State<SharedApi>, token: Token) -> Result<Json<SlackAuthorization>, Problem> {
+pub(crate) async fn authorize(State(api): State<SharedApi>, token: Token) -> Result<Json<SlackAuthorization>, Problem> {
     super::authorize(&api, connection_of(token)?, None).await
 }
 
@@ -94,6 +89,10 @@ async fn authorize(State(api): State<SharedApi>, token: Token) -> Result<Json<Sl
     responses((status = 200, description = "A page of channels.", body = SlackChannelPage), SlackProblems),
     security(("key" = []))
 )]
-async fn channels(State(api): State<SharedApi>, token: Token, uri: Uri) -> Result<Json<SlackChannelPage>, Problem> {
+pub(crate) async fn channels(
+    State(api): State<SharedApi>,
+    token: Token,
+    uri: Uri,
+) -> Result<Json<SlackChannelPage>, Problem> {
     super::channels(&api, connection_of(token)?, &uri).await
 }

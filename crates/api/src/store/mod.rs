@@ -13,12 +13,7 @@ use crate::openapi::ReencryptProblems;
 use crate::paging::NextPage;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![reencrypt]
-}
 
 request! {
     struct Reencrypt {
@@ -92,7 +87,7 @@ impl Reencrypted {
     responses((status = 200, description = "The counts of this call.", body = Reencrypted), ReencryptProblems),
     security(("key" = []))
 )]
-async fn reencrypt(
+pub(crate) async fn reencrypt(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     request: Request,

@@ -24,14 +24,9 @@ use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 type SuppressionPager = Pager<String, 100, MAX_SUPPRESSIONS_PER_PAGE, 128>;
-
-pub(super) fn routes() -> Routes {
-    routes![put, list, check, remove]
-}
 
 /// A stored suppression.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

@@ -1,6 +1,6 @@
 //! Endpoints for templates: drafts, publishing and history.
 
-mod preview;
+pub(crate) mod preview;
 pub(crate) mod request;
 pub mod view;
 
@@ -25,7 +25,6 @@ use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates};
 use crate::request::query::QueryParams;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 pub const READ_PARAMS: &[&str] = &["version"];
@@ -34,10 +33,6 @@ pub const DELETE_PARAMS: &[&str] = &["purge"];
 pub const MAX_TEMPLATE_BODY_BYTES: usize = 4 * 1024 * 1024;
 
 type TemplatePager = Pager<ListCursor, 100, 200, 0>;
-
-pub(super) fn routes() -> Routes {
-    routes![list, put, read, remove, versions, publish].merge(preview::routes())
-}
 
 /// List templates
 ///

@@ -40,15 +40,10 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates, Permission as _};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 /// The class used for a test email if its template specifies no class, or one that is not configured.
 const DEFAULT_TEST_CLASS: &str = "transactional";
-
-pub(super) fn routes() -> Routes {
-    routes![preview, send_test]
-}
 
 request! {
     /// What to preview. Without `version` and `files`, the template as it is sent now.

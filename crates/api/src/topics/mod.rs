@@ -23,23 +23,7 @@ use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::recipient_auth::{KeyOrToken, OwnTopics};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-
-pub(super) fn routes() -> Routes {
-    routes![
-        list_topics,
-        get_topic,
-        put_topic,
-        delete_topic,
-        update_subscribers,
-        list_subscribers,
-        list_recipient_topics,
-        mute,
-        unmute,
-        leave
-    ]
-}
 
 /// Add and remove subscribers
 ///
@@ -55,7 +39,7 @@ pub(super) fn routes() -> Routes {
     responses((status = 200, description = "The changes were stored.", body = SubscribersChanged), BodyProblems),
     security(("key" = []))
 )]
-async fn update_subscribers(
+pub(crate) async fn update_subscribers(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     TopicPath(topic): TopicPath,
@@ -82,7 +66,7 @@ async fn update_subscribers(
     responses((status = 200, description = "A page of topics.", body = TopicList), ListProblems),
     security(("key" = []))
 )]
-async fn list_topics(
+pub(crate) async fn list_topics(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     uri: Uri,
@@ -109,7 +93,7 @@ async fn list_topics(
     responses((status = 200, description = "The topic.", body = TopicView), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn get_topic(
+pub(crate) async fn get_topic(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     TopicPath(topic): TopicPath,
@@ -136,7 +120,7 @@ async fn get_topic(
     responses((status = 200, description = "The topic.", body = TopicView), ConflictProblems),
     security(("key" = []))
 )]
-async fn put_topic(
+pub(crate) async fn put_topic(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     TopicPath(topic): TopicPath,
@@ -171,7 +155,7 @@ async fn put_topic(
     responses((status = 204, description = "The topic was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
-async fn delete_topic(
+pub(crate) async fn delete_topic(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     TopicPath(topic): TopicPath,
@@ -198,7 +182,7 @@ async fn delete_topic(
     responses((status = 200, description = "A page of subscribers.", body = SubscriberList), PathIdProblems),
     security(("key" = []))
 )]
-async fn list_subscribers(
+pub(crate) async fn list_subscribers(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     TopicPath(topic): TopicPath,
@@ -226,7 +210,7 @@ async fn list_subscribers(
     responses((status = 200, description = "A page of topics.", body = RecipientTopicList), PathIdProblems),
     security(("key" = []))
 )]
-async fn list_recipient_topics(
+pub(crate) async fn list_recipient_topics(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanReadOrSend, OwnTopics>,
     RecipientPath(recipient_id): RecipientPath,
@@ -256,7 +240,7 @@ async fn list_recipient_topics(
     responses((status = 204, description = "The topic is muted."), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn mute(
+pub(crate) async fn mute(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanSend, OwnTopics>,
     RecipientTopicPath { recipient, topic }: RecipientTopicPath,
@@ -290,7 +274,7 @@ async fn mute(
     responses((status = 204, description = "The topic is not muted."), PathIdProblems),
     security(("key" = []))
 )]
-async fn unmute(
+pub(crate) async fn unmute(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanSend, OwnTopics>,
     RecipientTopicPath { recipient, topic }: RecipientTopicPath,
@@ -317,7 +301,7 @@ async fn unmute(
     responses((status = 204, description = "The recipient is not subscribed."), PathIdProblems),
     security(("key" = []))
 )]
-async fn leave(
+pub(crate) async fn leave(
     State(api): State<SharedApi>,
     auth: KeyOrToken<CanSend, OwnTopics>,
     RecipientTopicPath { recipient, topic }: RecipientTopicPath,

@@ -24,15 +24,10 @@ use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::request::query;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 /// The page size is fixed: the route does not accept `limit`.
 type EndpointPager = Pager<Key, 100, 100>;
-
-pub(super) fn routes() -> Routes {
-    routes![list, put, read, remove, read_secret, rotate, enable, disable, replay]
-}
 
 /// Loads the endpoint, or fails with 404.
 async fn require_endpoint(api: &SharedApi, caller: &Caller, id: &str) -> Result<Endpoint, Problem> {
@@ -60,7 +55,7 @@ async fn require_endpoint(api: &SharedApi, caller: &Caller, id: &str) -> Result<
     ),
     security(("key" = []))
 )]
-async fn put(
+pub(crate) async fn put(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
@@ -98,7 +93,7 @@ async fn put(
     ),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     RecipientPath(id): RecipientPath,
@@ -126,7 +121,7 @@ async fn read(
     responses((status = 200, description = "A page of endpoints.", body = EndpointPage), ListProblems),
     security(("key" = []))
 )]
-async fn list(
+pub(crate) async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     uri: Uri,
@@ -150,7 +145,7 @@ async fn list(
     responses((status = 204, description = "The endpoint was removed or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
-async fn remove(
+pub(crate) async fn remove(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
@@ -172,7 +167,7 @@ async fn remove(
     ),
     security(("key" = []))
 )]
-async fn read_secret(
+pub(crate) async fn read_secret(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
@@ -199,7 +194,7 @@ async fn read_secret(
     ),
     security(("key" = []))
 )]
-async fn rotate(
+pub(crate) async fn rotate(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
@@ -249,7 +244,7 @@ async fn update_health(
     ),
     security(("key" = []))
 )]
-async fn enable(
+pub(crate) async fn enable(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
@@ -272,7 +267,7 @@ async fn enable(
     ),
     security(("key" = []))
 )]
-async fn disable(
+pub(crate) async fn disable(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
@@ -298,7 +293,7 @@ async fn disable(
     responses((status = 200, description = "The replay's progress.", body = Replayed), EndpointProblems),
     security(("key" = []))
 )]
-async fn replay(
+pub(crate) async fn replay(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,

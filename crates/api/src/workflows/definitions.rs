@@ -23,7 +23,6 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
 use crate::request::body::parse_json;
 use crate::request::query::QueryParams;
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
 
 /// Query parameters for storing a workflow.
@@ -31,12 +30,8 @@ pub(crate) const PUT_PARAMS: &[&str] = &["dry_run"];
 /// Query parameters for reading a workflow.
 pub(crate) const READ_PARAMS: &[&str] = &["version"];
 
-pub(super) fn routes() -> Routes {
-    routes![list, put, read, remove]
-}
-
 /// Permission to read workflows: for keys that edit them, trigger them, or investigate messages.
-pub(super) struct CanReadWorkflows;
+pub(crate) struct CanReadWorkflows;
 
 impl Permission for CanReadWorkflows {
     const ANY_OF: &'static [KeyPermission] = &[KeyPermission::Read, KeyPermission::Send, KeyPermission::Templates];
@@ -44,7 +39,7 @@ impl Permission for CanReadWorkflows {
 }
 
 /// Extracts and validates the workflow name in the path.
-pub(super) struct WorkflowName(pub String);
+pub(crate) struct WorkflowName(pub String);
 
 impl FromRequestParts<SharedApi> for WorkflowName {
     type Rejection = Problem;
@@ -85,7 +80,7 @@ pub(super) fn is_dry_run(uri: &Uri) -> Result<bool, Problem> {
     ),
     security(("key" = []))
 )]
-async fn put(
+pub(crate) async fn put(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
@@ -128,7 +123,7 @@ async fn put(
     responses((status = 200, description = "The workflow.", body = WorkflowView), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadWorkflows>,
     WorkflowName(name): WorkflowName,
@@ -164,7 +159,10 @@ async fn read(
     responses((status = 200, description = "All workflows.", body = WorkflowList), ListProblems),
     security(("key" = []))
 )]
-async fn list(State(api): State<SharedApi>, auth: Authorized<CanReadWorkflows>) -> Result<Json<WorkflowList>, Problem> {
+pub(crate) async fn list(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanReadWorkflows>,
+) -> Result<Json<WorkflowList>, Problem> {
     let workflows = api.call_store("workflow", api.deps.workflow_definitions.list(&auth.caller.owner())).await?;
     let mut data = Vec::new();
     for workflow in workflows {
@@ -190,7 +188,7 @@ async fn list(State(api): State<SharedApi>, auth: Authorized<CanReadWorkflows>) 
     responses((status = 204, description = "The workflow was deleted or did not exist."), DeleteWorkflowProblems),
     security(("key" = []))
 )]
-async fn remove(
+pub(crate) async fn remove(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,

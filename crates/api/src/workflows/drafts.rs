@@ -25,15 +25,10 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::QueryParams;
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 
 pub(crate) const DELETE_PARAMS: &[&str] = &["expected"];
 const HASH_RULE: &str = "must be 24 lowercase hex digits";
-
-pub(super) fn routes() -> Routes {
-    routes![put, read, remove]
-}
 
 request! {
     /// A draft to save.
@@ -174,7 +169,7 @@ pub(super) fn draft_problem(error: DraftError) -> Problem {
     responses((status = 200, description = "The draft.", body = WorkflowDraftView), WorkflowEditProblems),
     security(("key" = []))
 )]
-async fn put(
+pub(crate) async fn put(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
@@ -205,7 +200,7 @@ async fn put(
     responses((status = 200, description = "The draft.", body = WorkflowDraftView), PathIdLookupProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadWorkflows>,
     WorkflowName(name): WorkflowName,
@@ -230,7 +225,7 @@ async fn read(
     responses((status = 204, description = "The workflow has no draft."), WorkflowEditProblems),
     security(("key" = []))
 )]
-async fn remove(
+pub(crate) async fn remove(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     WorkflowName(name): WorkflowName,

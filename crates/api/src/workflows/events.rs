@@ -20,12 +20,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![send]
-}
 
 /// An event that is stored.
 #[derive(Serialize, ToSchema)]
@@ -55,7 +50,7 @@ struct WorkflowEventReceipt {
     ),
     security(("key" = []))
 )]
-async fn send(
+pub(crate) async fn send(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     audit: KeyAudit,

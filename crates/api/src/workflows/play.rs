@@ -33,7 +33,6 @@ use crate::openapi::PreviewProblems;
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates};
 use crate::request::body::MAX_BODY_BYTES;
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
 use crate::templates::request::{read_catalog, read_record};
 use crate::templates::view::PreviewedMessage;
@@ -44,10 +43,6 @@ const MAX_DATA_BYTES: usize = 4 * 1024 * 1024;
 const MAX_RENDERED_MESSAGES: usize = 50;
 const MAX_RENDERED_BYTES: usize = 4 * 1024 * 1024;
 const TIMEOUT: Duration = Duration::from_secs(20);
-
-pub(super) fn routes() -> Routes {
-    routes![play]
-}
 
 request! {
     /// What to play.
@@ -62,7 +57,7 @@ request! {
 }
 
 #[derive(Serialize, ToSchema)]
-struct WorkflowPlay {
+pub(crate) struct WorkflowPlay {
     #[schema(format = DateTime)]
     start: String,
     /// In chronological order.
@@ -124,7 +119,7 @@ impl WorkflowPlayRun {
     responses((status = 200, description = "The messages and runs.", body = WorkflowPlay), PreviewProblems),
     security(("key" = []))
 )]
-async fn play(
+pub(crate) async fn play(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     WorkflowName(name): WorkflowName,

@@ -27,12 +27,7 @@ use crate::key_audit::KeyAudit;
 use crate::openapi::{PathIdProblems, WorkflowEditProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi};
-
-pub(super) fn routes() -> Routes {
-    routes![publish, versions]
-}
 
 request! {
     /// Has either `revision` or `version`.
@@ -76,7 +71,7 @@ impl Source {
 
 /// A workflow's last 50 versions, most recently published first.
 #[derive(Serialize, ToSchema)]
-struct WorkflowHistory {
+pub(crate) struct WorkflowHistory {
     data: Vec<WorkflowVersionInfo>,
 }
 
@@ -143,7 +138,7 @@ pub(super) async fn publish_workflow(
     responses((status = 200, description = "The live workflow.", body = WorkflowView), WorkflowEditProblems),
     security(("key" = []))
 )]
-async fn publish(
+pub(crate) async fn publish(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
@@ -183,7 +178,7 @@ async fn publish(
     responses((status = 200, description = "The history.", body = WorkflowHistory), PathIdProblems),
     security(("key" = []))
 )]
-async fn versions(
+pub(crate) async fn versions(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadWorkflows>,
     WorkflowName(name): WorkflowName,

@@ -22,7 +22,7 @@ pub(super) type WorkflowPager = Pager<Cursor, 50, MAX_PAGE_SIZE>;
 
 /// Extracts a workflow's name from the path. Also accepts `@topic`, the workflow name of topic notifications, and
 /// `NAME@test`, that of a workflow's tests.
-pub(super) struct TriggeredWorkflowName(pub String);
+pub(crate) struct TriggeredWorkflowName(pub String);
 
 impl FromRequestParts<SharedApi> for TriggeredWorkflowName {
     type Rejection = Problem;

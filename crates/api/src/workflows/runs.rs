@@ -18,12 +18,7 @@ use crate::openapi::{DeadLetterProblems, ListProblems, PathIdProblems, ReadProbl
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![read, list_for_trigger, list_for_recipient, count_by_step, list_failed, redrive, discard]
-}
 
 /// Get a run
 ///
@@ -37,7 +32,7 @@ pub(super) fn routes() -> Routes {
     responses((status = 200, description = "The run.", body = WorkflowRun), ReadProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     audit: KeyAudit,
@@ -71,7 +66,7 @@ async fn read(
     responses((status = 200, description = "A page of runs.", body = WorkflowRunList), ReadProblems),
     security(("key" = []))
 )]
-async fn list_for_trigger(
+pub(crate) async fn list_for_trigger(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     Id(id): Id<TriggerId>,
@@ -129,7 +124,7 @@ pub async fn list_for_recipient(
     responses((status = 200, description = "The counts.", body = StepCountsList), PathIdProblems),
     security(("key" = []))
 )]
-async fn count_by_step(
+pub(crate) async fn count_by_step(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     TriggeredWorkflowName(name): TriggeredWorkflowName,
@@ -153,7 +148,7 @@ async fn count_by_step(
     responses((status = 200, description = "A page of runs.", body = WorkflowRunList), ListProblems),
     security(("key" = []))
 )]
-async fn list_failed(
+pub(crate) async fn list_failed(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     uri: Uri,
@@ -177,7 +172,7 @@ async fn list_failed(
     responses((status = 204, description = "The run goes on."), DeadLetterProblems),
     security(("key" = []))
 )]
-async fn redrive(
+pub(crate) async fn redrive(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<RunId>,
@@ -198,7 +193,7 @@ async fn redrive(
     responses((status = 204, description = "The run is discarded."), DeadLetterProblems),
     security(("key" = []))
 )]
-async fn discard(
+pub(crate) async fn discard(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<RunId>,

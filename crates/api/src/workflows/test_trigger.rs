@@ -28,12 +28,7 @@ use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanEditTemplates, CanSend, Permission as _};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
-use crate::routes::{Routes, routes};
 use crate::state::SharedApi;
-
-pub(super) fn routes() -> Routes {
-    routes![send_test]
-}
 
 request! {
     /// A test trigger.
@@ -81,7 +76,7 @@ impl Person {
 }
 
 #[derive(Serialize, ToSchema)]
-struct WorkflowTest {
+pub(crate) struct WorkflowTest {
     /// The trigger's id.
     id: String,
     recipient: String,
@@ -105,7 +100,7 @@ struct WorkflowTest {
     responses((status = 202, description = "The trigger was accepted.", body = WorkflowTest), TriggerProblems),
     security(("key" = []))
 )]
-async fn send_test(
+pub(crate) async fn send_test(
     State(api): State<SharedApi>,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,

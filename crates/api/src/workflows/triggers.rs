@@ -29,13 +29,8 @@ use crate::request::body::{
     parse_with_attachments,
 };
 use crate::request::headers::{KeyHeader, idempotency_key, traceparent};
-use crate::routes::{Routes, routes};
 use crate::state::{Api, SharedApi, needs_upgrade_problem};
 use crate::topics::request::TopicPath;
-
-pub(super) fn routes() -> Routes {
-    routes![trigger, notify_topic, cancel, list, read, read_data]
-}
 
 /// Trigger a workflow
 ///
@@ -62,7 +57,7 @@ pub(super) fn routes() -> Routes {
     ),
     security(("key" = []))
 )]
-async fn trigger(
+pub(crate) async fn trigger(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     WorkflowName(name): WorkflowName,
@@ -95,7 +90,7 @@ async fn trigger(
     ),
     security(("key" = []))
 )]
-async fn notify_topic(
+pub(crate) async fn notify_topic(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     TopicPath(topic): TopicPath,
@@ -198,7 +193,7 @@ fn accepted_response(receipt: TriggerReceipt) -> Response {
     responses((status = 200, description = "The cancellation is stored.", body = WorkflowCancellation), BodyProblems),
     security(("key" = []))
 )]
-async fn cancel(
+pub(crate) async fn cancel(
     State(api): State<SharedApi>,
     auth: Authorized<CanSend>,
     audit: KeyAudit,
@@ -242,7 +237,7 @@ async fn cancel(
     responses((status = 200, description = "A page of triggers.", body = TriggerList), PathIdProblems),
     security(("key" = []))
 )]
-async fn list(
+pub(crate) async fn list(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     TriggeredWorkflowName(name): TriggeredWorkflowName,
@@ -266,7 +261,7 @@ async fn list(
     responses((status = 200, description = "The trigger.", body = TriggerView), ReadProblems),
     security(("key" = []))
 )]
-async fn read(
+pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanRead>,
     Id(id): Id<TriggerId>,
@@ -288,7 +283,7 @@ async fn read(
     responses((status = 200, description = "The trigger's data.", body = TriggerData), ReadProblems),
     security(("key" = []))
 )]
-async fn read_data(
+pub(crate) async fn read_data(
     State(api): State<SharedApi>,
     auth: Authorized<CanAdmin>,
     Id(id): Id<TriggerId>,

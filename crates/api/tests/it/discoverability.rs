@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use belfry_api::document;
-use belfry_api::server::observe;
+use belfry_api::routes::{ROUTES, Route};
 use belfry_core::observe::TelemetryEvent;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -100,9 +100,9 @@ fn the_accepted_query_parameters_match_the_openapi_document() {
             }
         }
     }
-    let accepted_parameters = observe::QUERY_PARAMETERS
-        .iter()
-        .flat_map(|(method, path, names)| names.iter().map(move |name| format!("{method} {path} {name}")));
+    let accepted_parameters = ROUTES.iter().flat_map(|Route { method, path, query_parameters, .. }| {
+        query_parameters.unwrap_or_default().iter().map(move |name| format!("{method} {path} {name}"))
+    });
     assert_eq!(accepted_parameters.collect::<BTreeSet<_>>(), documented_parameters);
 }
 

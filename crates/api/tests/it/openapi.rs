@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use belfry_api::document;
-use belfry_api::server::observe;
 use serde_json::Value;
 
 use crate::test_app::*;
@@ -101,11 +100,8 @@ fn rate_limited_operations_document_the_rate_limit_headers() {
 }
 
 #[test]
-fn every_route_has_a_metric_label_and_every_schema_reference_resolves() {
+fn every_schema_reference_resolves() {
     let document = serde_json::to_value(document()).unwrap();
-    for path in document["paths"].as_object().unwrap().keys() {
-        assert!(observe::ROUTES.contains(&path.as_str()), "{path}");
-    }
     let text = document.to_string();
     let schemas = document["components"]["schemas"].as_object().unwrap();
     for reference in text.split("#/components/schemas/").skip(1) {

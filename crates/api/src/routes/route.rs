@@ -1,0 +1,148 @@
+//! A route: its handler, and what the middleware needs to know about it.
+
+use axum::extract::Request;
+use axum::http::Method;
+use belfry_admin::users::DashboardPermission;
+
+use super::operations::only_method;
+use crate::handler::{ApiHandler, ErasedHandler, ResponseFuture, erase};
+use crate::state::SharedApi;
+
+/// The metric label of requests whose route has no label of its own.
+pub(crate) const OTHER_LABEL: &str = "other";
+
+/// Which region answers a route. The others respond with 421.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Region {
+    /// Every region, with its own data, such as keys, pauses and definitions.
+    Local,
+    /// The tenant's home.
+    Tenant,
+    /// The home of the recipient in the first path parameter. That id may be an address, so errors hide it.
+    Recipient,
+    /// The handler checks. The accept path recognises duplicates of requests accepted before the tenant changed region,
+    /// and checks each item of a batch separately. A withdrawal applies locally before its check.
+    Deferred,
+}
+
+/// Lets the dashboard sessions that have a permission call a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SessionGrant {
+    pub permission: DashboardPermission,
+    pub is_audited: bool,
+}
+
+#[must_use]
+pub struct Route {
+    pub method: Method,
+    /// A template, such as `/v1/keys/{id}`.
+    pub path: String,
+    /// `None` if the query string is not validated.
+    pub query_parameters: Option<&'static [&'static str]>,
+    /// A dashboard session that matches none of these is refused, whatever its role.
+    pub session_grants: Vec<SessionGrant>,
+    pub is_send: bool,
+    pub(crate) region: Region,
+    pub(crate) is_on_every_node: bool,
+    is_labelled: bool,
+    has_secret_path: bool,
+    handler: ErasedHandler,
+}
+
+impl Route {
+    fn new(method: Method, path: &str, handler: ErasedHandler) -> Self {
+        Self {
+            method,
+            path: path.to_owned(),
+            query_parameters: None,
+            session_grants: Vec::new(),
+            is_send: false,
+            region: Region::Local,
+            is_on_every_node: false,
+            is_labelled: false,
+            has_secret_path: false,
+            handler,
+        }
+    }
+
+    pub fn get<T>(path: &str, handler: impl ApiHandler<T>) -> Self {
+        Self::new(Method::GET, path, erase(handler))
+    }
+
+    pub fn post<T>(path: &str, handler: impl ApiHandler<T>) -> Self {
+        Self::new(Method::POST, path, erase(handler))
+    }
+
+    pub fn delete<T>(path: &str, handler: impl ApiHandler<T>) -> Self {
+        Self::new(Method::DELETE, path, erase(handler))
+    }
+
+    /// Creates the route of the operation `O`. It is labelled, and accepts no query parameters.
+    pub(super) fn documented<O: utoipa::Path, T>(handler: impl ApiHandler<T>) -> Self {
+        Self::new(only_method(&O::methods()), &O::path(), erase(handler)).labelled().query(&[])
+    }
+
+    /// Uses the path template as the `route` label of metrics and logs.
+    pub fn labelled(self) -> Self {
+        Self { is_labelled: true, ..self }
+    }
+
+    pub(super) fn region(self, region: Region) -> Self {
+        Self { region, ..self }
+    }
+
+    /// Accepts these query parameters and rejects others. A test compares them with the OpenAPI document.
+    pub(super) fn query(self, names: &'static [&'static str]) -> Self {
+        Self { query_parameters: Some(names), ..self }
+    }
+
+    /// Accepts any query string, because a provider chooses it or a mail client may add to it.
+    pub(super) fn any_query(self) -> Self {
+        Self { query_parameters: None, ..self }
+    }
+
+    /// Hides the path in errors, because its first parameter is a credential.
+    pub(super) fn secret_path(self) -> Self {
+        Self { has_secret_path: true, ..self }
+    }
+
+    /// Marks a way of sending, whose duplicates and refusals the dashboard lists.
+    pub(super) fn sends(self) -> Self {
+        Self { is_send: true, ..self }
+    }
+
+    /// Also serves the route on nodes that do not serve the API.
+    pub(super) fn on_every_node(self) -> Self {
+        Self { is_on_every_node: true, ..self }
+    }
+
+    /// Allows dashboard sessions with `permission`. A handler that can show addresses or subjects writes its own audit
+    /// entry.
+    pub fn allow(mut self, permission: DashboardPermission) -> Self {
+        self.session_grants.push(SessionGrant { permission, is_audited: false });
+        self
+    }
+
+    /// Allows dashboard sessions with `permission` if the user gives a reason, and writes the call to the audit log.
+    pub fn allow_audited(mut self, permission: DashboardPermission) -> Self {
+        self.session_grants.push(SessionGrant { permission, is_audited: true });
+        self
+    }
+
+    pub(crate) fn label(&self) -> &str {
+        if self.is_labelled { &self.path } else { OTHER_LABEL }
+    }
+
+    /// Returns the path up to its first parameter.
+    pub(crate) fn prefix(&self) -> &str {
+        self.path.split_once('{').map_or(&self.path, |(prefix, _)| prefix)
+    }
+
+    pub(super) fn has_sensitive_path(&self) -> bool {
+        self.has_secret_path || self.region == Region::Recipient
+    }
+
+    pub fn run(&self, api: &SharedApi, request: Request) -> ResponseFuture {
+        (self.handler)(request, SharedApi::clone(api))
+    }
+}

@@ -1,0 +1,95 @@
+//! The dashboard's own routes, with the permissions that they need. Those of `/v1` are in the API's route table.
+
+use std::sync::LazyLock;
+
+use axum::Json;
+use belfry_admin::users::DashboardPermission::{Administer, Edit, Operate, Support, View};
+use belfry_api::routes::Route;
+
+use crate::{
+    activity, assets, drill, due, installation, messages, names, otp, outbox, overview, pauses, preferences, providers,
+    recipients, reconcile, rules, sso, users,
+};
+
+pub(crate) static ROUTES: LazyLock<Vec<Route>> =
+    LazyLock::new(|| [assets::routes(), routes_without_session(), session_routes()].into_iter().flatten().collect());
+
+fn routes_without_session() -> Vec<Route> {
+    vec![
+        Route::get("/admin/login", sso::sign_in_methods),
+        Route::post("/admin/login", users::log_in),
+        Route::get("/admin/oidc/start", sso::start),
+        Route::get("/admin/oidc/back", sso::callback),
+        Route::get("/admin/reconcile/scope", reconcile::read_scope),
+        Route::post("/admin/reconcile/intents", reconcile::list_intents),
+        Route::get("/admin/reconcile/reports", reconcile::list_reports),
+        Route::post("/admin/reconcile/reports", reconcile::save_report),
+    ]
+}
+
+fn session_routes() -> Vec<Route> {
+    vec![
+        Route::get("/admin/api/drill", drill::latest).allow(View),
+        Route::post("/admin/api/drill", drill::start).allow_audited(Operate),
+        Route::get("/admin/api/due/{id}", due::list_due).allow(View),
+        Route::get("/admin/api/outbox", outbox::list).allow(View),
+        Route::post("/admin/api/outbox/{id}", outbox::open).allow_audited(Operate),
+        Route::get("/admin/api/session", users::session).allow(View),
+        Route::delete("/admin/api/session", users::log_out).allow(View),
+        Route::post("/admin/api/password", users::change_password).allow_audited(View),
+        Route::get("/admin/api/users", users::list).allow(Administer),
+        Route::post("/admin/api/users", users::change_user).allow_audited(Administer),
+        Route::get("/admin/api/audit", installation::audit).allow(Administer),
+        Route::get("/admin/api/live", installation::stream_overview).allow(View),
+        Route::get("/admin/api/history/{id}", installation::history).allow(View),
+        Route::get("/admin/api/guarantees", async || Json(include_str!("../../../docs/guarantees.md"))).allow(View),
+        Route::get("/admin/api/reconcile", reconcile::list_reports).allow(View),
+        Route::post("/admin/api/reconcile", reconcile::request_run).allow_audited(Operate),
+        Route::get("/admin/api/refused", installation::rejected_requests).allow(View),
+        Route::post("/admin/api/reload", installation::reload).allow_audited(Operate),
+        Route::post("/admin/api/notes", installation::add_note).allow_audited(Operate),
+        Route::get("/admin/api/providers/{id}", providers::read_backlog).allow(View),
+        Route::post("/admin/api/providers/{id}", providers::apply_override).allow_audited(Operate),
+        Route::get("/admin/api/pauses", pauses::list).allow(View),
+        Route::post("/admin/api/would-hold", pauses::preview).allow(Operate),
+        Route::post("/admin/api/names", names::look_up).allow(View),
+        Route::get("/admin/api/choices", overview::list_choices).allow(View),
+        Route::get("/admin/api/first-steps", overview::read_first_steps).allow(View),
+        Route::get("/admin/api/outcomes/{id}", overview::read_outcomes).allow(View),
+        Route::post("/admin/api/activity", activity::list).allow(View),
+        Route::post("/admin/api/activity/content", activity::reveal_content).allow(Operate),
+        Route::get("/admin/api/notifications/{id}/same-content", activity::list_same_content).allow(View),
+        Route::post("/admin/api/broadcasts/{id}/sample", messages::render_broadcast_sample).allow_audited(Operate),
+        Route::get("/admin/api/digests", providers::list_open_digests).allow(View),
+        Route::get("/admin/api/notifications/{id}", rules::notification_details).allow(View),
+        Route::post("/admin/api/caps", rules::list_cap_usage).allow(Support),
+        Route::post("/admin/api/caps/lift", rules::lift_cap).allow_audited(Support),
+        Route::post("/admin/api/codes/lift", otp::lift_cap).allow_audited(Support),
+        Route::post("/admin/api/codes/send", otp::resend_on_channel).allow_audited(Support),
+        Route::post("/admin/api/recipients", recipients::list).allow(Support),
+        Route::post("/admin/api/recipient", recipients::read).allow(Support),
+        Route::post("/admin/api/recipient/runs", recipients::list_runs).allow(Support),
+        Route::post("/admin/api/recipient/preferences", preferences::update).allow_audited(Support),
+        Route::post("/admin/api/recipient/resubscribe", preferences::resubscribe).allow_audited(Support),
+        Route::post("/admin/api/addresses", recipients::reveal_addresses).allow_audited(Operate),
+        Route::post("/admin/api/messages/{id}", messages::reveal_message).allow_audited(Operate),
+        Route::get("/admin/api/templates", messages::list_templates).allow(View),
+        Route::get("/admin/api/templates/{id}", messages::render_samples).allow(View),
+        Route::post("/admin/api/templates/{id}", messages::send_test_email).allow_audited(Edit),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::Method;
+
+    use super::*;
+
+    #[test]
+    fn trigger_data_needs_the_same_permission_as_a_message() {
+        let message = ROUTES.iter().find(|route| route.path == "/admin/api/messages/{id}").unwrap();
+        let trigger_data = belfry_api::routes::find(&Method::GET, "/v1/triggers/{id}/data").unwrap();
+        assert!(matches!(message.session_grants[..], [grant] if grant.is_audited));
+        assert_eq!(trigger_data.session_grants, message.session_grants);
+    }
+}
