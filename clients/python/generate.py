@@ -40,7 +40,8 @@ def prepared(document):
         if "oneOf" in schema:
             schema["oneOf"] = [joined(one, schemas) if "allOf" in one else one for one in schema["oneOf"]]
     # A newer server may answer with a state or a channel that is new, and generated enums refuse those.
-    for name in named([operation["responses"] for operation in operations], schemas, set()):
+    responses = [document["components"]["responses"], *(operation["responses"] for operation in operations)]
+    for name in named(responses, schemas, set()):
         schemas[name].pop("enum", None)
     relax_required(schemas)
     overrides = {"application/openmetrics-text": "text/plain"}

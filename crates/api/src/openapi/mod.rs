@@ -6,16 +6,17 @@ mod examples;
 mod pages;
 /// The error responses of each kind of endpoint.
 mod problem_sets;
-
-use std::collections::BTreeMap;
+mod responses;
 
 use axum::http::{Method, header};
 use axum::response::IntoResponse;
+use belfry_request::rules::ID_PATTERN;
+use belfry_request::schema::named_schema;
 use utoipa::OpenApi as _;
 use utoipa::openapi::path::{Operation, Paths};
 use utoipa::openapi::schema::{AnyOf, ObjectBuilder, Schema, Type};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
-use utoipa::openapi::{ContentBuilder, Header, OpenApi, Ref, RefOr, Response, ResponseBuilder};
+use utoipa::openapi::{OpenApi, RefOr};
 
 use crate::problem::{Code, ErrorBody, ProblemBody};
 use crate::routes::{Operations, ROUTES, Region, Route};
@@ -30,9 +31,14 @@ pub use problem_sets::*;
         description = include_str!("introduction.txt"),
         license(name = "Apache-2.0", identifier = "Apache-2.0")
     ),
-    components(schemas(ProblemBody, ErrorBody))
+    components(schemas(ProblemBody, ErrorBody, Identifier))
 )]
 struct BaseDocument;
+
+named_schema!(
+    /// A path parameter that the caller chooses: the id of a recipient, device, destination, topic or endpoint.
+    Identifier = |_| ObjectBuilder::new().schema_type(Type::String).pattern(Some(ID_PATTERN)).build()
+);
 
 /// Serves the committed document, which a test compares with [`document`].
 pub(crate) async fn serve_document() -> impl IntoResponse {
@@ -62,6 +68,7 @@ fn base_document() -> OpenApi {
 
 /// Completes the generated document: adds shared responses, headers, ordering and examples.
 fn finalize(document: &mut OpenApi) {
+    let Some(components) = &mut document.components else { return };
     let examples = examples::Examples::load();
     let mut positions = contents::Positions::default();
     for route in ROUTES.iter() {
@@ -69,16 +76,14 @@ fn finalize(document: &mut OpenApi) {
         // Only operations that require an API key (those with a 401) have a tenant, so only they can return the
         // `misdirected` (wrong region) error.
         if route.region != Region::Local && operation.responses.responses.contains_key("401") {
-            operation.responses.responses.extend(problem_responses(&[Code::Misdirected]));
+            operation.responses.responses.extend(responses::problem_responses(&[Code::Misdirected]));
         }
-        add_rate_limit_headers(operation);
+        responses::add_rate_limit_headers(operation);
+        responses::move_to_components(operation, components);
         positions.append(operation);
         examples.add_to(operation);
     }
-    let Some(components) = &mut document.components else { return };
-    for (name, description) in RATE_LIMIT_HEADERS {
-        components.headers.insert(name.to_owned(), RefOr::T(text_header(description)));
-    }
+    responses::declare_rate_limit_headers(components);
     // Use `anyOf`: the response for a stored record has every member of the response for a tombstone, so it matches
     // both alternatives, which `oneOf` forbids.
     if let Some(RefOr::T(schema)) = components.schemas.get_mut("Taken")
@@ -103,66 +108,4 @@ fn find_operation<'a>(paths: &'a mut Paths, route: &Route) -> Option<&'a mut Ope
         Method::DELETE => item.delete.as_mut(),
         _ => None,
     }
-}
-
-/// Adds the rate limit headers to the responses of a rate-limited operation, except to errors that occur before the key
-/// is checked.
-fn add_rate_limit_headers(operation: &mut Operation) {
-    let rate_limited_status = Code::RateLimited.status().as_u16().to_string();
-    if !operation.responses.responses.contains_key(&rate_limited_status) {
-        return;
-    }
-    let pre_auth_codes = [Code::Unauthenticated, Code::MethodNotAllowed, Code::NotAcceptable];
-    let pre_auth_statuses = pre_auth_codes.map(|code| code.status().as_u16().to_string());
-    for (status, response) in &mut operation.responses.responses {
-        let RefOr::T(response) = response else { continue };
-        if pre_auth_statuses.contains(status) {
-            continue;
-        }
-        for (name, _) in RATE_LIMIT_HEADERS {
-            response.headers.insert(name.to_owned(), RefOr::Ref(Ref::new(format!("#/components/headers/{name}"))));
-        }
-    }
-}
-
-/// Rate limit headers (draft-ietf-httpapi-ratelimit-headers) and their descriptions.
-const RATE_LIMIT_HEADERS: [(&str, &str); 2] = [
-    (
-        "RateLimit",
-        "The API key's remaining allowance on this node. Present if rate limiting is configured and the request was \
-         counted or exceeded the limit.",
-    ),
-    ("RateLimit-Policy", "The API key's rate limit. Present whenever `RateLimit` is."),
-];
-
-/// Builds one response per HTTP status, listing the problem codes that have that status.
-fn problem_responses(codes: &[Code]) -> BTreeMap<String, RefOr<Response>> {
-    let mut by_status: BTreeMap<u16, Vec<Code>> = BTreeMap::new();
-    for code in codes {
-        by_status.entry(code.status().as_u16()).or_default().push(*code);
-    }
-    let schema = Ref::from_schema_name("Problem");
-    let build_response = |codes: &[Code]| {
-        let descriptions: Vec<_> = codes.iter().map(|code| format!("`{}`: {}.", code.name(), code.title())).collect();
-        let content = ContentBuilder::new().schema(Some(RefOr::Ref(schema.clone()))).build();
-        let mut response =
-            ResponseBuilder::new().description(descriptions.join(" ")).content("application/problem+json", content);
-        if codes.iter().any(|code| matches!(code, Code::StoreUnavailable | Code::Busy | Code::RateLimited)) {
-            response = response.header("Retry-After", text_header("Seconds to wait before retrying the request."));
-        }
-        if codes.contains(&Code::Misdirected) {
-            response = response.header("Location", text_header("The URL of the same path in the correct region."));
-        }
-        if codes.contains(&Code::Unauthenticated) {
-            response = response.header("WWW-Authenticate", text_header("Always `Bearer`."));
-        }
-        RefOr::T(response.build())
-    };
-    by_status.into_iter().map(|(status, codes)| (status.to_string(), build_response(&codes))).collect()
-}
-
-fn text_header(description: &str) -> Header {
-    let mut header = Header::new(ObjectBuilder::new().schema_type(Type::String));
-    header.description = Some(description.into());
-    header
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use utoipa::IntoResponses;
 use utoipa::openapi::{RefOr, Response};
 
-use super::problem_responses;
+use super::responses::problem_responses;
 use crate::problem::Code;
 
 /// Declares a unit struct that adds the error responses for the given problem codes to an OpenAPI operation.

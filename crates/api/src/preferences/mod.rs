@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 
 use self::access::{PreferenceAccess, SaveMode, brand_parameter};
 use self::view::PreferencesView;
-use crate::openapi::{BodyProblems, ConflictProblems, PathIdProblems};
+use crate::openapi::{BodyProblems, ConflictProblems, Identifier, PathIdProblems};
 use crate::problem::Problem;
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
@@ -42,7 +42,7 @@ pub(crate) const PARAMETERS: &[&str] = &["brand"];
     tag = "preferences",
     operation_id = "put_preferences",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("id" = Identifier, Path, description = "Your ID for the recipient."),
         ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
     ),
     request_body = PreferencesRequest,
@@ -76,7 +76,7 @@ pub async fn put(
     tag = "preferences",
     operation_id = "update_preferences",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("id" = Identifier, Path, description = "Your ID for the recipient."),
         ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
     ),
     request_body = PreferencesRequest,
@@ -106,7 +106,7 @@ pub(crate) async fn update(
     tag = "preferences",
     operation_id = "resubscribe",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("id" = Identifier, Path),
         ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
     ),
     request_body = NewConsent,
@@ -135,7 +135,7 @@ pub(crate) async fn resubscribe(
     tag = "preferences",
     operation_id = "preferences",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("id" = Identifier, Path),
         ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
     ),
     responses((status = 200, description = "The recipient's preferences.", body = PreferencesView), PathIdProblems),
@@ -170,7 +170,7 @@ pub struct PreferencesLink {
     path = "/v1/preferences/{id}/link",
     tag = "preferences",
     operation_id = "preferences_link",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     request_body = Option<NewPreferencesLink>,
     responses((status = 200, description = "The link to the preferences page.", body = PreferencesLink), BodyProblems),
     security(("key" = []))
@@ -217,7 +217,7 @@ pub async fn link(
     tag = "preferences",
     operation_id = "forget_preferences",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("id" = Identifier, Path),
         ("brand" = Option<String>, Query, description = "A workspace. Omit it for the general settings.")
     ),
     responses((status = 204, description = "The preferences were deleted or did not exist."), PathIdProblems),

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 use super::{RecipientPath, read_two_ids};
-use crate::openapi::{ConflictProblems, PathIdLookupProblems, PathIdProblems, closed_sets};
+use crate::openapi::{ConflictProblems, Identifier, PathIdLookupProblems, PathIdProblems, closed_sets};
 use crate::paging::{Page, page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{CanReadOrSend, CanSend};
@@ -105,8 +105,8 @@ fn forbidden() -> Problem {
     tag = "recipients",
     operation_id = "put_destination",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
-        ("destination" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")
+        ("id" = Identifier, Path),
+        ("destination" = Identifier, Path)
     ),
     request_body = NewDestination,
     responses(
@@ -150,8 +150,8 @@ pub(crate) async fn put(
     tag = "recipients",
     operation_id = "destination",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
-        ("destination" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")
+        ("id" = Identifier, Path),
+        ("destination" = Identifier, Path)
     ),
     responses((status = 200, description = "The destination.", body = DestinationView), PathIdLookupProblems),
     security(("key" = []))
@@ -174,7 +174,7 @@ pub(crate) async fn read(
     path = "/v1/recipients/{id}/destinations",
     tag = "recipients",
     operation_id = "destinations",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     responses((status = 200, description = "The destinations.", body = DestinationPage), PathIdProblems),
     security(("key" = []))
 )]
@@ -197,8 +197,8 @@ pub(crate) async fn list(
     tag = "recipients",
     operation_id = "remove_destination",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
-        ("destination" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")
+        ("id" = Identifier, Path),
+        ("destination" = Identifier, Path)
     ),
     responses((status = 204, description = "The destination was deleted or did not exist."), PathIdProblems),
     security(("key" = []))

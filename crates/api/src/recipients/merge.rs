@@ -15,7 +15,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{RecipientPath, RecipientView, upsert_status};
-use crate::openapi::ConflictProblems;
+use crate::openapi::{ConflictProblems, Identifier};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -57,7 +57,7 @@ async fn merge(api: &Api, owner: &Owner, people: Vec<(String, InlineRecipient)>)
     path = "/v1/recipients/{id}",
     tag = "recipients",
     operation_id = "patch_recipient",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient.")),
+    params(("id" = Identifier, Path, description = "Your ID for the recipient.")),
     request_body = ProfilePatch,
     responses(
         (status = 200, description = "The recipient was updated.", body = RecipientView),

@@ -28,7 +28,7 @@ use belfry_request::recipient::{DeviceRequest, ProfileRequest};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::openapi::{ConflictProblems, DeviceProblems, PathIdLookupProblems, PathIdProblems, closed_sets};
+use crate::openapi::{ConflictProblems, DeviceProblems, Identifier, PathIdLookupProblems, PathIdProblems, closed_sets};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
@@ -203,7 +203,7 @@ const fn upsert_status(is_new: bool) -> StatusCode {
     path = "/v1/recipients/{id}",
     tag = "recipients",
     operation_id = "put_recipient",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient.")),
+    params(("id" = Identifier, Path, description = "Your ID for the recipient.")),
     request_body = ProfileRequest,
     responses(
         (status = 200, description = "The recipient was updated.", body = RecipientView),
@@ -236,7 +236,7 @@ pub async fn put(
     path = "/v1/recipients/{id}",
     tag = "recipients",
     operation_id = "recipient",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     responses((status = 200, description = "The stored recipient.", body = RecipientView), PathIdLookupProblems),
     security(("key" = []))
 )]
@@ -260,7 +260,7 @@ pub async fn read(
     path = "/v1/recipients/{id}",
     tag = "recipients",
     operation_id = "remove_recipient",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     responses((status = 204, description = "The recipient was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
@@ -286,12 +286,11 @@ pub async fn remove(
     operation_id = "register_device",
     params(
         (
-            "id" = String,
+            "id" = Identifier,
             Path,
-            pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$",
             description = "Your ID for the recipient. The recipient does not have to be stored first."
         ),
-        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the device.")
+        ("device" = Identifier, Path, description = "Your ID for the device.")
     ),
     request_body = DeviceRequest,
     responses(
@@ -328,8 +327,8 @@ pub async fn register(
     tag = "recipients",
     operation_id = "device",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
-        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")
+        ("id" = Identifier, Path),
+        ("device" = Identifier, Path)
     ),
     responses((status = 200, description = "The stored device.", body = DeviceView), PathIdLookupProblems),
     security(("key" = []))
@@ -353,8 +352,8 @@ pub async fn get_device(
     tag = "recipients",
     operation_id = "remove_device",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
-        ("device" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")
+        ("id" = Identifier, Path),
+        ("device" = Identifier, Path)
     ),
     responses((status = 204, description = "The device was removed or did not exist."), PathIdProblems),
     security(("key" = []))

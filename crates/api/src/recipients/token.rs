@@ -18,7 +18,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::RecipientPath;
-use crate::openapi::ConflictProblems;
+use crate::openapi::{ConflictProblems, Identifier};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::{Api, SharedApi};
@@ -74,7 +74,7 @@ pub struct RecipientToken {
     path = "/v1/recipients/{id}/token",
     tag = "recipients",
     operation_id = "recipient_token",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient.")),
+    params(("id" = Identifier, Path, description = "Your ID for the recipient.")),
     request_body = NewRecipientToken,
     responses((status = 200, description = "The recipient token.", body = RecipientToken), ConflictProblems),
     security(("key" = []))

@@ -7,7 +7,7 @@ use belfry_core::slack::connections::ConnectionRef;
 
 use super::view::{SlackAuthorization, SlackChannelPage, SlackConnection};
 use crate::key_audit::KeyAudit;
-use crate::openapi::{PathIdLookupProblems, PathIdProblems, SlackProblems};
+use crate::openapi::{Identifier, PathIdLookupProblems, PathIdProblems, SlackProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::CanSend;
 use crate::request::recipient_auth::{KeyOrToken, OwnSlack};
@@ -28,7 +28,7 @@ fn connection_of(token: Token) -> Result<ConnectionRef, Problem> {
     path = "/v1/recipients/{id}/slack",
     tag = "slack",
     operation_id = "recipient_slack_connection",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient.")),
+    params(("id" = Identifier, Path, description = "Your ID for the recipient.")),
     responses((status = 200, description = "The connection.", body = SlackConnection), PathIdLookupProblems),
     security(("key" = []))
 )]
@@ -44,7 +44,7 @@ pub(crate) async fn read(State(api): State<SharedApi>, token: Token) -> Result<J
     path = "/v1/recipients/{id}/slack",
     tag = "slack",
     operation_id = "remove_recipient_slack_connection",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient.")),
+    params(("id" = Identifier, Path, description = "Your ID for the recipient.")),
     responses((status = 204, description = "The token was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
@@ -66,7 +66,7 @@ pub(crate) async fn remove(State(api): State<SharedApi>, token: Token, audit: Ke
     path = "/v1/recipients/{id}/slack/authorize",
     tag = "slack",
     operation_id = "authorize_recipient_slack",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient.")),
+    params(("id" = Identifier, Path, description = "Your ID for the recipient.")),
     responses((status = 200, description = "The URL to open.", body = SlackAuthorization), SlackProblems),
     security(("key" = []))
 )]
@@ -83,7 +83,7 @@ pub(crate) async fn authorize(State(api): State<SharedApi>, token: Token) -> Res
     tag = "slack",
     operation_id = "recipient_slack_channels",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("id" = Identifier, Path, description = "Your ID for the recipient."),
         ("cursor" = Option<String>, Query, description = "The `next_cursor` of the previous page.")
     ),
     responses((status = 200, description = "A page of channels.", body = SlackChannelPage), SlackProblems),

@@ -16,7 +16,7 @@ use belfry_workflows::topics::{SubscriberChangesRequest, has_topic, read_subscri
 
 use self::request::{NewTopicDetails, RecipientTopicPath, TopicPager, TopicPath, decode_name_cursor};
 use self::view::{RecipientTopicList, SubscriberList, SubscribersChanged, TopicList, TopicView};
-use crate::openapi::{BodyProblems, ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::openapi::{BodyProblems, ConflictProblems, Identifier, ListProblems, PathIdLookupProblems, PathIdProblems};
 use crate::paging::{NOT_FROM_RESPONSE, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
@@ -34,7 +34,7 @@ use crate::state::{Api, SharedApi};
     path = "/v1/topics/{topic}/subscribers",
     tag = "topics",
     operation_id = "update_subscribers",
-    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")),
+    params(("topic" = Identifier, Path, description = "The topic's name.")),
     request_body = SubscriberChangesRequest,
     responses((status = 200, description = "The changes were stored.", body = SubscribersChanged), BodyProblems),
     security(("key" = []))
@@ -89,7 +89,7 @@ pub(crate) async fn list_topics(
     path = "/v1/topics/{topic}",
     tag = "topics",
     operation_id = "get_topic",
-    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")),
+    params(("topic" = Identifier, Path, description = "The topic's name.")),
     responses((status = 200, description = "The topic.", body = TopicView), PathIdLookupProblems),
     security(("key" = []))
 )]
@@ -115,7 +115,7 @@ pub(crate) async fn get_topic(
     path = "/v1/topics/{topic}",
     tag = "topics",
     operation_id = "put_topic",
-    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")),
+    params(("topic" = Identifier, Path, description = "The topic's name.")),
     request_body = NewTopicDetails,
     responses((status = 200, description = "The topic.", body = TopicView), ConflictProblems),
     security(("key" = []))
@@ -151,7 +151,7 @@ pub(crate) async fn put_topic(
     path = "/v1/topics/{topic}",
     tag = "topics",
     operation_id = "delete_topic",
-    params(("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")),
+    params(("topic" = Identifier, Path, description = "The topic's name.")),
     responses((status = 204, description = "The topic was deleted or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
@@ -176,7 +176,7 @@ pub(crate) async fn delete_topic(
     tag = "topics",
     operation_id = "list_subscribers",
     params(
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name."),
+        ("topic" = Identifier, Path, description = "The topic's name."),
         TopicPager
     ),
     responses((status = 200, description = "A page of subscribers.", body = SubscriberList), PathIdProblems),
@@ -204,7 +204,7 @@ pub(crate) async fn list_subscribers(
     tag = "topics",
     operation_id = "list_recipient_topics",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("id" = Identifier, Path, description = "Your ID for the recipient."),
         TopicPager
     ),
     responses((status = 200, description = "A page of topics.", body = RecipientTopicList), PathIdProblems),
@@ -234,8 +234,8 @@ pub(crate) async fn list_recipient_topics(
     tag = "topics",
     operation_id = "mute_topic",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")
+        ("id" = Identifier, Path, description = "Your ID for the recipient."),
+        ("topic" = Identifier, Path, description = "The topic's name.")
     ),
     responses((status = 204, description = "The topic is muted."), PathIdLookupProblems),
     security(("key" = []))
@@ -268,8 +268,8 @@ pub(crate) async fn mute(
     tag = "topics",
     operation_id = "unmute_topic",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")
+        ("id" = Identifier, Path, description = "Your ID for the recipient."),
+        ("topic" = Identifier, Path, description = "The topic's name.")
     ),
     responses((status = 204, description = "The topic is not muted."), PathIdProblems),
     security(("key" = []))
@@ -295,8 +295,8 @@ pub(crate) async fn unmute(
     tag = "topics",
     operation_id = "leave_topic",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name.")
+        ("id" = Identifier, Path, description = "Your ID for the recipient."),
+        ("topic" = Identifier, Path, description = "The topic's name.")
     ),
     responses((status = 204, description = "The recipient is not subscribed."), PathIdProblems),
     security(("key" = []))

@@ -17,7 +17,7 @@ use belfry_service::webhook_endpoints::{LastFailure, PutEndpointResult, RotateKe
 
 use self::request::{NewEndpoint, Replay, Rotation};
 use self::view::{EndpointPage, EndpointSecret, EndpointView, Replayed};
-use crate::openapi::{BodyProblems, EndpointProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::openapi::{BodyProblems, EndpointProblems, Identifier, ListProblems, PathIdLookupProblems, PathIdProblems};
 use crate::paging::{NOT_FROM_RESPONSE, NextPage, Page, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
@@ -46,7 +46,7 @@ async fn require_endpoint(api: &SharedApi, caller: &Caller, id: &str) -> Result<
     path = "/v1/endpoints/{id}",
     tag = "endpoints",
     operation_id = "put_endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     request_body = NewEndpoint,
     responses(
         (status = 200, description = "The endpoint was updated.", body = EndpointSecret),
@@ -86,7 +86,7 @@ pub(crate) async fn put(
     path = "/v1/endpoints/{id}",
     tag = "endpoints",
     operation_id = "endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     responses(
         (status = 200, description = "The endpoint's current status.", body = EndpointView),
         PathIdLookupProblems
@@ -141,7 +141,7 @@ pub(crate) async fn list(
     path = "/v1/endpoints/{id}",
     tag = "endpoints",
     operation_id = "remove_endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     responses((status = 204, description = "The endpoint was removed or did not exist."), PathIdProblems),
     security(("key" = []))
 )]
@@ -160,7 +160,7 @@ pub(crate) async fn remove(
     path = "/v1/endpoints/{id}/secret",
     tag = "endpoints",
     operation_id = "endpoint_secret",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     responses(
         (status = 200, description = "The endpoint, with its URL and current key.", body = EndpointSecret),
         PathIdLookupProblems
@@ -184,7 +184,7 @@ pub(crate) async fn read_secret(
     tag = "endpoints",
     operation_id = "rotate_endpoint",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("id" = Identifier, Path),
         KeyHeader
     ),
     request_body = Option<Rotation>,
@@ -237,7 +237,7 @@ async fn update_health(
     path = "/v1/endpoints/{id}/enable",
     tag = "endpoints",
     operation_id = "enable_endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     responses(
         (status = 200, description = "The endpoint's current status.", body = EndpointView),
         PathIdLookupProblems
@@ -260,7 +260,7 @@ pub(crate) async fn enable(
     path = "/v1/endpoints/{id}/disable",
     tag = "endpoints",
     operation_id = "disable_endpoint",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$")),
+    params(("id" = Identifier, Path)),
     responses(
         (status = 200, description = "The endpoint's current status.", body = EndpointView),
         PathIdLookupProblems
@@ -286,7 +286,7 @@ pub(crate) async fn disable(
     tag = "endpoints",
     operation_id = "replay_endpoint",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$"),
+        ("id" = Identifier, Path),
         KeyHeader
     ),
     request_body = Option<Replay>,

@@ -14,7 +14,7 @@ use super::request::{
 use super::run_view::{StepCountsList, WorkflowRun, WorkflowRunList};
 use crate::key_audit::KeyAudit;
 use crate::notifications::Id;
-use crate::openapi::{DeadLetterProblems, ListProblems, PathIdProblems, ReadProblems};
+use crate::openapi::{DeadLetterProblems, Identifier, ListProblems, PathIdProblems, ReadProblems};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
@@ -87,7 +87,7 @@ pub(crate) async fn list_for_trigger(
     tag = "workflows",
     operation_id = "list_recipient_runs",
     params(
-        ("id" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "Your ID for the recipient."),
+        ("id" = Identifier, Path, description = "Your ID for the recipient."),
         WorkflowPager,
         TimeZoneParameter
     ),

@@ -20,7 +20,9 @@ use super::trigger_view::{TriggerData, TriggerList, TriggerReceiptView, TriggerV
 use crate::key_audit::KeyAudit;
 use crate::notifications::{Id, mark_replayed};
 use crate::offload::poll_on_blocking_pool;
-use crate::openapi::{BodyProblems, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems};
+use crate::openapi::{
+    BodyProblems, Identifier, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems,
+};
 use crate::paging::{PAGE_PARAMETERS, Page};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
@@ -76,7 +78,7 @@ pub(crate) async fn trigger(
     tag = "topics",
     operation_id = "notify_topic",
     params(
-        ("topic" = String, Path, pattern = "^[A-Za-z0-9._~:@|+=/-]{1,255}$", description = "The topic's name."),
+        ("topic" = Identifier, Path, description = "The topic's name."),
         KeyHeader,
         ("traceparent" = Option<String>, Header, description = "W3C trace context. It is stored with every message.")
     ),

@@ -38,6 +38,11 @@ fn the_push_schema_lists_exactly_the_fields_that_are_validated() {
     assert_eq!(documented_fields, belfry_templates::push::FIELDS.iter().copied().collect());
 }
 
+/// Returns what `node` refers to, or `node` itself if it is not a reference.
+pub fn resolve<'a>(document: &'a Value, node: &'a Value) -> &'a Value {
+    node["$ref"].as_str().map_or(node, |reference| document.pointer(&reference[1..]).expect(reference))
+}
+
 /// Collects the names of all schemas that are reachable from `node` of the document.
 fn collect_schema_refs(document: &Value, node: &Value, schema_names: &mut BTreeSet<String>) {
     match node {
@@ -84,7 +89,7 @@ fn request_schemas_declare_that_unknown_fields_are_refused() {
 fn rate_limited_operations_document_the_rate_limit_headers() {
     let document = serde_json::to_value(document()).unwrap();
     let has_headers = |path: &str, method: &str, status: &str| {
-        let headers = &document["paths"][path][method]["responses"][status]["headers"];
+        let headers = &resolve(&document, &document["paths"][path][method]["responses"][status])["headers"];
         ["RateLimit", "RateLimit-Policy"].map(|name| headers[name]["$ref"] == format!("#/components/headers/{name}"))
     };
     for status in ["202", "400", "422", "429", "503"] {
@@ -100,12 +105,11 @@ fn rate_limited_operations_document_the_rate_limit_headers() {
 }
 
 #[test]
-fn every_schema_reference_resolves() {
+fn every_reference_resolves() {
     let document = serde_json::to_value(document()).unwrap();
     let text = document.to_string();
-    let schemas = document["components"]["schemas"].as_object().unwrap();
-    for reference in text.split("#/components/schemas/").skip(1) {
-        let name = reference.split('"').next().unwrap();
-        assert!(schemas.contains_key(name), "{name}");
+    for reference in text.split("#/components").skip(1) {
+        let pointer = reference.split('"').next().unwrap();
+        assert!(document["components"].pointer(pointer).is_some(), "{pointer}");
     }
 }

@@ -9,6 +9,7 @@ use belfry_domain::Pace;
 use reqwest::Method;
 use serde_json::{Value, json};
 
+use crate::openapi::resolve;
 use crate::test_app::*;
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -162,7 +163,7 @@ fn openapi_documents_429_for_every_operation_that_needs_a_key() {
             let needs_key = operation["security"]
                 .as_array()
                 .is_some_and(|schemes| schemes.iter().any(|scheme| scheme.get("key").is_some()));
-            let response_429 = &operation["responses"]["429"];
+            let response_429 = resolve(&document, &operation["responses"]["429"]);
             assert_eq!(needs_key, response_429["headers"]["Retry-After"].is_object(), "{method} {path}");
         }
     }
