@@ -2,16 +2,16 @@
 //! self-contained file, served with a Content Security Policy that allows only its own script and no connections to
 //! other hosts.
 
-use std::fmt::Write as _;
-
 use axum::Json;
 use axum::http::{HeaderName, HeaderValue, header};
 use axum::response::{Html, IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use belfry_domain::sha256;
+use minijinja::{Value, context};
 use serde::Serialize;
 
+use crate::html;
 use crate::problem::Code;
 
 const OUTBOX_HTML: &str = include_str!("../../../dashboard/outbox.html");
@@ -47,28 +47,11 @@ pub async fn outbox_page() -> Response {
 
 /// Serves the page that explains each problem code. The `type` URL of a problem points here.
 pub async fn problems_page() -> Response {
-    let mut html = String::from(
-        "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width\">\
-         <title>Belfry: problems</title><style>body{font:16px/1.5 system-ui,sans-serif;max-width:46rem;margin:2rem auto;\
-         padding:0 1rem}code{background:#8882;padding:.1em .3em}</style><h1>Problems</h1><p>Every error of the API is \
-         an <code>application/problem+json</code> whose <code>code</code> is one of these.</p>",
-    );
-    for code in Code::ALL {
-        let (name, title, description) =
-            (code.name(), markdown_code_to_html(code.title()), markdown_code_to_html(code.description()));
+    let codes = Code::ALL.iter().map(|code| {
         let status = code.status().as_u16();
-        // Writing to a String cannot fail.
-        write!(html, "<h2 id=\"{name}\"><code>{name}</code> ({status})</h2><p>{title}.</p><p>{description}</p>")
-            .unwrap_or_default();
-    }
-    html_response(html)
-}
-
-/// Escapes text as HTML and turns backtick spans into `<code>` elements.
-fn markdown_code_to_html(text: &str) -> String {
-    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-    let parts = text.split('`').enumerate();
-    parts.map(|(index, part)| if index % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() }).collect()
+        context! { name => code.name(), status, title => code.title(), description => code.description() }
+    });
+    html_response(html::render("problems.html", context! { codes => Value::from_iter(codes) }))
 }
 
 fn html_response(html: String) -> Response {

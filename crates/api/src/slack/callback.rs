@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use axum::extract::State;
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse as _, Response};
+use minijinja::context;
 
+use crate::html;
 use crate::key_audit::KeyAudit;
 use crate::problem::Problem;
 use crate::state::SharedApi;
@@ -40,13 +42,8 @@ pub async fn complete(State(api): State<SharedApi>, audit: KeyAudit, uri: Uri) -
     Ok((StatusCode::SEE_OTHER, [(header::LOCATION, location)]).into_response())
 }
 
-/// `text` must contain no markup.
-fn page(status: StatusCode, text: &str) -> Response {
-    let html = format!(
-        "<!doctype html><html lang=en><meta name=viewport content='width=device-width'>\
-         <meta name=color-scheme content='light dark'><title>Slack</title>\
-         <main style='font:1.1rem system-ui;margin:20vh 2rem;text-align:center'>{text} You can close this window.</main>"
-    );
+fn page(status: StatusCode, message: &str) -> Response {
+    let html = html::render("slack.html", context! { message });
     let policy = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
     (status, [(header::CONTENT_SECURITY_POLICY, policy), (header::REFERRER_POLICY, "no-referrer")], Html(html))
         .into_response()

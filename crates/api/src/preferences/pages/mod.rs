@@ -3,7 +3,7 @@
 
 mod controls;
 mod form;
-mod html;
+mod layout;
 mod topics;
 pub(super) mod translations;
 mod view;

@@ -5,10 +5,9 @@ use belfry_core::ports::topics::{RecipientTopic, TopicPage};
 use belfry_core::text::recipient_id::is_valid_id;
 use belfry_directory::preferences::PreferenceScope;
 use belfry_directory::topic_details::TopicDetails;
+use minijinja::{Value, context};
 
 use super::form::FormFields;
-use super::html::escape_html;
-use super::translations::Translations;
 use crate::state::Api;
 
 const TOPICS_PER_PAGE: u16 = 50;
@@ -69,37 +68,12 @@ pub async fn load_topics(
         .await
 }
 
-/// Renders a page of topics that starts after `after`, with forms that post to `href`.
-pub fn render_topics(
-    page: &TopicPage<(RecipientTopic, TopicDetails)>,
-    after: Option<&str>,
-    href: &str,
-    translations: Translations,
-) -> String {
-    if page.items.is_empty() && page.next_cursor.is_none() {
-        return String::new();
-    }
-    let translated_html = |key: &str| escape_html(translations.text(key));
-    let button = |name: &str, value: &str, label_key: &str| {
-        format!(
-            "<button class=\"second\" name=\"{name}\" value=\"{}\">{}</button>",
-            escape_html(value),
-            translated_html(label_key)
-        )
-    };
-    let form = |content: String| format!("<form method=\"post\" action=\"{href}\">{content}</form>");
-    let mut rows = after
-        .map(|topic| format!("<input type=\"hidden\" name=\"topics_after\" value=\"{}\">", escape_html(topic)))
-        .unwrap_or_default();
-    for (RecipientTopic { topic, is_muted, .. }, details) in &page.items {
-        let (action, status) =
-            if *is_muted { ("unmute", format!(" ({})", translated_html("muted"))) } else { ("mute", String::new()) };
-        let name = escape_html(details.title.as_ref().unwrap_or(topic));
-        let button = button(action, topic, action);
-        rows += &format!("<fieldset><legend>{name}{status}</legend><div class=\"switches\">{button}</div></fieldset>");
-    }
-    let next_page_form = page.next_cursor.as_ref().map(|cursor| form(button("topics_after", cursor, "more_topics")));
-    format!("<h2>{}</h2>{}{}", translated_html("topics"), form(rows), next_page_form.unwrap_or_default())
+/// Describes a page of topics, which starts after `after`, for `topics.html`.
+pub fn topics_context(page: &TopicPage<(RecipientTopic, TopicDetails)>, after: Option<&str>) -> Value {
+    let rows = page.items.iter().map(|(RecipientTopic { topic, is_muted, .. }, details)| {
+        context! { name => topic, title => details.title.as_ref().unwrap_or(topic), is_muted }
+    });
+    context! { after, rows => Value::from_iter(rows), next_cursor => page.next_cursor.as_deref() }
 }
 
 #[cfg(test)]

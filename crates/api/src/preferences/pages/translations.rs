@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use belfry_core::message::locale::is_language_tag;
-use belfry_domain::channel::ChannelGroup;
 
 /// Page texts by language, then by key.
 type TranslationTable = BTreeMap<String, BTreeMap<String, String>>;
@@ -24,7 +23,7 @@ const MAX_ACCEPTED_LANGUAGES: usize = 32;
 #[derive(Clone, Copy)]
 pub struct Translations {
     pub language: &'static str,
-    texts: &'static BTreeMap<String, String>,
+    pub texts: &'static BTreeMap<String, String>,
 }
 
 impl Translations {
@@ -47,11 +46,6 @@ impl Translations {
     #[must_use]
     pub fn text(&self, key: &str) -> &'static str {
         self.texts.get(key).map_or("", String::as_str)
-    }
-
-    #[must_use]
-    pub fn channel_name(&self, channel: ChannelGroup) -> &'static str {
-        self.text(channel.name())
     }
 }
 
@@ -130,6 +124,8 @@ pub fn negotiated_title(titles: &BTreeMap<String, String>, class_name: &str, acc
 
 #[cfg(test)]
 mod tests {
+    use belfry_domain::channel::ChannelGroup;
+
     use super::*;
 
     #[test]

@@ -12,8 +12,8 @@ use belfry_directory::preferences::pages::{Extent, SubmittedChoices};
 
 use super::controls::Controls;
 use super::form::{self, FormFields, SubscriptionAction};
-use super::html::{PageBranding, escape_html, page_response, paragraph, status_note};
-use super::topics::{TopicRequest, load_topics, render_topics};
+use super::layout::{PageBranding, PageContent, page_response};
+use super::topics::{TopicRequest, load_topics, topics_context};
 use super::translations::Translations;
 use crate::state::Api;
 
@@ -49,8 +49,8 @@ fn select_translations(locale: Option<&str>, headers: &HeaderMap) -> Translation
 /// Returns the 404 page for a token that no key opens. It may be any kind of link, cut short.
 pub fn invalid_link_page(headers: &HeaderMap) -> Response {
     let translations = select_translations(None, headers);
-    let body = paragraph(translations.text("gone"));
-    page_response(StatusCode::NOT_FOUND, translations, PageBranding::default(), ("404", &body))
+    let content = PageContent::message("404", translations.text("gone"));
+    page_response(StatusCode::NOT_FOUND, translations, PageBranding::default(), content)
 }
 
 impl<'a> RecipientPage<'a> {
@@ -81,13 +81,13 @@ impl<'a> RecipientPage<'a> {
         form::parse_fields(headers, &body.bytes).ok_or_else(|| self.bad_request_page())
     }
 
-    fn render_page(&self, status: StatusCode, title: &str, body: &str) -> Response {
+    fn render_page(&self, status: StatusCode, content: PageContent) -> Response {
         let link_policy = (self.api.deps.policy)().links.clone();
         let branding = self
             .brand
             .as_deref()
             .map_or_else(|| PageBranding::plain(link_policy.sender.as_deref()), PageBranding::branded);
-        page_response(status, self.translations, branding, (title, body))
+        page_response(status, self.translations, branding, content)
     }
 
     pub fn is_expired(&self) -> bool {
@@ -95,26 +95,21 @@ impl<'a> RecipientPage<'a> {
     }
 
     pub fn expired_page(&self) -> Response {
-        self.render_page(StatusCode::GONE, self.translations.text("choose"), &paragraph(self.translations.text("gone")))
+        self.message_page(StatusCode::GONE, "choose", "gone")
     }
 
     pub fn unavailable_page(&self) -> Response {
-        let translations = self.translations;
-        self.render_page(
-            StatusCode::SERVICE_UNAVAILABLE,
-            translations.text("unsubscribe"),
-            &paragraph(translations.text("failed")),
-        )
+        self.message_page(StatusCode::SERVICE_UNAVAILABLE, "unsubscribe", "failed")
     }
 
     /// Returns the 400 page, which says that nothing was changed.
     pub fn bad_request_page(&self) -> Response {
-        let translations = self.translations;
-        self.render_page(
-            StatusCode::BAD_REQUEST,
-            translations.text("unsubscribe"),
-            &paragraph(translations.text("not_understood")),
-        )
+        self.message_page(StatusCode::BAD_REQUEST, "unsubscribe", "not_understood")
+    }
+
+    fn message_page(&self, status: StatusCode, title_key: &str, message_key: &str) -> Response {
+        let content = PageContent::message(self.translations.text(title_key), self.translations.text(message_key));
+        self.render_page(status, content)
     }
 
     async fn load_controls(&self) -> Option<Controls<'_>> {
@@ -137,12 +132,7 @@ impl<'a> RecipientPage<'a> {
             return self.preferences_page().await;
         }
         let Some(controls) = self.load_controls().await else { return self.unavailable_page() };
-        let mut body = controls.render_status(ask_to_confirm);
-        if !self.is_expired() {
-            let label = escape_html(self.translations.text("choose"));
-            body += &format!("<p class=\"more\"><a href=\"{}\">{label}</a></p>", self.preferences_href);
-        }
-        self.render_page(StatusCode::OK, self.translations.text("unsubscribe"), &body)
+        self.render_page(StatusCode::OK, controls.status_page(ask_to_confirm))
     }
 
     /// Unsubscribes or resubscribes, and renders the result. An expired link from an email can still unsubscribe, and
@@ -211,16 +201,7 @@ impl<'a> RecipientPage<'a> {
         };
         let note_key =
             submitted.map(|submitted| if choices.matches_submitted(submitted) { note_key } else { "not_all" });
-        let mut body = note_key.map(|key| status_note(self.translations.text(key))).unwrap_or_default();
-        body += &paragraph(&controls.text(if self.link.address.is_some() { "intro" } else { "intro_nobody" }));
-        body += &controls.workspace_note();
-        body += &choices.block_scope.map(|scope| controls.blocked_note(scope)).unwrap_or_default();
-        body += &controls.stop_note();
-        body += &controls.render_form(&choices);
-        body += &render_topics(&topics, topics_after, &self.preferences_href, self.translations);
-        if choices.block_scope.is_none() {
-            body += &controls.render_wide_unsubscribes();
-        }
-        self.render_page(StatusCode::OK, self.translations.text("choose"), &body)
+        let content = controls.preferences_page(&choices, topics_context(&topics, topics_after), note_key);
+        self.render_page(StatusCode::OK, content)
     }
 }
