@@ -105,7 +105,9 @@ impl Stores {
         }
         let sample = loop {
             match records.scan(ScanCursor::default(), SAMPLED_RECORD_COUNT).await {
-                Err(StoreError::Unavailable(reason)) => listener.report(StoreHealthEvent::WaitingForServers { reason }),
+                Err(StoreError::Unavailable(reason)) => {
+                    listener.report(StoreHealthEvent::WaitingForServers { reason: reason.to_string() })
+                }
                 page => break page?.entries,
             }
             tokio::time::sleep(RETRY_DELAY).await;

@@ -290,7 +290,9 @@ fn to_message_error(problem: RenderError) -> MessageRenderError {
     match (problem.kind, problem.retry_after) {
         (_, Some(retry_after)) => MessageRenderError::Busy { retry_after },
         // Treated like a template that is temporarily unavailable: the delivery waits.
-        (RenderErrorKind::TimedOut, _) => MessageRenderError::Store(StoreError::Unavailable(problem.to_string())),
+        (RenderErrorKind::TimedOut, _) => {
+            MessageRenderError::Store(StoreError::Unavailable(problem.to_string().into()))
+        }
         _ => MessageRenderError::Permanent(problem.to_string()),
     }
 }

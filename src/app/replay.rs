@@ -35,7 +35,9 @@ impl AppComponents {
         let mut replayer = Replayer { stores: self.stores.clone(), privacy: privacy.clone(), unfinished: Vec::new() };
         let count = loop {
             match replayer.replay(change_log).await {
-                Err(StoreError::Unavailable(reason)) => listener.report(StoreHealthEvent::WaitingForServers { reason }),
+                Err(StoreError::Unavailable(reason)) => {
+                    listener.report(StoreHealthEvent::WaitingForServers { reason: reason.to_string() })
+                }
                 result => break result.context("failed to replay changes from the history store")?,
             }
             tokio::time::sleep(RETRY_DELAY).await;

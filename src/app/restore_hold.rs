@@ -49,7 +49,9 @@ pub(super) async fn init_restore_hold<R: TelemetrySink + StoreHealthListener>(
     let restored_at = loop {
         match stores.holds.place_hold(now).await {
             Ok(restored_at) => break restored_at,
-            Err(StoreError::Unavailable(reason)) => monitor.report(StoreHealthEvent::WaitingForServers { reason }),
+            Err(StoreError::Unavailable(reason)) => {
+                monitor.report(StoreHealthEvent::WaitingForServers { reason: reason.to_string() })
+            }
             Err(error) => return Err(error.into()),
         }
         clock.sleep_until(clock.monotonic() + RETRY_DELAY).await;

@@ -82,7 +82,9 @@ pub(super) async fn recover_steps(
     let Some(recovery) = &service.recovery else { return Ok(()) };
     loop {
         match recovery.recover_after_restore().await {
-            Err(StoreError::Unavailable(reason)) => listener.report(StoreHealthEvent::WaitingForServers { reason }),
+            Err(StoreError::Unavailable(reason)) => {
+                listener.report(StoreHealthEvent::WaitingForServers { reason: reason.to_string() })
+            }
             result => return result,
         }
         tokio::time::sleep(RETRY_DELAY).await;

@@ -40,5 +40,5 @@ pub fn subject(problems: &[FieldProblem]) -> Option<&'static str> {
 pub(super) fn store_error(problems: &[FieldProblem]) -> Option<StoreError> {
     subject(problems)
         .filter(|_| missing_key(problems).is_none())
-        .map(|subject| StoreError::Unavailable(format!("the {subject} cannot be read")))
+        .map(|subject| StoreError::Unavailable(format!("the {subject} cannot be read").into()))
 }

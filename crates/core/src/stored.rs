@@ -59,7 +59,7 @@ pub fn classify_error(what: &'static str, json: &[u8], error: &serde_json::Error
 
 /// Reports only the category and position, because serde's message may quote a stored value.
 fn corrupt(what: &str, error: &serde_json::Error) -> StoreError {
-    StoreError::Corrupt(format!("{what}: {:?} error at column {}", error.classify(), error.column()))
+    StoreError::Corrupt(format!("{what}: {:?} error at column {}", error.classify(), error.column()).into())
 }
 
 /// Whether `json` has a field that `T` ignores. A known field can also be missing from the encoded `record`, as a
@@ -158,7 +158,10 @@ mod tests {
     fn damage_is_corruption_and_is_not_quoted() {
         for json in ["", "{} secret", r#"{"count": "secret"}"#, r#"{"entries": [{}]}"#, r#"{"preferences": {"secret""#]
         {
-            assert!(matches!(error_of(json), Some(StoreError::Corrupt(text)) if !text.contains("secret")), "{json}");
+            assert!(
+                matches!(error_of(json), Some(StoreError::Corrupt(text)) if !text.to_string().contains("secret")),
+                "{json}"
+            );
         }
     }
 }

@@ -123,7 +123,7 @@ impl Breaker {
         let result = self.run_until(deadline, probe).await.unwrap_or_else(timed_out);
         match result.as_ref().map_err(HistoryFault::from_error) {
             Ok(()) => *self.lock_status() = HistoryStatus::Available,
-            Err(Some((_, reason))) => *self.lock_status() = HistoryStatus::Unusable { reason: reason.to_owned() },
+            Err(Some((_, reason))) => *self.lock_status() = HistoryStatus::Unusable { reason: reason.clone() },
             Err(None) => {}
         }
         result

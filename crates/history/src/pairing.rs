@@ -164,6 +164,10 @@ impl Pairing {
 
 /// Treats any error from identifying or binding the database as an outage.
 fn to_outage(error: StoreError) -> StoreError {
-    let (StoreError::Unavailable(reason) | StoreError::Corrupt(reason)) = error else { return error };
+    let reason = match error {
+        StoreError::Unavailable(cause) => cause.to_string(),
+        StoreError::Corrupt(cause) => cause.to_string(),
+        StoreError::Newer(_) => return error,
+    };
     HistoryFault::Outage.error(&reason)
 }

@@ -35,7 +35,7 @@ impl CombinedStore {
                     return Err(error);
                 }
                 Err(StoreError::Unavailable(reason)) => {
-                    on_wait(reason);
+                    on_wait(reason.to_string());
                     self.clock.sleep_until(self.clock.monotonic() + RETRY_DELAY).await;
                 }
                 Err(error) => return Err(error),

@@ -40,16 +40,17 @@ impl From<tokio_postgres::Error> for Error {
 impl From<Error> for StoreError {
     fn from(error: Error) -> Self {
         match error {
-            Error::Driver(error) => Self::Unavailable(format!("Postgres: {}", describe_driver_error(&error))),
-            Error::Timeout(what) => Self::Unavailable(format!("Postgres: timed out waiting for {what}")),
-            Error::Corrupt(what) => Self::Corrupt(format!("{what} in Postgres")),
+            Error::Driver(error) => Self::Unavailable(format!("Postgres: {}", describe_driver_error(&error)).into()),
+            Error::Timeout(what) => Self::Unavailable(format!("Postgres: timed out waiting for {what}").into()),
+            Error::Corrupt(what) => Self::Corrupt(format!("{what} in Postgres").into()),
             Error::Decode(error) => error,
             Error::IdentityChanged => {
                 Self::Unavailable("Postgres: the database was replaced, or another installation took it over".into())
             }
-            Error::NewerSchema(version) => Self::Unavailable(format!(
-                "Postgres: the history schema has version {version}, which needs a newer version of Belfry"
-            )),
+            Error::NewerSchema(version) => Self::Unavailable(
+                format!("Postgres: the history schema has version {version}, which needs a newer version of Belfry")
+                    .into(),
+            ),
         }
     }
 }

@@ -91,7 +91,7 @@ pub fn state_from_code(code: u8) -> Result<StateName> {
 
 /// Builds the error for a malformed value. `what` names the value, such as "a header".
 pub fn corrupt(what: &str) -> StoreError {
-    StoreError::Corrupt(format!("{what} in Redis is malformed"))
+    StoreError::Corrupt(format!("{what} in Redis is malformed").into())
 }
 
 pub(crate) fn corrupt_as_missing<T>(decoded: Result<Option<T>>) -> Result<Option<T>> {
@@ -128,7 +128,7 @@ pub fn decode_key(bytes: &[u8]) -> Result<Key> {
 pub fn encode_worker_name(name: &str) -> Result<[u8; WORKER_NAME_LEN]> {
     let mut bytes = [0; WORKER_NAME_LEN];
     let Some(prefix) = bytes.get_mut(..name.len()) else {
-        return Err(StoreError::Unavailable(format!("a worker name must be at most {WORKER_NAME_LEN} bytes")));
+        return Err(StoreError::Unavailable(format!("a worker name must be at most {WORKER_NAME_LEN} bytes").into()));
     };
     prefix.copy_from_slice(name.as_bytes());
     Ok(bytes)
@@ -282,10 +282,9 @@ impl EncodedNotification {
     /// [`StoreError`] if a length or count exceeds what the format can represent.
     pub fn new(new_notification: &NewNotification) -> Result<Self> {
         let delivery_count = u8::try_from(new_notification.deliveries.len()).map_err(|_| {
-            StoreError::Unavailable(format!(
-                "too many deliveries in one notification: {}",
-                new_notification.deliveries.len()
-            ))
+            StoreError::Unavailable(
+                format!("too many deliveries in one notification: {}", new_notification.deliveries.len()).into(),
+            )
         })?;
         let deliveries = (0..delivery_count)
             .zip(&new_notification.deliveries)

@@ -32,7 +32,7 @@ impl RedisStore {
         // The whole store is unavailable if no server is usable, or if a server's settings allow it to evict records.
         let all_servers_unusable = findings.len() >= self.client.primary_count();
         if let Some(finding) = findings.iter().find(|finding| all_servers_unusable || finding.risks_data_loss()) {
-            return Err(StoreError::Unavailable(finding.text.clone()));
+            return Err(StoreError::Unavailable(finding.text.clone().into()));
         }
         let shard_count = self.key_names.shard_count();
         let shard_messages =

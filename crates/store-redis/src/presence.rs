@@ -217,7 +217,7 @@ impl RedisStore {
                 )
             }
         };
-        Err(StoreError::Unavailable(reason))
+        Err(StoreError::Unavailable(reason.into()))
     }
 }
 

@@ -123,7 +123,9 @@ impl SqliteCore {
         let notification = &input.notification;
         let sibling_count = i64::try_from(input.deliveries.len()).unwrap_or(i64::MAX);
         if sibling_count > schema::DELIVERY_KEYS_PER_NOTIFICATION {
-            return Err(DbError::Unavailable(format!("too many deliveries in one notification: {sibling_count}")));
+            return Err(DbError::Unavailable(
+                format!("too many deliveries in one notification: {sibling_count}").into(),
+            ));
         }
         let owner_id = self.intern_owner(&Owner::from_notification(notification))?;
         let states: Vec<_> =

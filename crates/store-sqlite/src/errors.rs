@@ -1,6 +1,6 @@
 //! Maps SQLite errors to store errors that callers can act on. Messages never include row values.
 
-use belfry_core::ports::StoreError;
+use belfry_core::ports::{Corruption, StoreError, Unavailability};
 use rusqlite::{Error, ErrorCode};
 
 /// The result of a store trait method.
@@ -10,12 +10,12 @@ pub type StoreResult<T> = Result<T, StoreError>;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DbError {
     #[error("the store is unavailable: {0}")]
-    Unavailable(String),
+    Unavailable(Unavailability),
     /// The file system refused a write, usually for lack of space.
     #[error("the store is unavailable: {0}")]
-    WriteRefused(String),
+    WriteRefused(Unavailability),
     #[error("the store contains unreadable data: {0}")]
-    Corrupt(String),
+    Corrupt(Corruption),
     #[error("{0} was written by a newer version of Belfry")]
     Newer(&'static str),
 }
@@ -48,16 +48,16 @@ impl From<Error> for DbError {
                 ErrorCode::DiskFull => Self::WriteRefused("the disk is full".into()),
                 // SQLite reports an exceeded quota or file size limit as an I/O error.
                 ErrorCode::SystemIoFailure => {
-                    Self::WriteRefused(format!("SQLite: SystemIoFailure ({})", failure.extended_code))
+                    Self::WriteRefused(format!("SQLite: SystemIoFailure ({})", failure.extended_code).into())
                 }
-                code => Self::Unavailable(format!("SQLite: {code:?} ({})", failure.extended_code)),
+                code => Self::Unavailable(format!("SQLite: {code:?} ({})", failure.extended_code).into()),
             },
-            Error::FromSqlConversionFailure(column, ..) => Self::Corrupt(format!("column {column} of a row")),
+            Error::FromSqlConversionFailure(column, ..) => Self::Corrupt(format!("column {column} of a row").into()),
             Error::InvalidColumnType(_, column, _) => {
-                Self::Corrupt(format!("column {column:?} of a row").replace('"', ""))
+                Self::Corrupt(format!("column {column:?} of a row").replace('"', "").into())
             }
             // Any other error means a statement was misused: a bug, and nothing was written.
-            other => Self::Unavailable(format!("SQLite: {}", variant_name(&other))),
+            other => Self::Unavailable(format!("SQLite: {}", variant_name(&other)).into()),
         }
     }
 }
@@ -69,5 +69,5 @@ fn variant_name(error: &Error) -> String {
 
 /// Maps a failure to serialize a body as JSON.
 pub fn json_serialize_error(error: serde_json::Error) -> DbError {
-    DbError::Unavailable(format!("cannot serialize a record: {:?}", error.classify()))
+    DbError::Unavailable(format!("cannot serialize a record: {:?}", error.classify()).into())
 }

@@ -84,7 +84,9 @@ impl DatabaseFile {
         match file_identity(&self.path) {
             Ok(identity) if identity == self.identity => Ok(()),
             Ok(_) => Err(DbError::Unavailable("the database file was replaced".into())),
-            Err(error) => Err(DbError::Unavailable(format!("cannot access the database file: {}", error.kind()))),
+            Err(error) => {
+                Err(DbError::Unavailable(format!("cannot access the database file: {}", error.kind()).into()))
+            }
         }
     }
 
@@ -118,7 +120,7 @@ impl DatabaseFile {
     /// [`DbError`] if it cannot be opened.
     pub fn open_wal(&self) -> Result<File, DbError> {
         File::open(path_with_suffix(&self.path, "-wal"))
-            .map_err(|error| DbError::Unavailable(format!("cannot open the WAL file: {}", error.kind())))
+            .map_err(|error| DbError::Unavailable(format!("cannot open the WAL file: {}", error.kind()).into()))
     }
 
     /// Opens a read-only connection.

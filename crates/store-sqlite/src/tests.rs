@@ -48,7 +48,7 @@ pub(super) fn open_temp_store() -> (TempDir, Arc<SqliteStore>) {
 
 fn expect_unavailable<T: std::fmt::Debug>(result: Result<T, impl Into<StoreError>>) -> String {
     match result.map_err(Into::into) {
-        Err(StoreError::Unavailable(reason)) => reason,
+        Err(StoreError::Unavailable(reason)) => reason.to_string(),
         other => panic!("{other:?}"),
     }
 }

@@ -150,6 +150,6 @@ async fn await_reply_with_timeout<T>(reply_rx: oneshot::Receiver<Result<T>>) -> 
     match tokio::time::timeout(OPERATION_TIMEOUT, reply_rx).await {
         Ok(Ok(result)) => result,
         Ok(Err(_)) => Err(DbError::Unavailable("the operation was aborted".into())),
-        Err(_) => Err(DbError::Unavailable(format!("no response within {} s", OPERATION_TIMEOUT.as_secs()))),
+        Err(_) => Err(DbError::Unavailable(format!("no response within {} s", OPERATION_TIMEOUT.as_secs()).into())),
     }
 }

@@ -124,7 +124,7 @@ fn random_event(event_index: u64) -> TelemetryEvent {
         10 => rate_limits::rate_limit_event(random_name(field_seed), detail_seed),
         11 => TelemetryEvent::StoreUnavailable {
             operation: "settle",
-            error: StoreError::Unavailable(random_name(detail_seed)),
+            error: StoreError::Unavailable(random_name(detail_seed).into()),
         },
         12 => TelemetryEvent::Purged { contents: 1, records: 2, tombstones: 3 },
         13 => TelemetryEvent::ReloadRejected { problem: random_name(field_seed) },

@@ -291,8 +291,9 @@ pub enum TemplateImportError {
 /// Compiles files from the store on a template thread.
 fn compile_stored(files: TemplateFiles) -> Result<Template, TemplateImportError> {
     let job_result = thread_pool::run(&thread_pool::AbandonedJobCount::default(), move || Template::compile(files));
-    let template = job_result
-        .map_err(|job_error| TemplateImportError::Retryable(StoreError::Unavailable(describe_job_error(job_error))))?;
+    let template = job_result.map_err(|job_error| {
+        TemplateImportError::Retryable(StoreError::Unavailable(describe_job_error(job_error).into()))
+    })?;
     template.map_err(TemplateImportError::Invalid)
 }
 

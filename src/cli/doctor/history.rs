@@ -90,7 +90,7 @@ async fn check_pairing(
         Ok(stores) => match probe::check_pairing(config, stores, identity).await {
             Ok(()) => Ok(None),
             Err(error) => match HistoryFault::from_error(&error) {
-                Some((_, reason)) => Err(reason.to_owned()),
+                Some((_, reason)) => Err(reason.to_string()),
                 None => Ok(Some(STORE_UNAVAILABLE)),
             },
         },

@@ -70,7 +70,7 @@ fn sample_events() -> Vec<TelemetryEvent> {
             event: ProviderEvent::Receipts(ReceiptEvent::Mailbox(None)),
         },
         TelemetryEvent::Capped { cap: sample_name(), suppressed: true },
-        TelemetryEvent::StoreUnavailable { operation: "claim", error: StoreError::Unavailable(sample_name()) },
+        TelemetryEvent::StoreUnavailable { operation: "claim", error: StoreError::Unavailable(sample_name().into()) },
         TelemetryEvent::DepthsMeasured {
             depths: QueueDepths { lanes: vec![lane], ..QueueDepths::default() },
             at: UnixMs(0),

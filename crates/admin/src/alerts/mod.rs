@@ -198,7 +198,7 @@ impl Alerts {
             .ok_or_else(|| StoreError::Unavailable("the node is still waiting for the store to open".into()))?;
         let problems = store.deliveries.probe().await?;
         if !problems.is_empty() {
-            return Err(StoreError::Unavailable(problems.join("; ")));
+            return Err(StoreError::Unavailable(problems.join("; ").into()));
         }
         let mut incidents = (self.local_incidents)();
         let depths = store.deliveries.queue_depths().await?;

@@ -149,7 +149,7 @@ fn history_check(status: HistoryStatus) -> Check {
         HistoryStatus::Unchecked => (true, "the history database has not been checked yet".into()),
         HistoryStatus::Available => (true, "the history database is available".into()),
         HistoryStatus::Suspect => (false, "a call to the history database failed or was slow".into()),
-        HistoryStatus::Unusable { reason } => (false, reason.into()),
+        HistoryStatus::Unusable { reason } => (false, reason.to_string().into()),
     };
     Check { name: "history".into(), ok, detail, took_ms: 0 }
 }

@@ -42,37 +42,64 @@ pub mod workflows;
 use thiserror::Error;
 
 use crate::crypto::links::KeyId;
+use crate::history_status::HistoryFault;
 
 /// A store failure, classified by how the caller should react.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum StoreError {
     /// The call is not known to have taken effect and may be retried. HTTP responds with 503.
     #[error("the store is unavailable: {0}")]
-    Unavailable(String),
+    Unavailable(Unavailability),
     /// Stored bytes cannot be decoded; an operator must investigate.
     #[error("the store contains unreadable data: {0}")]
-    Corrupt(String),
+    Corrupt(Corruption),
     /// A record, of the kind named, has a field or variant that this version does not know. It must be left unchanged,
     /// and whatever depends on it waits for an upgraded node. HTTP responds with 503.
     #[error("{0} was written by a newer version of Belfry")]
     Newer(&'static str),
 }
 
-const BEFORE_MISSING_KEY: &str = "a record is encrypted with key ";
-const AFTER_MISSING_KEY: &str = ", which is not in encryption.keys_file";
+/// The cause of a [`StoreError::Unavailable`].
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub enum Unavailability {
+    #[error("{0}: {1}")]
+    History(HistoryFault, Box<str>),
+    #[error("{0}")]
+    Other(Box<str>),
+}
+
+impl<T: Into<Box<str>>> From<T> for Unavailability {
+    fn from(reason: T) -> Self {
+        Self::Other(reason.into())
+    }
+}
+
+/// The cause of a [`StoreError::Corrupt`].
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub enum Corruption {
+    #[error("a record is encrypted with key {0}, which is not in encryption.keys_file")]
+    MissingKey(KeyId),
+    #[error("{0}")]
+    Other(Box<str>),
+}
+
+impl<T: Into<Box<str>>> From<T> for Corruption {
+    fn from(reason: T) -> Self {
+        Self::Other(reason.into())
+    }
+}
 
 impl StoreError {
     /// Returns the error for a record whose encryption key this node lacks. It is a case of [`Self::Corrupt`].
     #[must_use]
-    pub fn for_missing_key(key: KeyId) -> Self {
-        Self::Corrupt(format!("{BEFORE_MISSING_KEY}{key}{AFTER_MISSING_KEY}"))
+    pub const fn for_missing_key(key: KeyId) -> Self {
+        Self::Corrupt(Corruption::MissingKey(key))
     }
 
     /// Returns the key of an error from [`Self::for_missing_key`].
     #[must_use]
     pub fn missing_key(&self) -> Option<KeyId> {
-        let Self::Corrupt(reason) = self else { return None };
-        reason.strip_prefix(BEFORE_MISSING_KEY)?.strip_suffix(AFTER_MISSING_KEY)?.parse().ok()
+        if let Self::Corrupt(Corruption::MissingKey(key)) = self { Some(*key) } else { None }
     }
 
     /// Whether the record may be intact, but needs a newer version or another encryption key.

@@ -27,7 +27,7 @@ impl CombinedStore {
                 async { self.pair(self.pairing.load().await?).await }.boxed().await?;
             }
             call.await.map_err(|error| match error {
-                StoreError::Unavailable(reason) => HistoryFault::Outage.error(&reason),
+                StoreError::Unavailable(reason) => HistoryFault::Outage.error(&reason.to_string()),
                 StoreError::Corrupt(_) | StoreError::Newer(_) => error,
             })
         };
@@ -72,9 +72,9 @@ impl CombinedStore {
             match result.as_ref().map_err(HistoryFault::from_error) {
                 Ok(()) => self.report(HistoryEvent::Probed { error: None }),
                 Err(Some((HistoryFault::WrongDatabase, reason))) => {
-                    self.report(HistoryEvent::WrongDatabase { reason: reason.to_owned() });
+                    self.report(HistoryEvent::WrongDatabase { reason: reason.to_string() });
                 }
-                Err(Some((_, reason))) => self.report(HistoryEvent::Probed { error: Some(reason.to_owned()) }),
+                Err(Some((_, reason))) => self.report(HistoryEvent::Probed { error: Some(reason.to_string()) }),
                 // The live store is unavailable, which other components report.
                 Err(None) => {}
             }

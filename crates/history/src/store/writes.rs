@@ -112,7 +112,7 @@ impl CombinedStore {
         let HistoryEntry { row, content, duplicates, .. } = self.drop_expired_content(entry);
         if row.revision < moved_revision {
             let id = row.record.notification.id;
-            return Err(StoreError::Corrupt(format!("the history store has lost the latest changes to {id}")));
+            return Err(StoreError::Corrupt(format!("the history store has lost the latest changes to {id}").into()));
         }
         let RecordHashes { recipient_hash, collapse_groups } = (self.hash_record)(&row.record);
         let whole = WholeRecord { position: row.position, record: row.record, content, duplicates };

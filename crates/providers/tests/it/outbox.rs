@@ -30,7 +30,7 @@ struct MemoryOutboxStore {
 
 impl MemoryOutboxStore {
     fn check_available(&self) -> Result<(), StoreError> {
-        if self.unavailable.load(Ordering::SeqCst) { Err(StoreError::Unavailable("away".to_owned())) } else { Ok(()) }
+        if self.unavailable.load(Ordering::SeqCst) { Err(StoreError::Unavailable("away".into())) } else { Ok(()) }
     }
 }
 

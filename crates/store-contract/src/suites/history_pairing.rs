@@ -41,6 +41,7 @@ impl Installation {
 fn expect_refusal<T>(result: Result<T, StoreError>, cause: &str) -> String {
     let Err(error) = result else { panic!("the database was not refused") };
     let (fault, reason) = HistoryFault::from_error(&error).unwrap();
+    let reason = reason.to_string();
     assert!(fault == HistoryFault::WrongDatabase && reason.contains(cause), "{reason}");
     reason.split('"').find(|part| part.starts_with(ADOPTION_CODE_PREFIX)).unwrap().to_owned()
 }

@@ -36,7 +36,7 @@ async fn the_store_survives_outages_without_losing_acknowledged_writes() {
     assert_eq!(load(&store, 1).await, Some(entry(1)));
     server.stop();
     let error = store.upsert(&[entry(2)]).await.unwrap_err();
-    assert!(matches!(&error, StoreError::Unavailable(message) if !message.contains("password")), "{error}");
+    assert!(matches!(&error, StoreError::Unavailable(message) if !message.to_string().contains("password")), "{error}");
 }
 
 #[tokio::test]

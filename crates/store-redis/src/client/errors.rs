@@ -330,7 +330,7 @@ impl fmt::Display for RedisErrorKind {
 
 impl From<RedisErrorKind> for StoreError {
     fn from(kind: RedisErrorKind) -> Self {
-        Self::Unavailable(kind.to_string())
+        Self::Unavailable(kind.to_string().into())
     }
 }
 

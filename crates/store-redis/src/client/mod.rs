@@ -162,7 +162,7 @@ impl RedisClient {
     /// The URL is invalid.
     pub fn from_url(url: &str) -> Result<Self, StoreError> {
         let settings =
-            RedisClientSettings::for_url(url).map_err(|problem| StoreError::Unavailable(problem.to_string()))?;
+            RedisClientSettings::for_url(url).map_err(|problem| StoreError::Unavailable(problem.to_string().into()))?;
         Self::new(settings)
     }
 
@@ -172,7 +172,7 @@ impl RedisClient {
     /// The CA file cannot be used.
     pub fn new(settings: RedisClientSettings) -> Result<Self, StoreError> {
         let servers = ServerMap::new(settings)
-            .map_err(|error| StoreError::Unavailable(format!("store.redis.ca_file: {error}")))?;
+            .map_err(|error| StoreError::Unavailable(format!("store.redis.ca_file: {error}").into()))?;
         Ok(Self { servers: Opaque::new(Arc::new(servers)), tasks: Mutex::default() })
     }
 
@@ -252,7 +252,7 @@ impl RedisClient {
             }
             other => other.to_string(),
         };
-        StoreError::Unavailable(format!("Redis at {location}: {message}"))
+        StoreError::Unavailable(format!("Redis at {location}: {message}").into())
     }
 
     /// Like [`Self::run`], but returns the classified error.
@@ -418,5 +418,5 @@ impl RedisClient {
 }
 
 fn unavailable_at(address: &Address, failure: &impl Display) -> StoreError {
-    StoreError::Unavailable(format!("Redis at {address}: {failure}"))
+    StoreError::Unavailable(format!("Redis at {address}: {failure}").into())
 }

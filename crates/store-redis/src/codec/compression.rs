@@ -42,7 +42,7 @@ pub fn compress(text: &[u8], out: &mut Vec<u8>) {
 /// Appends inputs, prefixed with the digests of their attachments.
 pub fn encode_inputs(text: &[u8], attachments: &[AttachmentBlob], out: &mut Vec<u8>) -> Result<()> {
     if !attachments.is_empty() {
-        let too_many_error = || StoreError::Unavailable(format!("too many attachments: {}", attachments.len()));
+        let too_many_error = || StoreError::Unavailable(format!("too many attachments: {}", attachments.len()).into());
         out.extend([TAG_ATTACHMENTS, u8::try_from(attachments.len()).map_err(|_| too_many_error())?]);
         attachments.iter().for_each(|attachment| out.extend(attachment.id.as_bytes()));
     }

@@ -43,9 +43,9 @@ fn group_by_family(slot: &Slot<'_>, section: Section, keys: Vec<Vec<u8>>) -> Res
         let Some(family) = Family::find(slot.place, &key[slot.root.len()..]) else {
             // The rest of the name may identify a person.
             let start = key[..key.len().min(slot.root.len() + 6)].escape_ascii();
-            return Err(StoreError::Corrupt(format!(
-                "this version cannot copy the Redis key that starts with {start}"
-            )));
+            return Err(StoreError::Corrupt(
+                format!("this version cannot copy the Redis key that starts with {start}").into(),
+            ));
         };
         if FAMILIES[family].section() == Some(section) {
             by_family.entry(family).or_default().push(key);

@@ -45,7 +45,7 @@ impl RedisCopy {
         for entry in &entries {
             let id = NotificationId(decode_key(&entry.key)?);
             let name_record = |error| match error {
-                StoreError::Corrupt(what) => StoreError::Corrupt(format!("{what}, in notification {id}")),
+                StoreError::Corrupt(what) => StoreError::Corrupt(format!("{what}, in notification {id}").into()),
                 error => error,
             };
             let mut contents = AttachmentContents::new();

@@ -145,7 +145,7 @@ async fn wakeups_are_received_and_a_lost_connection_is_reported() {
             if received_wakes == expected {
                 Ok(())
             } else {
-                Err(StoreError::Unavailable(format!("{received_wakes:?}")))
+                Err(StoreError::Unavailable(format!("{received_wakes:?}").into()))
             }
         };
         retry_until_ok(REDIS_TIMEOUT, check).await;

@@ -46,7 +46,7 @@ async fn start_node(server: &RedisServer) -> Arc<RedisStore> {
 
 fn expect_unavailable<T: std::fmt::Debug>(result: Result<T, StoreError>) -> String {
     match result {
-        Err(StoreError::Unavailable(error)) => error,
+        Err(StoreError::Unavailable(error)) => error.to_string(),
         other => panic!("{other:?}"),
     }
 }
@@ -106,7 +106,7 @@ async fn node_is_unavailable_while_its_installation_is_replaced() {
         .unwrap_or_default()
     {
         message if message.contains(expected_text) && message.is_empty() == expected_text.is_empty() => Ok(()),
-        message => Err(StoreError::Unavailable(message)),
+        message => Err(StoreError::Unavailable(message.into())),
     };
     for (field, foreign_value) in [("secret", "another"), ("shards", "16"), ("layout", "99")] {
         let original: Vec<u8> = server.query(&["HGET", INSTALL_KEY, field]);

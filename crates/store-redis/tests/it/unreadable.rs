@@ -253,7 +253,10 @@ async fn a_suppression_key_of_the_wrong_type_fails_only_its_own_address() {
         .find_suppressions([&valid_entry, &corrupt_entry, &unstored_entry].map(|entry| entry.addressee(&acme())).into())
         .await;
     assert_eq!((&results[0], &results[2]), (&Ok(vec![valid_entry.clone()]), &Ok(Vec::new())));
-    assert!(matches!(&results[1], Err(StoreError::Corrupt(what)) if what.contains("wrong type")), "{results:?}");
+    assert!(
+        matches!(&results[1], Err(StoreError::Corrupt(what)) if what.to_string().contains("wrong type")),
+        "{results:?}"
+    );
     // The listing continues past the broken entry.
     let first_page = store.list_suppressions(&acme(), None, 1).await.unwrap();
     assert!(first_page.entries.is_empty() && first_page.next_cursor.is_some(), "{first_page:?}");

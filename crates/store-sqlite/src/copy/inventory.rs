@@ -69,7 +69,7 @@ fn is_listed(lists: [&str; 2], name: &str) -> bool {
 }
 
 pub(super) fn ensure_all_known(conn: &Connection) -> Result<()> {
-    let refuse = |what: String| Err(DbError::Corrupt(format!("this version cannot copy {what}")));
+    let refuse = |what: String| Err(DbError::Corrupt(format!("this version cannot copy {what}").into()));
     for row in conn.prepare(STORED_COLUMNS)?.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))? {
         let (table, column): (String, String) = row?;
         if !COLUMNS.iter().any(|(name, copied, derived)| *name == table && is_listed([copied, derived], &column)) {

@@ -57,7 +57,7 @@ fn read_batch(
         let item =
             (query.to_item)(&ExportedRow { reads, row, now }).map_err(|error| match (error, row.get::<_, i64>(0)) {
                 (DbError::Corrupt(what), Ok(number)) => {
-                    DbError::Corrupt(format!("{what}, in row {number} of {}", query.table))
+                    DbError::Corrupt(format!("{what}, in row {number} of {}", query.table).into())
                 }
                 (error, _) => error,
             })?;
@@ -99,7 +99,7 @@ impl SqliteStore {
                     if target.needs_content(id, blob.id) {
                         let stored = self.get_attachments(id, vec![blob.id]).await?.pop().flatten();
                         blob.content =
-                            stored.ok_or_else(|| StoreError::Corrupt(format!("an attachment of {id}")))?.into();
+                            stored.ok_or_else(|| StoreError::Corrupt(format!("an attachment of {id}").into()))?.into();
                         byte_count += blob.content.len();
                     }
                 }

@@ -102,7 +102,9 @@ pub async fn load(
         Ok(Some(summary)) => Ok(summary.into_template(files, Execution::Sandbox(sandbox.clone()))),
         Ok(None) => Err(TemplateImportError::Invalid(Vec::new())),
         Err(error) if error.is_limit() => Ok(Summary::unknown(version).into_template(files, Execution::Refused(error))),
-        Err(error) => Err(TemplateImportError::Retryable(StoreError::Unavailable(format!("a template {error}")))),
+        Err(error) => {
+            Err(TemplateImportError::Retryable(StoreError::Unavailable(format!("a template {error}").into())))
+        }
     }
 }
 

@@ -70,7 +70,7 @@ impl Conditions {
         };
         let requester = Requester::new(&run.trigger.state.tenant, Purpose::Background);
         let decision = self.evaluate(requester, &run.trigger.workflow, &variables, decide).await;
-        decision.map_err(|error| StoreError::Unavailable(format!("an expression {error}")))
+        decision.map_err(|error| StoreError::Unavailable(format!("an expression {error}").into()))
     }
 
     /// Advances `state` through the steps that have no side effect. Returns the new state and the run's next action.

@@ -337,7 +337,7 @@ impl RunRecords {
             if matches!(triggers.get(&record.value.trigger), Some(Ok(None))) {
                 if !record.value.is_tombstone() {
                     let problem = format!("{} was deleted because its trigger is missing", RunId(record.key));
-                    self.records.report(belfry_core::ports::StoreError::Corrupt(problem));
+                    self.records.report(belfry_core::ports::StoreError::Corrupt(problem.into()));
                 }
                 let mut change = Change::default();
                 change.delete(&record, Run::trigger_independent_index);

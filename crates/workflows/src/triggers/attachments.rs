@@ -147,7 +147,7 @@ impl TriggerAttachments {
                 bytes.extend(chunk.value.0);
             }
             let json = String::from_utf8(bytes).ok().filter(|json| json.len() == attachments.byte_count);
-            json.ok_or_else(|| StoreError::Corrupt(format!("the attachments of {} are missing", trigger.id)))
+            json.ok_or_else(|| StoreError::Corrupt(format!("the attachments of {} are missing", trigger.id).into()))
         };
         attachments.json.get_or_try_init(read).await.map(drop)
     }

@@ -61,7 +61,7 @@ impl Triggers {
                 Ok(DerivedOutcome::Refused(vec![FieldProblem::new("/workflow", "is not a defined workflow")]))
             }
             Some(TriggerOutcome::NeedsUpgrade(field, blocker)) => {
-                Err(StoreError::Unavailable(format!("a trigger uses `{field}`, but {}", blocker.message())))
+                Err(StoreError::Unavailable(format!("a trigger uses `{field}`, but {}", blocker.message()).into()))
             }
             Some(TriggerOutcome::Refused(problems)) => Ok(DerivedOutcome::Refused(problems)),
             None => Err(StoreError::Unavailable("a trigger with this id expired during the request".into())),

@@ -299,7 +299,8 @@ impl TriggerRecords {
             }
             Program::Workflow { version } => {
                 let workflow = self.versions.load_version(&state.owner(), &state.workflow, *version).await?;
-                workflow.ok_or_else(|| StoreError::Corrupt(format!("the workflow version of {id} is missing")))?
+                workflow
+                    .ok_or_else(|| StoreError::Corrupt(format!("the workflow version of {id} is missing").into()))?
             }
         };
         let workflow = with_classes(workflow, &content.categories);
