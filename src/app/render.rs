@@ -153,7 +153,7 @@ impl MessageRenderer for Templates {
                     ))
                 })?;
                 let inputs_with_code = |code_digits: &str| {
-                    inputs.clone().with_code(Some(code_digits)).ok_or_else(|| {
+                    inputs.clone().with_code(code_digits).ok_or_else(|| {
                         MessageRenderError::Permanent("its login code cannot be inserted into the content".into())
                     })
                 };

@@ -23,7 +23,7 @@ pub(super) async fn require_format_for_people(
     candidates: &mut [Candidate],
 ) -> Result<(), StoreError> {
     let has_people = |candidate: &Candidate| matches!(&candidate.plan, Ok(Some(planned)) if RenderInputs::json_has_people(&planned.inputs));
-    if !candidates.iter().any(has_people) {
+    if format.is_known_to_allow(StoreFormat::V0_3) || !candidates.iter().any(has_people) {
         return Ok(());
     }
     let Err(blocker) = format.raise(StoreFormat::V0_3).await? else { return Ok(()) };

@@ -13,6 +13,7 @@ use belfry_domain::channel::AddressKind;
 use belfry_domain::delivery::PRIMARY_SLOT;
 use belfry_domain::notification::TemplateRef;
 use belfry_domain::{ChannelKind, destination, endpoint};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -20,6 +21,7 @@ use crate::RenderRules;
 use crate::cells::Cells;
 use crate::people::People;
 use crate::push::PushFormat;
+use crate::raw_object::RawObject;
 use crate::stored_attachments::InputAttachment;
 use crate::tracking::Tracking;
 
@@ -32,7 +34,7 @@ pub const INBOX_SLOT: &str = "recipient";
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenderInputs {
-    /// It must stay the first field; see [`Self::json_has_people`].
+    /// Stays first only for version 0.3, which looks for it at the start of a digest item.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub people: Option<Box<People>>,
     pub to: Destinations,
@@ -58,6 +60,7 @@ pub struct RenderInputs {
 /// The members of [`RenderInputs`] that are needed before rendering. They can be read whichever version wrote the rest.
 #[derive(Deserialize)]
 struct InputsSummary {
+    people: Option<IgnoredAny>,
     time_zone: Option<String>,
     code: Option<String>,
 }
@@ -110,7 +113,8 @@ impl RenderInputs {
     /// Whether the serialized inputs contain [`Self::people`].
     #[must_use]
     pub fn json_has_people(json: &str) -> bool {
-        json.starts_with("{\"people\":")
+        json.contains("\"people\":")
+            && serde_json::from_str::<InputsSummary>(json).is_ok_and(|inputs| inputs.people.is_some())
     }
 
     /// Whether the serialized inputs contain a [`Self::code`].
@@ -120,17 +124,23 @@ impl RenderInputs {
             && serde_json::from_str::<InputsSummary>(json).is_ok_and(|inputs| inputs.code.is_some())
     }
 
-    /// Inserts `digits` as `code` into the template data, or removes `code` if `digits` is `None`.
+    /// Inserts `digits` as `code` into the template data, which always has other members.
     #[must_use]
-    pub fn with_code(mut self, digits: Option<&str>) -> Option<Self> {
+    pub fn with_code(mut self, digits: &str) -> Option<Self> {
         let ContentSource::Template { data, .. } = &mut self.source else { return None };
-        // Edit the JSON as text to preserve the caller's numbers and key order. `code` is always first and never the
-        // only member.
-        let text = match digits {
-            Some(digits) => format!("{{\"code\":\"{digits}\",{}", data.get().strip_prefix('{')?),
-            None => format!("{{{}", data.get().strip_prefix("{\"code\":")?.split_once(',')?.1),
-        };
-        *data = RawValue::from_string(text).ok()?;
+        // Edit the JSON as text to preserve the caller's numbers and key order.
+        *data = RawValue::from_string(format!("{{\"code\":\"{digits}\",{}", data.get().strip_prefix('{')?)).ok()?;
+        Some(self)
+    }
+
+    /// Removes `code` from the template data. Returns `None` if there is none.
+    #[must_use]
+    pub fn without_code(mut self) -> Option<Self> {
+        let ContentSource::Template { data, .. } = &mut self.source else { return None };
+        let mut object: RawObject<'_> = serde_json::from_str(data.get()).ok()?;
+        let position = object.members.iter().position(|(name, _)| name == "code")?;
+        object.members.remove(position);
+        *data = serde_json::value::to_raw_value(&object).ok()?;
         Some(self)
     }
 }
@@ -380,5 +390,16 @@ impl Destinations {
             AddressKind::Chat => Some(("chat", &self.chat.as_ref()?.0)),
             AddressKind::Recipient => Some((INBOX_SLOT, self.recipient.as_deref()?)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn people_are_found_at_any_position_but_not_in_the_data() {
+        assert!(RenderInputs::json_has_people(r#"{"to":{},"people":{}}"#));
+        assert!(!RenderInputs::json_has_people(r#"{"source":{"template":{"data":{"people":{}}}}}"#));
     }
 }

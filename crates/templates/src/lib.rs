@@ -33,6 +33,7 @@ pub mod people;
 pub mod plain;
 pub mod preview;
 pub mod push;
+mod raw_object;
 mod regional;
 mod render;
 mod rewrite;

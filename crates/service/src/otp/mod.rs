@@ -139,7 +139,7 @@ impl OtpService {
             parse_notification(&request.notification_json(code.digits.len(), &valid_until), context).await?;
         let digest_class_error =
             || validation_error(vec![FieldProblem::new("", "cannot be sent: classes.code is a digest class")]);
-        submission.inputs = submission.inputs.with_code(None).ok_or_else(digest_class_error)?;
+        submission.inputs = submission.inputs.without_code().ok_or_else(digest_class_error)?;
         submission.inputs.code = Some(self.platform.vault.seal_token(id.0, &code.digits));
         submission.expires_at = Some(code.expires_at);
         let new_notification = plan(
