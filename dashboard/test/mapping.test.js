@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { importSource } from "./import-source.js";
 
-const { formatMapping, mergeColumns, missingVariables } = await importSource("broadcasts/mapping.ts");
+const { formatMapping, mergeColumns } = await importSource("broadcasts/mapping.ts");
 
 test("renamed and ignored columns keep their place, and only they are sent", () => {
   const [email, first, notes] = mergeColumns(
@@ -20,9 +20,4 @@ test("renamed and ignored columns keep their place, and only they are sent", () 
     { name: "name", variable: "name" },
   ];
   assert.deepEqual(mergeColumns(edited, understood), edited);
-});
-
-test("each variable that rejected rows lack is named once", () => {
-  const lacksName = { detail: "welcome/subject.txt:1: `name` is not in the data" };
-  assert.deepEqual(missingVariables([lacksName, { detail: "must be an email address" }, lacksName]), ["name"]);
 });

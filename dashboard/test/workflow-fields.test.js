@@ -12,7 +12,7 @@ const { timeZones } = await importSource("ui/time-zones.ts");
 const { summarizeMissing } = await importSource("workflows/data/missing.ts");
 
 test("missing data is named once, and other causes are kept", () => {
-  const missing = { pointer: "/data/order/id", detail: "step `mail`: tip/body.md:1: `order.id` is not in the data" };
+  const missing = { pointer: "/data/order/id", detail: "is absent", missing_variable: "order.id" };
   const errors = [missing, missing, { pointer: "/brand", detail: "is unknown" }];
   const { message } = summarizeMissing(Object.assign(new Error("refused"), { errors }));
   assert.equal(message, "The data needs a value for order.id. brand is unknown.");

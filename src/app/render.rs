@@ -371,6 +371,7 @@ fn to_field_problem(inputs: &RenderInputs, render_error: RenderError) -> FieldPr
     FieldProblem {
         timed_out: render_error.kind == RenderErrorKind::TimedOut,
         render_error: Some(render_error.kind),
+        missing_variable: render_error.missing_variable.clone(),
         ..FieldProblem::new(pointer, render_error.to_string())
     }
 }

@@ -146,6 +146,7 @@ fn to_field_problem(source: &ContentSource, error: &RenderError) -> FieldProblem
     FieldProblem {
         timed_out: error.kind == RenderErrorKind::TimedOut,
         render_error: Some(error.kind),
+        missing_variable: error.missing_variable.clone(),
         ..FieldProblem::new(pointer, error.to_string())
     }
 }

@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use belfry_accept::regions::find_home_region;
 use belfry_accept::unreadable;
 use belfry_core::policy::regions::HomeRegion;
-use belfry_request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS};
+use belfry_request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS, ProblemKind};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -200,6 +200,8 @@ impl Problem {
                     file: error.position.as_ref().map(|position| position.file.clone()),
                     line: error.position.as_ref().map(|position| position.line),
                     column: error.position.as_ref().map(|position| position.column),
+                    missing_variable: error.missing_variable.as_deref().map(Into::into),
+                    code: error.kind.and_then(ProblemKind::code).map(Into::into),
                 })
                 .collect(),
         }
@@ -277,4 +279,12 @@ pub struct ErrorBody {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub column: Option<usize>,
+    /// The variable that a template or an expression reads and the data lacks, such as `order.id`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub missing_variable: Option<String>,
+    /// `header_not_found` if no row of an uploaded table names a known column. More codes may be added.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub code: Option<String>,
 }

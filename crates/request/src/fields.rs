@@ -29,6 +29,9 @@ pub struct FieldProblem {
     /// Set if the problem is that a message could not be rendered.
     #[serde(skip)]
     pub render_error: Option<RenderErrorKind>,
+    /// The variable that a template or an expression reads and the data lacks.
+    #[serde(skip)]
+    pub missing_variable: Option<Box<str>>,
     /// The other region that must handle this request; the field itself is not invalid.
     #[serde(skip)]
     pub home_region: Option<Box<HomeRegion>>,
@@ -42,6 +45,22 @@ pub enum ProblemKind {
     /// The recipient has no address on a channel.
     MissingAddress,
     UnknownField,
+    /// No row of a table names a known column.
+    HeaderNotFound,
+    /// A workflow's step depends on opens or clicks that are not tracked.
+    NotTracked,
+}
+
+impl ProblemKind {
+    /// Returns the `code` that responses show. Kinds on which only the server acts have none.
+    #[must_use]
+    pub const fn code(self) -> Option<&'static str> {
+        match self {
+            Self::MissingAddress | Self::UnknownField => None,
+            Self::HeaderNotFound => Some("header_not_found"),
+            Self::NotTracked => Some("not_tracked"),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,6 +98,7 @@ impl FieldProblem {
             timed_out: false,
             unreadable: None,
             render_error: None,
+            missing_variable: None,
             home_region: None,
             position: None,
         }

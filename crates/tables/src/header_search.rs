@@ -123,7 +123,7 @@ impl HeaderSearch {
                      the map option (COLUMN=FIELD)"
                 .to_owned(),
         };
-        TableError::Header(format!(
+        TableError::HeaderNotFound(format!(
             "is missing: no row names any of the columns {}; {advice}",
             header_field_names.join(", ")
         ))

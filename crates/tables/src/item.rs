@@ -52,6 +52,9 @@ pub enum TableError {
     /// Completes a sentence that begins with "the header".
     #[error("the header {0}")]
     Header(String),
+    /// Like [`Self::Header`], for a file in which no row names a known column.
+    #[error("the header {0}")]
+    HeaderNotFound(String),
     /// Completes a sentence that begins with "the file".
     #[error("the file {0}")]
     File(String),

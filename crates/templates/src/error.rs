@@ -80,6 +80,8 @@ pub struct RenderError {
     /// JSON pointer to the missing or invalid data. For a loop variable, it points to the list being iterated. `None`
     /// for a variable that the template computed itself.
     pub pointer: Option<String>,
+    /// The variable that is not in the data, as the template names it.
+    pub missing_variable: Option<Box<str>>,
     /// A description that contains no data value.
     pub message: String,
     /// When the sandbox expects to have time for this message.
@@ -89,7 +91,15 @@ pub struct RenderError {
 impl RenderError {
     #[must_use]
     pub fn new(kind: RenderErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, file: String::new(), line: 0, pointer: None, message: message.into(), retry_after: None }
+        Self {
+            kind,
+            file: String::new(),
+            line: 0,
+            pointer: None,
+            missing_variable: None,
+            message: message.into(),
+            retry_after: None,
+        }
     }
 
     pub(crate) fn from_job_error(error: &JobError, message: String) -> Self {

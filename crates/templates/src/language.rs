@@ -329,6 +329,7 @@ fn to_render_error(template: &str, file: &str, (error, max_bytes): (&Error, usiz
 fn missing_variable_error(name: &str) -> RenderError {
     let mut error = RenderError::new(RenderErrorKind::MissingVariable, format!("`{name}` is not in the data"));
     error.pointer = to_json_pointer(name);
+    error.missing_variable = Some(name.into());
     error
 }
 

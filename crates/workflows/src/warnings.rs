@@ -6,7 +6,7 @@ use belfry_core::records::Result;
 use belfry_directory::categories::Catalog;
 use belfry_domain::engagement::Tracked;
 use belfry_domain::workflow::{DefinitionError, Step, StepKind, Workflow};
-use belfry_request::fields::FieldProblem;
+use belfry_request::fields::{FieldProblem, ProblemKind};
 
 use crate::definitions::category_classes;
 use crate::expected_results::ExpectedResults;
@@ -59,7 +59,8 @@ fn tracking_warning(catalog: &Catalog, step: &Step, source: &Step) -> Option<Fie
     let Step { name, kind: StepKind::Send(send), .. } = source else { return None };
     [("clicked", Tracked::Clicks), ("opened", Tracked::Opens)].into_iter().find_map(|(fact, tracked)| {
         let field = step.field_reading(name, fact)?;
-        let reason = if !send.channels.is_empty() && send.channels.iter().all(|channel| channel != "email") {
+        let sends_email = send.channels.is_empty() || send.channels.iter().any(|channel| channel == "email");
+        let reason = if !sends_email {
             "because only email is tracked".to_owned()
         } else if catalog.tracks(send, tracked) {
             return None;
@@ -70,7 +71,8 @@ fn tracking_warning(catalog: &Catalog, step: &Step, source: &Step) -> Option<Fie
                 tracked.name()
             )
         };
-        Some(warning(step, field, format!("`steps.{name}.{fact}` stays false {reason}")))
+        let kind = sends_email.then_some(ProblemKind::NotTracked);
+        Some(FieldProblem { kind, ..warning(step, field, format!("`steps.{name}.{fact}` stays false {reason}")) })
     })
 }
 

@@ -84,6 +84,7 @@ export const PREVIEW_COUNTS = [
 
 export interface DryRun extends Record<(typeof PREVIEW_COUNTS)[number], number> {
   problems: RowProblem[];
+  missing_variables?: string[];
   next_cursor?: string;
 }
 

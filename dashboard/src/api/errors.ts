@@ -8,6 +8,8 @@ export interface FieldError {
   file?: string;
   line?: number;
   column?: number;
+  missing_variable?: string;
+  code?: string;
 }
 
 /** A failed request. It has no `status` if the server did not respond. */

@@ -40,6 +40,7 @@ export interface Finding {
   line: number;
   column?: number;
   message: string;
+  missing_variable?: string;
 }
 
 export type Place = Pick<Finding, "file" | "line" | "column">;
@@ -87,7 +88,7 @@ export interface ChannelPreview {
   channel: string;
   message?: Message;
   segments?: number;
-  error?: { message: string; file: string; line: number };
+  error?: { message: string; file: string; line: number; missing_variable?: string };
 }
 
 export interface Preview {

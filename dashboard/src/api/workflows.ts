@@ -89,6 +89,7 @@ export interface DraftProblem {
   /** A JSON pointer into the definition. */
   field: string;
   message: string;
+  code?: string;
 }
 
 export interface DraftSummary {

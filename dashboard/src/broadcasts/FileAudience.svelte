@@ -18,7 +18,7 @@
 
   /** The server's advice on an unrecognised header is written for the API. Its other messages are shown as they are. */
   const headerProblem = $derived(
-    draft.error?.message.includes("no row names any of the columns")
+    draft.error?.errors?.some(({ code }) => code === "header_not_found")
       ? "No column has a heading such as “email” or “phone”. Enter the heading of the column that has the addresses."
       : draft.error?.message,
   );

@@ -15,7 +15,6 @@
   import Stat from "../ui/Stat.svelte";
   import { startBroadcast } from "./actions";
   import { DryRunner } from "./dry-run.svelte";
-  import { missingVariables } from "./mapping";
   import RowProblems from "./RowProblems.svelte";
   import Sample from "./Sample.svelte";
   import Settings from "./Settings.svelte";
@@ -49,7 +48,7 @@
   const { result } = $derived(dryRun);
   const { rows = 0, canary } = $derived(broadcast);
   const sendsNothing = $derived(!!result && !result.next_cursor && !result.sendable);
-  const missing = $derived(missingVariables(result?.problems ?? []));
+  const missing = $derived(result?.missing_variables ?? []);
   const isBlocked = $derived(sendsNothing || (!!upload?.damage && !acceptsDamage));
 </script>
 

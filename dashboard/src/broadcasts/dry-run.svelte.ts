@@ -7,6 +7,7 @@ const MAX_PROBLEMS = 20;
 function add(total: DryRun | undefined, page: DryRun): DryRun {
   if (!total) return page;
   const sum = { ...page, problems: [...total.problems, ...page.problems].slice(0, MAX_PROBLEMS) };
+  sum.missing_variables = [...new Set([total, page].flatMap((part) => part.missing_variables ?? []))];
   for (const count of PREVIEW_COUNTS) sum[count] += total[count];
   return sum;
 }

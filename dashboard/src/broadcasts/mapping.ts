@@ -1,5 +1,5 @@
 // The column mapping of an audience file, as the user edits it.
-import type { AudienceColumn, RowProblem } from "../api/broadcasts";
+import type { AudienceColumn } from "../api/broadcasts";
 
 export const FIELDS = [
   { value: "email", label: "Email address" },
@@ -26,11 +26,6 @@ export const toVariableName = (column: string): string =>
     .toLowerCase()
     .replace(/[^\p{L}\p{N}]+/gu, "_")
     .replace(/^_|_$/g, "");
-
-/** The template variables for whose absence rows were rejected. */
-export const missingVariables = (problems: RowProblem[]): string[] => [
-  ...new Set(problems.flatMap(({ detail }) => /`([^`]+)` is not in the data/.exec(detail)?.[1] ?? [])),
-];
 
 /** The value of the `map` option. Commas separate its pairs, and punctuation in a column's name is insignificant. */
 export const formatMapping = (columns: MappedColumn[]): string =>

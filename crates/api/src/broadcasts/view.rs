@@ -204,6 +204,9 @@ pub struct PreviewView {
     /// The first `no_address` and `refused` rows on this page.
     #[schema(max_items = 20)]
     pub problems: Vec<RowProblemView>,
+    /// The template variables for whose absence the rows in `problems` were refused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_variables: Vec<String>,
     /// How each column of the audience was understood. Only on the first page.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -319,6 +322,7 @@ impl PreviewView {
             capped: preview.capped_count,
             scheduled: preview.scheduled_count,
             problems: RowProblemView::from_problems(preview.problems),
+            missing_variables: preview.missing_variables.into_iter().collect(),
             columns: ColumnView::from_columns(preview.columns),
             next: NextPage::new(preview.next_chunk.map(|chunk| chunk.to_string())),
         }

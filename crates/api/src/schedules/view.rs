@@ -191,6 +191,8 @@ impl LastRun {
             file: None,
             line: None,
             column: None,
+            missing_variable: None,
+            code: None,
         };
         let trigger = match &outcome {
             ScheduleRunOutcome::Triggered { trigger } => Some(trigger.to_string()),

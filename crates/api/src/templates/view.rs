@@ -106,10 +106,21 @@ pub struct LintFinding {
     /// 1-based; 0 if unknown.
     pub line: usize,
     pub message: String,
+    /// The variable that the sample lacks. Absent from the findings of a stored version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub missing_variable: Option<String>,
 }
 
 pub(super) fn lint_view(findings: Vec<Finding>) -> Vec<LintFinding> {
-    let to_view = |Finding { level, rule, file, line, message }| LintFinding { level, rule, file, line, message };
+    let to_view = |Finding { level, rule, file, line, message, missing_variable }| LintFinding {
+        level,
+        rule,
+        file,
+        line,
+        message,
+        missing_variable,
+    };
     findings.into_iter().map(to_view).collect()
 }
 
@@ -243,6 +254,10 @@ pub struct TemplateRenderError {
     /// JSON pointer to the missing or invalid data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pointer: Option<String>,
+    /// The variable that the data lacks, such as `order.id`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub missing_variable: Option<String>,
 }
 
 impl PreviewedMessage {
@@ -260,8 +275,13 @@ impl PreviewedMessage {
                 let file =
                     error.file.strip_prefix(template_name).map_or(&*error.file, |path| path.trim_start_matches('/'));
                 let file = file.to_owned();
-                let error =
-                    TemplateRenderError { message: error.message, file, line: error.line, pointer: error.pointer };
+                let error = TemplateRenderError {
+                    message: error.message,
+                    file,
+                    line: error.line,
+                    pointer: error.pointer,
+                    missing_variable: error.missing_variable.map(Into::into),
+                };
                 Self { channel, message: None, segments: None, error: Some(error) }
             }
         }

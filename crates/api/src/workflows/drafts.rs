@@ -5,7 +5,7 @@ use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::Key;
-use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::fields::{FieldProblem, ProblemKind, Problems};
 use belfry_request::instant::rfc3339;
 use belfry_request::object::{Field, request};
 use belfry_request::rules::{self, Reader, Rule};
@@ -84,6 +84,10 @@ pub struct WorkflowDraftProblem {
     /// A JSON pointer into the definition.
     pub field: String,
     pub message: String,
+    /// `not_tracked` if a step depends on opens or clicks that are not tracked. More codes may be added.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub code: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -107,7 +111,11 @@ async fn to_view(api: &Api, owner: &Owner, draft: WorkflowDraft) -> Result<Json<
         Err(Problem { code: Code::Invalid, errors, .. }) => (errors, Vec::new()),
         Err(problem) => return Err(problem),
     };
-    let to_problem = |problem: FieldProblem| WorkflowDraftProblem { field: problem.pointer, message: problem.detail };
+    let to_problem = |problem: FieldProblem| WorkflowDraftProblem {
+        field: problem.pointer,
+        message: problem.detail,
+        code: problem.kind.and_then(ProblemKind::code).map(Into::into),
+    };
     Ok(Json(WorkflowDraftView {
         name: draft.name,
         definition,

@@ -1,5 +1,7 @@
 //! How conditions and keys are evaluated. The expression language lives outside this crate.
 
+use serde::{Deserialize, Serialize};
+
 use super::run::{Cause, RunError, RunState, SendFact};
 use super::steps::{Workflow, mentions};
 use super::validation::MAX_KEY_LENGTH;
@@ -14,11 +16,20 @@ pub struct StepFacts<'a> {
 }
 
 /// Why an expression has no result.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EvaluationError {
     pub code: RunError,
     /// The cause, for the caller of a trigger. It may name variables, but never contains a value.
     pub problem: String,
+    /// The variable that has no value, such as `data.total`.
+    pub missing_variable: Option<String>,
+}
+
+impl EvaluationError {
+    #[must_use]
+    pub fn new(code: RunError, problem: impl Into<String>) -> Self {
+        Self { code, problem: problem.into(), missing_variable: None }
+    }
 }
 
 /// Evaluates expressions against one run's `data`, `recipient`, `actor` and `brand`.
@@ -78,13 +89,12 @@ pub(super) fn render_key(key: Option<&str>, evaluator: &dyn Evaluator) -> Result
     let key = evaluator.text(key)?;
     if key.chars().count() > MAX_KEY_LENGTH {
         let problem = format!("the result is longer than {MAX_KEY_LENGTH} characters");
-        return Err(EvaluationError { code: RunError::InvalidValue, problem });
+        return Err(EvaluationError::new(RunError::InvalidValue, problem));
     }
     Ok(key)
 }
 
 pub(super) fn render_version(template: &str, evaluator: &dyn Evaluator) -> Result<i64, EvaluationError> {
-    let not_integer =
-        |_| EvaluationError { code: RunError::InvalidValue, problem: "the result is not an integer".into() };
+    let not_integer = |_| EvaluationError::new(RunError::InvalidValue, "the result is not an integer");
     evaluator.text(template)?.trim().parse().map_err(not_integer)
 }

@@ -139,7 +139,7 @@ fn parse_unix_time(text: &str) -> Option<UnixMs> {
 }
 
 fn invalid_time(problem: &str) -> EvaluationError {
-    EvaluationError { code: RunError::InvalidTime, problem: problem.to_owned() }
+    EvaluationError::new(RunError::InvalidTime, problem)
 }
 
 /// Parses a time of day such as `09:00`, or a cron expression.

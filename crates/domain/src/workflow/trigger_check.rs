@@ -18,6 +18,8 @@ pub struct DataError {
     /// The field's path within the step, such as `batch/key`.
     pub field: &'static str,
     pub problem: String,
+    /// The variable that has no value, such as `data.total`.
+    pub missing_variable: Option<String>,
 }
 
 impl fmt::Display for DataError {
@@ -162,5 +164,10 @@ impl TriggerCheck<'_> {
 }
 
 fn to_data_error(step: &Step, field: &'static str) -> impl FnOnce(EvaluationError) -> DataError {
-    move |error| DataError { step: step.name.clone(), field, problem: error.problem }
+    move |error| DataError {
+        step: step.name.clone(),
+        field,
+        problem: error.problem,
+        missing_variable: error.missing_variable,
+    }
 }

@@ -53,7 +53,7 @@ impl UrlTemplate {
     }
 
     pub(super) fn render(&self, evaluator: &dyn Evaluator) -> Result<String, EvaluationError> {
-        let invalid = |problem: String| Err(EvaluationError { code: RunError::InvalidValue, problem });
+        let invalid = |problem: String| Err(EvaluationError::new(RunError::InvalidValue, problem));
         let mut url = self.prefix.clone();
         for (expression, text) in &self.values {
             url.extend(evaluator.text(expression)?.bytes().take(MAX_URL_BYTES).map(percent_encode));

@@ -42,6 +42,8 @@ pub struct BroadcastPreview {
     pub scheduled_count: u64,
     /// A sample of the problems of refused rows.
     pub problems: Vec<RowProblem>,
+    /// The template variables for whose absence those rows were refused.
+    pub missing_variables: BTreeSet<String>,
     /// How the audience's columns were understood. Only on the first page.
     pub columns: Vec<ColumnUse>,
     /// The chunk to continue from; `None` on the last page.
@@ -137,6 +139,9 @@ impl BroadcastService {
                         preview.refused_count += 1
                     }
                     if preview.problems.len() < MAX_REPORTED_ROWS {
+                        let missing_variable =
+                            refusal.errors.first().and_then(|error| error.missing_variable.as_deref());
+                        preview.missing_variables.extend(missing_variable.map(str::to_owned));
                         preview.problems.push(row_problem(line, refusal));
                     }
                 }

@@ -227,6 +227,8 @@ impl CellContext {
     /// Restates a render error in terms of the column and of the template as it was written.
     pub fn explain_error(&self, mut error: RenderError) -> RenderError {
         let failure = self.cells.latest_failure.lock().unwrap_or_else(PoisonError::into_inner).take();
+        error.missing_variable =
+            error.missing_variable.filter(|_| failure.is_none()).map(|name| rewrite::remove_conversions(&name).into());
         match failure {
             Some(CellFailure { message, pointer }) => (error.message, error.pointer) = (message, pointer),
             None => error.message = rewrite::remove_conversions(&error.message),

@@ -128,8 +128,7 @@ impl<'a> RunEvaluator<'a> {
 impl Evaluator for RunEvaluator<'_> {
     fn condition(&self, expression: &str, steps: &[StepFacts<'_>]) -> Result<bool, EvaluationError> {
         // An earlier release may have stored a condition that it read only in part.
-        check::check_complete(expression)
-            .map_err(|problem| EvaluationError { code: RunError::InvalidValue, problem })?;
+        check::check_complete(expression).map_err(|problem| EvaluationError::new(RunError::InvalidValue, problem))?;
         let compiled = ENVIRONMENT
             .compile_expression_owned(with_checks(expression))
             .map_err(|error| invalid_value_error(error.kind()))?;
@@ -144,11 +143,9 @@ impl Evaluator for RunEvaluator<'_> {
         };
         compiled.eval(context.clone()).map(|value| as_condition(value).is_true()).map_err(|error| match error.kind() {
             ErrorKind::UndefinedError => missing_value_error(paths.into_iter().filter(is_missing).min(), "missing"),
-            ErrorKind::OutOfFuel => {
-                EvaluationError { code: RunError::TooExpensive, problem: "takes too many operations".to_owned() }
-            }
+            ErrorKind::OutOfFuel => EvaluationError::new(RunError::TooExpensive, "takes too many operations"),
             kind => match data_free_message(&error) {
-                Some(message) => EvaluationError { code: RunError::InvalidValue, problem: message.to_string() },
+                Some(message) => EvaluationError::new(RunError::InvalidValue, message.to_string()),
                 None => invalid_value_error(kind),
             },
         })
@@ -177,13 +174,13 @@ fn template_variables(template: &str) -> Result<HashSet<String>, minijinja::Erro
 }
 
 fn missing_value_error(path: Option<String>, state: &str) -> EvaluationError {
-    let subject = path.map_or_else(|| "a value".to_owned(), |path| format!("`{path}`"));
-    EvaluationError { code: RunError::MissingValue, problem: format!("{subject} is {state}") }
+    let subject = path.as_ref().map_or_else(|| "a value".to_owned(), |path| format!("`{path}`"));
+    EvaluationError { code: RunError::MissingValue, problem: format!("{subject} is {state}"), missing_variable: path }
 }
 
 /// Builds an error that names only the kind of the template engine's error, because the detail can quote a value.
 fn invalid_value_error(kind: impl std::fmt::Display) -> EvaluationError {
-    EvaluationError { code: RunError::InvalidValue, problem: format!("cannot be evaluated with these values: {kind}") }
+    EvaluationError::new(RunError::InvalidValue, format!("cannot be evaluated with these values: {kind}"))
 }
 
 fn step_facts_entry(step: &StepFacts<'_>) -> (String, Value) {

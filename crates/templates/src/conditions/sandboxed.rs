@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{RunEvaluator, RunVariables};
 
-/// An expression's result as text (`true` or `false` for a condition), or its error's code and problem.
-type Answer = Result<String, (RunError, String)>;
+/// An expression's result as text (`true` or `false` for a condition).
+type Answer = Result<String, EvaluationError>;
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Query {
@@ -43,7 +43,7 @@ pub async fn evaluate_in_sandbox<T>(
             query
         };
         let answer = match Box::pin(sandbox.run(requester, Evaluate::new(query.clone(), variables), None)).await {
-            Err(error) if error.is_limit() => Err((RunError::TooExpensive, error.to_string())),
+            Err(error) if error.is_limit() => Err(EvaluationError::new(RunError::TooExpensive, error.to_string())),
             answer => answer?,
         };
         answers.insert(query, answer);
@@ -57,12 +57,11 @@ struct KnownAnswers<'a> {
 
 impl KnownAnswers<'_> {
     fn look_up(&self, query: Query) -> Result<String, EvaluationError> {
-        let answer = self.answers.get(&query).cloned().unwrap_or_else(|| {
+        self.answers.get(&query).cloned().unwrap_or_else(|| {
             self.first_unknown.get_or_init(|| query);
             // Any error ends the caller early. Its decision is discarded.
-            Err((RunError::MissingValue, String::new()))
-        });
-        answer.map_err(|(code, problem)| EvaluationError { code, problem })
+            Err(EvaluationError::new(RunError::MissingValue, String::new()))
+        })
     }
 }
 
@@ -124,13 +123,12 @@ impl Job for Evaluate {
             results: self.results.as_deref(),
         });
         let Query { expression, steps } = &self.query;
-        let result = match steps {
+        match steps {
             Some(steps) => {
                 let steps: Vec<_> = steps.iter().map(|(name, values)| StepFacts { name, values: *values }).collect();
                 evaluator.condition(expression, &steps).map(|is_true| is_true.to_string())
             }
             None => evaluator.text(expression),
-        };
-        result.map_err(|error| (error.code, error.problem))
+        }
     }
 }

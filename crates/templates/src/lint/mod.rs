@@ -56,6 +56,8 @@ pub struct LintFinding {
     pub rule: &'static str,
     pub message: String,
     pub level: LintLevel,
+    /// The variable that the sample lacks, if that is the finding.
+    pub missing_variable: Option<String>,
 }
 
 /// Total attachment size in bytes above which the lint reports an email, since every recipient downloads it.
@@ -86,6 +88,7 @@ pub fn lint(dir: &Path, classes: &UnsubscribeByClass) -> Vec<LintFinding> {
                 rule: "compile",
                 message: problem.message,
                 level: LintLevel::Error,
+                missing_variable: None,
             })
             .collect(),
     }
@@ -142,7 +145,15 @@ impl TemplateLinter<'_> {
             rule,
             message: message.into(),
             level,
+            missing_variable: None,
         });
+    }
+
+    /// Names the variable whose absence caused the latest finding.
+    fn set_missing_variable(&mut self, variable: Option<&str>) {
+        if let Some(finding) = self.findings.last_mut() {
+            finding.missing_variable = variable.map(str::to_owned);
+        }
     }
 
     /// Returns the path and text of each file that is rendered.
@@ -217,6 +228,7 @@ impl TemplateLinter<'_> {
     fn check_variables(&mut self) {
         let sample = self.template.files.files.get(SAMPLE).and_then(|text| Json::parse(text).ok());
         let mut warnings = Vec::new();
+        let mut missing = Vec::new();
         for (path, text) in self.rendered_files() {
             let compiled_path = markdown::compiled_path(path).unwrap_or_else(|| path.clone());
             for variable in self.template.compiled().variables.get(&compiled_path).into_iter().flatten() {
@@ -227,12 +239,21 @@ impl TemplateLinter<'_> {
                 let is_missing = sample.as_ref().is_some_and(|sample| !has_path(sample, variable));
                 // Skip shared files: they also serve other templates, so this template may not need the variable.
                 if is_missing && !path.starts_with(SHARED) {
-                    warnings.push((location.clone(), "sample_lacks", format!("`{variable}` is not in {SAMPLE}")));
+                    missing.push((location.clone(), variable.clone()));
                 }
                 if wording::is_delta(variable) {
                     warnings.push((location, "delta_key", delta_message(variable)));
                 }
             }
+        }
+        for ((path, line), variable) in missing {
+            self.add_finding(
+                LintLevel::Warning,
+                "sample_lacks",
+                (&path, line),
+                format!("`{variable}` is not in {SAMPLE}"),
+            );
+            self.set_missing_variable(Some(&variable));
         }
         for (key, line) in sample_keys(self.template.files.files.get(SAMPLE), sample.as_ref()) {
             if wording::is_delta(&key) {
@@ -372,6 +393,7 @@ impl TemplateLinter<'_> {
         let file = problem.file.strip_prefix(&prefix).unwrap_or(&problem.file).to_owned();
         let message = format!("the sample cannot be rendered: {}", problem.message);
         self.add_finding(LintLevel::Error, lint_rule_for(problem.kind), (&file, problem.line), message);
+        self.set_missing_variable(problem.missing_variable.as_deref());
     }
 }
 

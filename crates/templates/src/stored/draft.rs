@@ -36,12 +36,15 @@ pub struct Finding {
     pub file: String,
     pub line: usize,
     pub message: String,
+    /// Not stored; see [`TemplateVersion::to_stored`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing_variable: Option<String>,
 }
 
 impl From<LintFinding> for Finding {
     fn from(finding: LintFinding) -> Self {
-        let LintFinding { file, line, rule, message, level, .. } = finding;
-        Self { level: level.to_string(), rule: rule.to_owned(), file, line, message }
+        let LintFinding { file, line, rule, message, level, missing_variable, .. } = finding;
+        Self { level: level.to_string(), rule: rule.to_owned(), file, line, message, missing_variable }
     }
 }
 
@@ -110,6 +113,13 @@ impl TemplateVersion {
             .into_iter()
             .find(|filter| files.template_sources().any(|(_, text)| uses_filter(text, filter)))
             .or_else(|| files.files.keys().find_map(|path| newer_part(path)))
+    }
+
+    /// Returns a copy without the hints for the editor, which are not part of the stored format.
+    pub(super) fn to_stored(&self) -> Self {
+        let mut stored = self.clone();
+        stored.lint.iter_mut().for_each(|finding| finding.missing_variable = None);
+        stored
     }
 
     /// Returns the approximate size of the stored document.

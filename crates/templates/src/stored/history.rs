@@ -132,7 +132,7 @@ impl StoredTemplates {
         // A version that is saved again keeps its document, whose encryption key may be missing.
         if let Some(existing) = record.as_ref().and_then(|record| record.find(&version.version)) {
             let repair = |stored: &mut Option<TemplateVersion>| {
-                stored.get_or_insert_with(|| version.clone());
+                stored.get_or_insert_with(|| version.to_stored());
             };
             self.vault.replace(version_key(owner, existing).into(), repair).await?;
         }
@@ -143,7 +143,7 @@ impl StoredTemplates {
             bytes: version.stored_bytes(),
         };
         // The version is stored before the record that refers to it.
-        self.vault.update(version_key(owner, &entry).into(), |stored| *stored = Some(version.clone())).await?;
+        self.vault.update(version_key(owner, &entry).into(), |stored| *stored = Some(version.to_stored())).await?;
         let add_version = |stored: &mut Option<TemplateRecord>| {
             let outcome = change.check(stored.as_ref().and_then(TemplateRecord::latest_version), &entry.version);
             let mut unused_entries = Vec::new();

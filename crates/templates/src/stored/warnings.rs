@@ -150,5 +150,5 @@ async fn render_errors(subject: Subject<'_>, draft: &Draft, data: &str) -> Resul
 }
 
 fn missing_variable(error: &RenderError) -> Option<&str> {
-    error.message.split('`').nth(1).filter(|_| error.kind == RenderErrorKind::MissingVariable)
+    error.missing_variable.as_deref()
 }

@@ -323,7 +323,11 @@ impl Triggers {
             .evaluate(requester, workflow, &variables, |evaluator| check_trigger(workflow, evaluator, now));
         let sends = match checked.await {
             Ok(Ok(sends)) => sends,
-            Ok(Err(error)) => return vec![FieldProblem::new("/data", error.to_string())],
+            Ok(Err(error)) => {
+                let missing_variable =
+                    error.missing_variable.as_deref().and_then(|path| path.strip_prefix("data.")).map(Into::into);
+                return vec![FieldProblem { missing_variable, ..FieldProblem::new("/data", error.to_string()) }];
+            }
             Err(error) => {
                 return vec![FieldProblem {
                     timed_out: true,

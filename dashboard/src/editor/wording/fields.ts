@@ -96,8 +96,8 @@ export function fieldOf(finding: Finding, fields: WordingField[]): WordingField 
 }
 
 /** The variable that a finding misses in the sample, if a value for it can be added by name. */
-export const missingVariable = ({ message }: Finding): string | undefined =>
-  /`(?!belfry\.(?!steps\.\w+\.data\.)|item\.)([\w.]+)` is not in (the data|sample\.json)/.exec(message)?.[1];
+export const missingVariable = ({ missing_variable = "" }: Finding): string | undefined =>
+  /^(?!belfry\.(?!steps\.\w+\.data\.)|item\.)[\w.]+$/.exec(missing_variable)?.[0];
 
 /** What an incomplete link or button still needs. */
 export function adviceFor({ part, name, kind, value }: WordingField, fields: WordingField[]): string | undefined {

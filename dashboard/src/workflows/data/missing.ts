@@ -2,9 +2,9 @@
 import { errorFromResponse, toApiError, type FieldError } from "../../api/errors";
 
 /** A template's error points at the field, and an expression's only names it. */
-function missingField({ pointer, detail }: FieldError): string | undefined {
-  if (detail.endsWith("is not in the data")) return /^\/data\/(.+)/.exec(pointer)?.[1]?.replaceAll("/", ".");
-  return /`data\.([\w.]+)` is missing/.exec(detail)?.[1];
+function missingField({ pointer, missing_variable }: FieldError): string | undefined {
+  if (!missing_variable || pointer === "/data") return missing_variable;
+  return /^\/data\/(.+)/.exec(pointer)?.[1]?.replaceAll("/", ".");
 }
 
 export const missingFields = (error: unknown): string[] => [

@@ -40,20 +40,25 @@ export function loadCatalog(definition: () => Definition) {
       const untracked = (["clicks", "opens"] as const).find(
         (kind) => facts.includes(kind.replace(/s$/, "ed")) && !tracked.includes(kind),
       );
+      const trackingAdvice =
+        untracked &&
+        (send.channels?.includes("email") ?? true) &&
+        `A later step depends on its ${untracked}. Choose or create a category that tracks them, unless your provider reports them.`;
       const messages = [
         template?.origin &&
           hasUnpublishedChanges(template) &&
           "Its template’s newest version is not published, so it is not sent or promoted.",
         missing && `Its template reads the step \`${missing}\`, which does not exist.`,
-        untracked &&
-          (send.channels?.includes("email") ?? true) &&
-          `A later step depends on its ${untracked}. Choose or create a category that tracks them, unless your provider reports them.`,
+        trackingAdvice,
       ];
-      return messages.flatMap((message) => (message ? { step: name, field: "send", message } : []));
+      return messages.flatMap((message) =>
+        message
+          ? { step: name, field: "send", message, code: message === trackingAdvice ? "not_tracked" : undefined }
+          : [],
+      );
     });
     // Missing tracking is shown at the step whose category decides it, and also without a valid draft.
-    const isRepeated = ({ message }: Problem) =>
-      message.includes("Belfry does not track") && own.some((other) => other.message.includes("tracks them"));
+    const isRepeated = ({ code }: Problem) => code === "not_tracked" && own.some((other) => other.code === code);
     return [...own, ...fromServer.filter((warning) => !isRepeated(warning))];
   }
 

@@ -9,6 +9,7 @@ export interface Problem {
   /** Within the step or the settings, such as `send.template`. */
   field: string;
   message: string;
+  code?: string;
 }
 
 /** What to say about an empty field, by its last name. */
@@ -33,5 +34,10 @@ export function locateProblem(definition: Definition, problem: DraftProblem): Pr
     .replace(/^unknown template.*/s, "the template is not published");
   const subject = dotted === "steps" ? "the workflow" : humanize(/[a-z_]+$/.exec(field)?.[0] ?? "it");
   const message = prompt || capitalize(/^(must|has|is|needs|cannot) /.test(cause) ? `${subject} ${cause}` : cause);
-  return { step: typeof step === "string" ? step : undefined, field, message: message.replace(/(?<![.?])$/, ".") };
+  return {
+    step: typeof step === "string" ? step : undefined,
+    field,
+    ...(problem.code && { code: problem.code }),
+    message: message.replace(/(?<![.?])$/, "."),
+  };
 }

@@ -20,7 +20,7 @@ const START: UnixMs = UnixMs(1_767_603_600_000);
 struct FakeEvaluator;
 
 fn missing_value_error() -> EvaluationError {
-    EvaluationError { code: RunError::MissingValue, problem: "missing".into() }
+    EvaluationError::new(RunError::MissingValue, "missing")
 }
 
 impl Evaluator for FakeEvaluator {

@@ -12,7 +12,7 @@ mod warnings;
 use std::collections::VecDeque;
 
 use belfry_domain::broadcast::{AudienceLayout, RowProblem};
-use belfry_request::fields::FieldProblem;
+use belfry_request::fields::{FieldProblem, ProblemKind};
 use belfry_tables::{
     EMAIL_SYNONYMS, Field, Item, JOINED_ROWS_MESSAGE, LOCALE_SYNONYMS, LineProblem, Options, PHONE_SYNONYMS, Schema,
     TIME_ZONE_SYNONYMS, TableError, TableReader, Workbook,
@@ -185,6 +185,9 @@ impl AudienceReader {
 pub(super) fn to_field_problems(error: TableError) -> Vec<FieldProblem> {
     vec![match error {
         TableError::Header(detail) => FieldProblem::new("/header", detail),
+        TableError::HeaderNotFound(detail) => {
+            FieldProblem::new("/header", detail).with_kind(ProblemKind::HeaderNotFound)
+        }
         TableError::File(detail) => FieldProblem::new("/rows", detail),
     }]
 }
