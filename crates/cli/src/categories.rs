@@ -1,8 +1,8 @@
 //! The `categories` command: manages what recipients can opt out of.
 
-use belfry_api::categories::CategoryView;
 use belfry_client::Page;
 use belfry_core::brand::parse_id;
+use belfry_directory::views::CategoryView;
 use belfry_domain::ChannelKind;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};

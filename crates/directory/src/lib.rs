@@ -10,6 +10,7 @@ pub mod reset_index;
 pub mod slack;
 pub mod suppressions;
 pub mod topic_details;
+pub mod views;
 
 use std::sync::Arc;
 

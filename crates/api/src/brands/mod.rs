@@ -1,7 +1,5 @@
 //! Endpoints to store, read and delete brands.
 
-pub mod view;
-
 use axum::Json;
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;
@@ -12,16 +10,21 @@ use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::NewBrand;
+use belfry_directory::views::BrandView;
 use belfry_domain::Key;
 use belfry_request::fields::{FieldProblem, Problems};
 
-use self::view::{BrandPage, BrandView};
 use crate::key_audit::KeyAudit;
 use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
-use crate::paging::{NOT_FROM_RESPONSE, Page, Pager};
+use crate::paging::{NOT_FROM_RESPONSE, Page, Pager, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
 use crate::state::SharedApi;
+
+page!(
+    /// One page of brands.
+    BrandPage = Page<BrandView>
+);
 
 /// The page size is fixed: the route does not accept `limit`.
 type BrandPager = Pager<Key, 100, 100>;

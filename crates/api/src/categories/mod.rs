@@ -1,63 +1,28 @@
 //! Endpoints to store, read and delete categories.
 
-use std::collections::BTreeMap;
-
 use axum::Json;
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use belfry_core::brand::parse_id;
-use belfry_core::category::{Category, MAX_CATEGORIES, MAX_NAMES, PutCategoryResult};
+use belfry_core::category::{MAX_CATEGORIES, MAX_NAMES, PutCategoryResult};
 use belfry_core::store_format::StoreFormat;
 use belfry_directory::categories::NewCategory;
-use belfry_directory::preferences::request::Switches;
+use belfry_directory::views::CategoryView;
 use belfry_request::fields::FieldProblem;
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::brands::CanReadBrands;
 use crate::key_audit::KeyAudit;
-use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, closed_sets};
+use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
 use crate::paging::{Page, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates};
 use crate::state::SharedApi;
 
-/// A stored category.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = Category)]
-pub struct CategoryView {
-    pub name: String,
-    pub class: String,
-    /// By lowercase language tag.
-    pub titles: BTreeMap<String, String>,
-    pub defaults: Switches,
-    /// The first is the default.
-    #[schema(value_type = Vec<closed_sets::Frequency>)]
-    pub frequencies: Vec<String>,
-    /// Absent if the class decides.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Vec<closed_sets::Tracked>, required = false)]
-    pub track: Option<Vec<String>>,
-}
-
 page!(
     /// All categories, by name.
     CategoryPage = Page<CategoryView>
 );
-
-impl From<Category> for CategoryView {
-    fn from(Category { name, class, titles, defaults, frequencies, track }: Category) -> Self {
-        Self {
-            name,
-            class,
-            titles,
-            defaults: (&defaults).into(),
-            frequencies: frequencies.iter().map(ToString::to_string).collect(),
-            track: track.map(|track| track.iter().map(ToString::to_string).collect()),
-        }
-    }
-}
 
 /// Extracts a category's name, which has the syntax of a brand's id, from the path.
 pub(crate) struct CategoryPath(String);

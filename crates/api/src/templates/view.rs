@@ -154,24 +154,14 @@ pub struct TemplateWarning {
 
 impl From<PublishWarning> for TemplateWarning {
     fn from(warning: PublishWarning) -> Self {
-        match warning {
-            PublishWarning::NewVariable(variable) => {
-                let message = format!("uses `{variable}`, which the live version does not; check that callers send it");
-                Self { rule: "new_variable", variable: Some(variable), message }
-            }
-            PublishWarning::RequiredVariable(variable) => {
-                let message =
-                    format!("requires `{variable}`, which is optional in the live version; check that callers send it");
-                Self { rule: "required_variable", variable: Some(variable), message }
-            }
-            PublishWarning::SampleFails(cause) => {
-                Self { rule: "sample_fails", variable: None, message: format!("has a lint error: {cause}") }
-            }
-            PublishWarning::RemovedChannel(channel) => {
-                let message = format!("has no content for {channel}, which the live version has");
-                Self { rule: "removed_channel", variable: None, message }
-            }
-        }
+        let message = warning.to_string();
+        let (rule, variable) = match warning {
+            PublishWarning::NewVariable(variable) => ("new_variable", Some(variable)),
+            PublishWarning::RequiredVariable(variable) => ("required_variable", Some(variable)),
+            PublishWarning::SampleFails(_) => ("sample_fails", None),
+            PublishWarning::RemovedChannel(_) => ("removed_channel", None),
+        };
+        Self { rule, variable, message }
     }
 }
 

@@ -2,19 +2,13 @@
 
 use std::sync::Arc;
 
-use belfry_accept::content_check::ContentCheck;
 use belfry_accept::templates::LoadedTemplates;
-use belfry_core::category::Categories;
-use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::ports::deliveries::Owner;
-use belfry_domain::ChannelKind;
-use belfry_domain::workflow::{Definition, SendStep, Workflow};
+use belfry_domain::workflow::{Definition, Workflow};
 use belfry_request::fields::FieldProblem;
-use belfry_workflows::definitions::{
-    category_classes, check_classes, check_templates, missing_content_problem, parse_workflow,
-};
+use belfry_workflows::definitions::{parse_workflow, reference_problems};
 use belfry_workflows::template_warnings;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -63,38 +57,6 @@ pub(super) async fn step_warnings(api: &Api, owner: &Owner, workflow: &Workflow)
 async fn load_templates(api: &Api, owner: &Owner, workflow: &Workflow) -> Result<LoadedTemplates, Problem> {
     let names = workflow.sends().map(|(_, send)| send.template.clone()).collect();
     api.call_store("template", api.deps.services.loader.load_templates(owner, names)).await
-}
-
-/// Returns the problems with the classes, categories and templates that a workflow names.
-pub(crate) fn reference_problems<'a>(
-    workflow: &Workflow,
-    policy: &Policy,
-    categories: &Categories,
-    content: &dyn Fn(&str) -> &'a dyn ContentCheck,
-) -> Vec<FieldProblem> {
-    let resolved = match category_classes(workflow, categories, policy) {
-        Ok(classes) => workflow.clone().with_classes(&classes),
-        Err(problems) => return problems,
-    };
-    let template_problem = |send: &SendStep| {
-        let content_check = content(&send.template);
-        if let Err(problem) = content_check.pin_template(&send.template, None) {
-            return Some(problem.detail);
-        }
-        missing_content_problem(send, &class_channels(policy, &send.class)?, content_check)
-    };
-    let mut problems = check_classes(workflow, &policy.classes.keys().map(String::as_str).collect::<Vec<_>>());
-    problems.extend(check_templates(&resolved, template_problem));
-    problems
-}
-
-/// Returns the channels of a step that names none, in the order of preference.
-pub(super) fn class_channels(policy: &Policy, class: &str) -> Option<Vec<ChannelKind>> {
-    let class = policy.classes.get(class)?;
-    Some(match &policy.admission_rules(&class.name).escalation {
-        Some(escalation) => escalation.channels().collect(),
-        None => class.channels.clone(),
-    })
 }
 
 /// Refuses a `fetch` that `live` does not make, unless the caller may also send. It would let someone who only edits

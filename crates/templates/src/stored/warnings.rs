@@ -22,15 +22,19 @@ struct Subject<'a> {
     name: &'a str,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum PublishWarning {
     /// The new version reads data that the live one does not.
+    #[error("uses `{0}`, which the live version does not; check that callers send it")]
     NewVariable(String),
     /// The new version fails without data that is optional in the live one.
+    #[error("requires `{0}`, which is optional in the live version; check that callers send it")]
     RequiredVariable(String),
     /// The new version has no content for this channel, but the live version does.
+    #[error("has no content for {0}, which the live version has")]
     RemovedChannel(&'static str),
     /// The new version cannot render its own sample. Holds the linter's message.
+    #[error("has a lint error: {0}")]
     SampleFails(String),
 }
 

@@ -10,6 +10,7 @@ mod drafts;
 mod folder;
 mod history;
 mod parse;
+mod references;
 #[cfg(test)]
 mod tests;
 
@@ -34,6 +35,7 @@ pub use parse::{
     MAX_DEFINITION_BYTES, check_classes, check_templates, expression_problems, missing_content_problem, parse_workflow,
     toml_to_json,
 };
+pub use references::{class_channels, reference_problems};
 
 type Result<T> = std::result::Result<T, StoreError>;
 

@@ -1,13 +1,16 @@
-//! Response bodies of the brands API.
+//! Brands and categories as responses and promotions show them.
+
+use std::collections::BTreeMap;
 
 use belfry_core::brand::Brand;
+use belfry_core::category::Category;
 use belfry_core::message::Mailbox;
-use belfry_directory::preferences::request::DefaultSettings;
-use serde::Serialize;
+use belfry_request::closed_sets;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use crate::paging::{Page, page};
+use crate::preferences::request::{DefaultSettings, Switches};
 
 /// A stored brand.
 #[derive(Serialize, ToSchema)]
@@ -46,11 +49,6 @@ pub struct BrandView {
     pub defaults: Option<DefaultSettings>,
 }
 
-page!(
-    /// One page of brands.
-    BrandPage = Page<BrandView>
-);
-
 impl From<Brand> for BrandView {
     fn from(brand: Brand) -> Self {
         Self {
@@ -75,5 +73,36 @@ fn format_mailbox(Mailbox { name, email }: Mailbox) -> String {
         Some(name) if name.contains([',', ';']) => format!("\"{name}\" <{}>", email.0),
         Some(name) => format!("{name} <{}>", email.0),
         None => email.0,
+    }
+}
+
+/// A stored category.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Category)]
+pub struct CategoryView {
+    pub name: String,
+    pub class: String,
+    /// By lowercase language tag.
+    pub titles: BTreeMap<String, String>,
+    pub defaults: Switches,
+    /// The first is the default.
+    #[schema(value_type = Vec<closed_sets::Frequency>)]
+    pub frequencies: Vec<String>,
+    /// Absent if the class decides.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Vec<closed_sets::Tracked>, required = false)]
+    pub track: Option<Vec<String>>,
+}
+
+impl From<Category> for CategoryView {
+    fn from(Category { name, class, titles, defaults, frequencies, track }: Category) -> Self {
+        Self {
+            name,
+            class,
+            titles,
+            defaults: (&defaults).into(),
+            frequencies: frequencies.iter().map(ToString::to_string).collect(),
+            track: track.map(|track| track.iter().map(ToString::to_string).collect()),
+        }
     }
 }
