@@ -26,7 +26,7 @@ pub mod pauses;
 pub mod preferences;
 pub mod privacy;
 pub mod problem;
-pub mod promotions;
+mod promotions;
 mod receipts;
 pub mod recipients;
 pub mod request;

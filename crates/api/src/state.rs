@@ -247,24 +247,7 @@ impl Api {
         operation: &'static str,
         call: impl Future<Output = Result<T, StoreError>> + Send,
     ) -> impl Future<Output = Result<T, Problem>> {
-        self.call_store_raw(operation, call).map_err(|error| match error {
-            StoreError::Corrupt(ref reason) if error.missing_key().is_some() => Problem::new(
-                Code::Internal,
-                format!(
-                    "The request cannot be served, because {reason}. An operator must add that key again or, if it \
-                     is lost, follow the runbook `encryption_key_missing`."
-                ),
-            ),
-            StoreError::Corrupt(_) => Problem::new(
-                Code::Internal,
-                "The store contains data that cannot be read; an operator must investigate.",
-            ),
-            StoreError::Unavailable(_) => Problem::new(Code::StoreUnavailable, describe_unavailability(&error)),
-            StoreError::Newer(_) => Problem::new(
-                Code::StoreUnavailable,
-                format!("This node cannot serve the request, because {error}. Retry when the node has been upgraded."),
-            ),
-        })
+        self.call_store_raw(operation, call).map_err(store_problem)
     }
 
     /// Runs a store call with a timeout and returns the store's own error, whose text is for operators only.
@@ -313,6 +296,26 @@ impl Api {
 
 pub(crate) fn needs_upgrade_problem(field: &str, blocker: FormatBlocker) -> Problem {
     Problem::new(Code::InvalidState, format!("`{field}` cannot be used yet: {}.", blocker.message()))
+}
+
+pub(crate) fn store_problem(error: StoreError) -> Problem {
+    match error {
+        StoreError::Corrupt(ref reason) if error.missing_key().is_some() => Problem::new(
+            Code::Internal,
+            format!(
+                "The request cannot be served, because {reason}. An operator must add that key again or, if it \
+                 is lost, follow the runbook `encryption_key_missing`."
+            ),
+        ),
+        StoreError::Corrupt(_) => {
+            Problem::new(Code::Internal, "The store contains data that cannot be read; an operator must investigate.")
+        }
+        StoreError::Unavailable(_) => Problem::new(Code::StoreUnavailable, describe_unavailability(&error)),
+        StoreError::Newer(_) => Problem::new(
+            Code::StoreUnavailable,
+            format!("This node cannot serve the request, because {error}. Retry when the node has been upgraded."),
+        ),
+    }
 }
 
 fn describe_unavailability(error: &StoreError) -> &'static str {

@@ -2,8 +2,8 @@
 
 use std::io::{IsTerminal as _, stdin};
 
-use belfry_api::promotions::view::Promotion;
 use belfry_domain::plural;
+use belfry_promotions::view::Promotion;
 use clap::Args;
 use serde_json::json;
 

@@ -33,6 +33,7 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
     ("providers", &["core", "domain", "inbox", "provider-kit"]),
     ("maintenance", &["core", "domain", "request", "service"]),
     ("workflows", &["accept", "core", "directory", "domain", "request", "sandbox", "service", "templates"]),
+    ("promotions", &["core", "directory", "domain", "request", "templates", "workflows"]),
     (
         "api",
         &[
@@ -42,6 +43,7 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
             "directory",
             "domain",
             "inbox",
+            "promotions",
             "request",
             "service",
             "tables",
@@ -50,7 +52,10 @@ const PRODUCT_CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("dashboard", &["accept", "admin", "api", "core", "domain", "maintenance", "request", "service", "templates"]),
-    ("cli", &["api", "client", "core", "directory", "domain", "request", "tables", "templates", "workflows"]),
+    (
+        "cli",
+        &["api", "client", "core", "directory", "domain", "promotions", "request", "tables", "templates", "workflows"],
+    ),
     ("drill", &["accept", "core", "domain", "engine", "request", "service"]),
     (
         "belfry",

@@ -134,7 +134,7 @@ pub fn parse_json(bytes: &[u8]) -> Result<Node<'_>, Problem> {
     parse(bytes).map_err(json_problem)
 }
 
-fn json_problem(error: ParseJsonError) -> Problem {
+pub(crate) fn json_problem(error: ParseJsonError) -> Problem {
     match error {
         ParseJsonError::Syntax { detail } => Problem::new(Code::InvalidJson, format!("The body is {detail}.")),
         ParseJsonError::TooDeep { pointer } => Problem::new(Code::InvalidJson, "The body is nested too deeply.")

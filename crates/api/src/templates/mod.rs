@@ -200,7 +200,7 @@ pub async fn publish(
 }
 
 /// Returns warnings from comparing a saved version with the template that is currently sent.
-pub(crate) async fn load_publish_warnings(
+async fn load_publish_warnings(
     owner: &Owner,
     name: &str,
     live: Option<&Draft>,

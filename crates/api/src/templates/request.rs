@@ -115,9 +115,13 @@ impl Source {
 }
 
 /// Reads a version that a template's record listed a moment ago.
-pub(crate) async fn read_listed_version(api: &Api, owner: &Owner, entry: &VersionEntry) -> Result<Draft, Problem> {
+async fn read_listed_version(api: &Api, owner: &Owner, entry: &VersionEntry) -> Result<Draft, Problem> {
     let draft = api.call_store("template", api.deps.templates.read_version(owner, entry)).await?;
-    draft.ok_or_else(|| Problem::new(Code::Busy, "A template was deleted during the request. Try again."))
+    draft.ok_or_else(deleted_template_problem)
+}
+
+pub(crate) fn deleted_template_problem() -> Problem {
+    Problem::new(Code::Busy, "A template was deleted during the request. Try again.")
 }
 
 /// Returns the catalog of a stored version, or else that of the folder.
@@ -165,11 +169,11 @@ pub(super) async fn compile(api: &Api, owner: &Owner, name: &str, files: FilesBy
 }
 
 /// Returns, for each class, whether its messages offer an unsubscribe link.
-fn unsubscribe_by_class(api: &Api) -> UnsubscribeByClass {
+pub(crate) fn unsubscribe_by_class(api: &Api) -> UnsubscribeByClass {
     (api.deps.policy)().links.pages.iter().map(|(name, class)| (name.clone(), class.offers_unsubscribe)).collect()
 }
 
-pub(super) fn authoring_problem(error: AuthoringError) -> Problem {
+pub(crate) fn authoring_problem(error: AuthoringError) -> Problem {
     match error {
         AuthoringError::Busy(reason) => Problem::new(Code::Busy, format!("The template was not processed: {reason}.")),
         AuthoringError::Invalid(errors) => Problem::new(Code::Invalid, "The template does not compile.")

@@ -1,52 +1,26 @@
-//! Endpoints that copy published definitions from one of a tenant's environments to another. The design is in
-//! `docs/decisions/0073-drafts-and-promotion.md`.
-
-mod environment;
-mod plan;
-mod planner;
-pub mod view;
+//! Endpoints that copy published definitions from one of a tenant's environments to another.
 
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
-use belfry_domain::workflow::check_workflow_name;
+use belfry_core::ports::deliveries::Owner;
+use belfry_promotions::view::Promotion;
+use belfry_promotions::{
+    CallRunner, Environment, MAX_CHANGES, NewPromotion, Planner, PromotionError, StoreCall, Stores,
+};
 use belfry_request::fields::{FieldProblem, MAX_REPORTED_PROBLEMS, Problems};
-use belfry_request::object::request;
-use belfry_workflows::definitions::MAX_WORKFLOWS;
+use futures::TryFutureExt as _;
 
-use self::environment::Environment;
-use self::plan::{MAX_CHANGES, MAX_TOKEN_CHARS};
-use self::planner::Planner;
-use self::view::Promotion;
 use crate::api_keys::{can_manage, secret};
 use crate::key_audit::KeyAudit;
 use crate::offload::poll_on_blocking_pool;
 use crate::openapi::{BodyProblems, PromotionProblems};
 use crate::problem::{Code, Problem};
 use crate::request::auth::{Authorized, CanAdmin, CanEditTemplates, Permission as _};
-use crate::state::SharedApi;
-
-request! {
-    /// What to copy.
-    struct NewPromotion {
-        from: Option<String> = text(64).required().example("staging"),
-        to: Option<String> = text(64).required().example("live"),
-        /// The brands to copy. Defaults to none.
-        brands: Vec<String> = list(MAX_CHANGES, brand_id()),
-        /// The workflows to copy, with their templates and categories. Without this and `templates`, all are copied.
-        workflows: Option<Vec<String>> = list(MAX_WORKFLOWS.into(), line().parse(parse_workflow_name)),
-        /// The templates to copy, besides those of `workflows`.
-        templates: Option<Vec<String>> = list(MAX_CHANGES, text(64)),
-        /// If true, changes nothing.
-        dry_run: Option<bool> = boolean(),
-        /// The `plan` of a preview. The promotion is refused if it would make a change that the preview did not show.
-        expected: Option<String> = text(MAX_TOKEN_CHARS),
-    }
-}
-
-fn parse_workflow_name(name: &str) -> Result<String, String> {
-    check_workflow_name(name).map(|()| name.to_owned())
-}
+use crate::request::body::json_problem;
+use crate::state::{Api, SharedApi, store_problem};
+use crate::templates::request::{authoring_problem, deleted_template_problem, unsubscribe_by_class};
+use crate::workflows::validation::authorize_fetches;
 
 /// Promote to another environment
 ///
@@ -120,9 +94,19 @@ async fn run(
         ));
     }
     let _turn = api.take_turn(&key.tenant, "promotion").await?;
-    let source = Environment::load(&api, &key.tenant, &from).await?;
-    let target = Environment::load(&api, &key.tenant, &to).await?;
-    let plan = Planner { api: &api, key, audit: &audit, source: &source, target: &target }.plan(&request).await?;
+    let stores = stores(&api);
+    let source = load_environment(&api, &key.tenant, from).await?;
+    let target = load_environment(&api, &key.tenant, to).await?;
+    let planner = Planner {
+        stores: &stores,
+        policy: (api.deps.policy)(),
+        unsubscribe_by_class: unsubscribe_by_class(&api),
+        tenant: &key.tenant,
+        authorize: &|workflow, live| authorize_fetches(key, &audit, workflow, live).map_err(|problem| problem.detail),
+        source: &source,
+        target: &target,
+    };
+    let plan = planner.plan(&request).await.map_err(to_problem)?;
     if is_preview || request.dry_run == Some(true) {
         return Ok(plan.into_view(false));
     }
@@ -136,8 +120,47 @@ async fn run(
         let errors = plan.problems.iter().take(MAX_REPORTED_PROBLEMS).map(|detail| FieldProblem::new("", detail));
         return Err(Problem::new(Code::Invalid, "Nothing was promoted.").with_errors(errors.collect()));
     }
-    audit
-        .run_itemized(&api, key, &plan.summaries(), plan.apply(&api, &target, audit.author(key)), |()| StatusCode::OK)
-        .await?;
+    let apply = plan.apply(&stores, &target, audit.author(key)).map_err(to_problem);
+    audit.run_itemized(&api, key, &plan.summaries(), apply, |()| StatusCode::OK).await?;
     Ok(plan.into_view(true))
+}
+
+async fn load_environment(api: &Api, tenant: &str, environment: String) -> Result<Environment, Problem> {
+    let owner = api.current_owner(Owner { tenant: tenant.to_owned(), environment }).await?;
+    Environment::load(&stores(api), owner).await.map_err(to_problem)
+}
+
+fn stores(api: &Api) -> Stores<'_> {
+    Stores {
+        categories: &api.directory.categories,
+        brands: &api.directory.brands,
+        templates: &api.deps.templates,
+        workflows: &api.deps.workflow_definitions,
+        fetches: &api.deps.workflows.fetches,
+        runner: api,
+    }
+}
+
+impl CallRunner for Api {
+    fn run<'a>(&'a self, operation: &'static str, call: StoreCall<'a>) -> StoreCall<'a> {
+        Box::pin(self.call_store_raw(operation, call))
+    }
+}
+
+fn to_problem(error: PromotionError) -> Problem {
+    match error {
+        PromotionError::Store(error) => store_problem(error),
+        PromotionError::Template(error) => authoring_problem(error),
+        PromotionError::Json(error) => json_problem(error),
+        PromotionError::TemplateDeleted => deleted_template_problem(),
+        PromotionError::TooLarge => {
+            let detail =
+                format!("must select less: a promotion has at most {MAX_CHANGES} changes and 32 MiB of templates");
+            Problem::invalid(vec![FieldProblem::new("/workflows", detail)])
+        }
+        PromotionError::TargetChanged { kind, name } => Problem::new(
+            Code::VersionConflict,
+            format!("The target changed during the promotion, which stopped at {kind} {name}. Preview it again."),
+        ),
+    }
 }

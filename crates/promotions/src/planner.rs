@@ -6,33 +6,30 @@ use std::sync::Arc;
 use belfry_core::brand::Brand;
 use belfry_core::brand::store::MAX_BRANDS;
 use belfry_core::category::{Category, PutCategoryResult};
-use belfry_core::ports::api_keys::ApiKey;
+use belfry_core::policy::Policy;
 use belfry_core::store_deadline;
 use belfry_directory::brands::NewBrand;
 use belfry_directory::categories::{Catalog, NewCategory};
 use belfry_directory::views::{BrandView, CategoryView};
 use belfry_domain::workflow::Workflow;
 use belfry_request::fields::FieldProblem;
+use belfry_request::json;
 use belfry_request::object::RequestObject as _;
 use belfry_templates::FilesByPath;
 use belfry_templates::diff::diff_file;
-use belfry_templates::stored::MAX_TEMPLATES;
+use belfry_templates::lint::UnsubscribeByClass;
+use belfry_templates::stored::{MAX_TEMPLATES, publish_warnings};
 use belfry_workflows::definitions::{MAX_WORKFLOWS, expression_problems, reference_problems};
 use belfry_workflows::{step_warnings, template_warnings};
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use super::NewPromotion;
-use super::environment::Environment;
-use super::plan::{Item, MAX_CHANGES, Plan, Write};
-use super::view::PromotionItem;
-use crate::key_audit::KeyAudit;
-use crate::problem::Problem;
-use crate::request::body::parse_json;
-use crate::state::Api;
-use crate::templates::load_publish_warnings;
-use crate::templates::request::{find_version, read_catalog, read_listed_version};
-use crate::workflows::validation::authorize_fetches;
+use crate::environment::Environment;
+use crate::error::PromotionError;
+use crate::plan::{Item, MAX_CHANGES, Plan, Write};
+use crate::request::NewPromotion;
+use crate::stores::Stores;
+use crate::view::PromotionItem;
 
 /// With [`WORKSPACE_FIELDS`], the only fields of a brand that are shown and copied. Never add a credential.
 const BRAND_FIELDS: &[&str] = &["name", "from", "reply_to", "sms_from", "logo_url", "color", "footer", "data"];
@@ -40,10 +37,15 @@ const WORKSPACE_FIELDS: &[&str] = &["workspace", "defaults"];
 /// Maximum size of the changed templates in both environments.
 const MAX_TEMPLATE_BYTES: usize = 32 * 1024 * 1024;
 
+/// Checks that the caller may publish a workflow in place of the target's. The error is the reason.
+type AuthorizeWorkflow<'a> = dyn Fn(&Workflow, Option<&Workflow>) -> Result<(), String> + Sync + 'a;
+
 pub struct Planner<'a> {
-    pub api: &'a Api,
-    pub key: &'a ApiKey,
-    pub audit: &'a KeyAudit,
+    pub stores: &'a Stores<'a>,
+    pub policy: Arc<Policy>,
+    pub unsubscribe_by_class: UnsubscribeByClass,
+    pub tenant: &'a str,
+    pub authorize: &'a AuthorizeWorkflow<'a>,
     pub source: &'a Environment,
     pub target: &'a Environment,
 }
@@ -58,13 +60,13 @@ struct Selection {
 }
 
 impl Planner<'_> {
-    pub async fn plan(&self, request: &NewPromotion) -> Result<Plan, Problem> {
+    pub async fn plan(&self, request: &NewPromotion) -> Result<Plan, PromotionError> {
         let mut plan =
             Plan { environments: [self.source, self.target].map(|side| side.name().to_owned()), ..Plan::default() };
         let selection = self.select(request, &mut plan).await?;
         // The target's categories as the promotion will leave them.
         let mut catalog =
-            Catalog { policy: (self.api.deps.policy)(), categories: Arc::new(self.target.categories.clone()) };
+            Catalog { policy: Arc::clone(&self.policy), categories: Arc::new(self.target.categories.clone()) };
         for name in &selection.categories {
             self.add_category(name, &mut catalog, &mut plan)?;
         }
@@ -86,7 +88,7 @@ impl Planner<'_> {
         Ok(plan)
     }
 
-    async fn select(&self, request: &NewPromotion, plan: &mut Plan) -> Result<Selection, Problem> {
+    async fn select(&self, request: &NewPromotion, plan: &mut Plan) -> Result<Selection, PromotionError> {
         let mut selection = Selection::default();
         if request.workflows.is_none() && request.templates.is_none() {
             for side in [self.source, self.target] {
@@ -126,15 +128,16 @@ impl Planner<'_> {
         Ok(selection)
     }
 
-    fn add_category(&self, name: &str, catalog: &mut Catalog, plan: &mut Plan) -> Result<(), Problem> {
+    fn add_category(&self, name: &str, catalog: &mut Catalog, plan: &mut Plan) -> Result<(), PromotionError> {
         let to_json =
             |category: &Category| request_json(&CategoryView::from(category.clone()), NewCategory::field_names());
         let [old, new] = [self.target, self.source].map(|side| side.categories.live.get(name).map(to_json));
         let Some(mut item) = plan.compare("category", name, old, new) else { return Ok(()) };
         item.diff = self.diff("categories", name, item.old.as_deref(), Some(&item.new));
-        let parsed = NewCategory::parse_with(&parse_json(item.new.as_bytes())?, |new, problems| {
-            new.validate(name, catalog, problems)
-        });
+        let parsed = NewCategory::parse_with(
+            &json::parse(item.new.as_bytes()).map_err(PromotionError::Json)?,
+            |new, problems| new.validate(name, catalog, problems),
+        );
         let write =
             parsed.map_err(describe).and_then(|category| match Arc::make_mut(&mut catalog.categories).put(&category) {
                 PutCategoryResult::Created | PutCategoryResult::Replaced => Ok(Write::Category(category)),
@@ -147,7 +150,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    async fn add_brand(&self, mut brand: Brand, catalog: &Catalog, plan: &mut Plan) -> Result<(), Problem> {
+    async fn add_brand(&self, mut brand: Brand, catalog: &Catalog, plan: &mut Plan) -> Result<(), PromotionError> {
         let id = brand.id.clone();
         let to_json = |brand: Brand| {
             // A request that omitted these would keep the target's values.
@@ -169,28 +172,37 @@ impl Planner<'_> {
         };
         let Some(mut item) = plan.compare("brand", &id, old.map(to_json), Some(to_json(brand))) else { return Ok(()) };
         item.diff = self.diff("brands", &id, item.old.as_deref(), Some(&item.new));
-        let write = NewBrand::parse_with(&parse_json(request.as_bytes())?, |new, problems| {
-            Some(Write::Brand(Box::new(new.validate(&id, &self.key.tenant, catalog, problems))))
-        });
+        let write =
+            NewBrand::parse_with(&json::parse(request.as_bytes()).map_err(PromotionError::Json)?, |new, problems| {
+                Some(Write::Brand(Box::new(new.validate(&id, self.tenant, catalog, problems))))
+            });
         plan.add(item, write.map_err(describe));
         Ok(())
     }
 
     /// Returns the number of bytes read.
-    async fn add_template(&self, name: &str, plan: &mut Plan) -> Result<usize, Problem> {
+    async fn add_template(&self, name: &str, plan: &mut Plan) -> Result<usize, PromotionError> {
         let entries = [self.target, self.source].map(|side| side.live_template(name));
         let [old, new] = entries.map(|entry| entry.map(|entry| entry.version.clone()));
         let (Some(mut item), [old, Some(new)]) = (plan.compare("template", name, old, new), entries) else {
             return Ok(0);
         };
-        let candidate = read_listed_version(self.api, &self.source.owner, new).await?;
+        let candidate = self.stores.read_template(&self.source.owner, new).await?;
         let replaced = match old {
-            Some(old) => Some(read_listed_version(self.api, &self.target.owner, old).await?),
-            None => find_version(self.api, (&self.target.owner, name), None, "base").await?.map(|(base, _)| base),
+            Some(old) => Some(self.stores.read_template(&self.target.owner, old).await?),
+            None if self.stores.templates.folder().origin(name).is_none() => None,
+            None => self
+                .stores
+                .templates
+                .draft_from_folder(name, self.unsubscribe_by_class.clone())
+                .await
+                .map_err(PromotionError::Template)?,
         };
-        let warnings = load_publish_warnings(&self.target.owner, name, replaced.as_ref(), &candidate).await?;
+        let warnings = publish_warnings(&self.target.owner.tenant, name, replaced.as_ref(), &candidate)
+            .await
+            .map_err(PromotionError::Template)?;
         store_deadline::renew();
-        plan.warnings.extend(warnings.iter().map(|warning| format!("template {name}: {}", warning.message)));
+        plan.warnings.extend(warnings.iter().map(|warning| format!("template {name}: {warning}")));
         if old.is_some_and(|old| old.created_at > new.created_at) {
             plan.warn_of_newer_target(&item);
         }
@@ -209,7 +221,7 @@ impl Planner<'_> {
         Ok(new.bytes + old.map_or(0, |old| old.bytes))
     }
 
-    async fn add_workflow(&self, name: &str, catalog: &Catalog, plan: &mut Plan) -> Result<(), Problem> {
+    async fn add_workflow(&self, name: &str, catalog: &Catalog, plan: &mut Plan) -> Result<(), PromotionError> {
         let new = self.source.stored_workflow(name).map(|current| &current.workflow);
         let old = if new.is_some() { self.target.workflows.get(name) } else { self.target.stored_workflow(name) };
         let old = old.map(|current| &current.workflow);
@@ -223,15 +235,13 @@ impl Planner<'_> {
         if changed_at(self.target) > changed_at(self.source) {
             plan.warn_of_newer_target(&item);
         }
-        let warnings = step_warnings(&self.api.deps.workflows.fetches, &self.target.owner, catalog, workflow);
-        let warnings = self.api.call_store("workflow", warnings).await?;
+        let warnings = step_warnings(self.stores.fetches, &self.target.owner, catalog, workflow);
+        let warnings = self.stores.call("workflow", warnings).await?;
         plan.warnings.extend(warnings.iter().map(|warning| format!("workflow {name}: {}", warning.detail)));
         let Findings { mut problems, warnings } =
             self.check_workflow(workflow, catalog, &plan.changed_names("template")).await?;
         plan.warnings.extend(warnings.iter().map(|warning| format!("workflow {name}: {warning}")));
-        problems.extend(
-            authorize_fetches(self.key, self.audit, workflow, old.map(Arc::as_ref)).err().map(|problem| problem.detail),
-        );
+        problems.extend((self.authorize)(workflow, old.map(Arc::as_ref)).err());
         plan.add(item, if problems.is_empty() { Ok(Write::Workflow(workflow.clone())) } else { Err(problems) });
         Ok(())
     }
@@ -240,7 +250,7 @@ impl Planner<'_> {
     fn warn_of_overrides(&self, plan: &mut Plan) {
         let [source, target] = &plan.environments;
         for PromotionItem { kind, name } in &plan.only_in_target {
-            if kind == "template" && self.api.deps.templates.folder().origin(name).is_some()
+            if kind == "template" && self.stores.templates.folder().origin(name).is_some()
                 || kind == "workflow" && self.source.workflows.contains_key(name)
             {
                 plan.warnings.push(format!(
@@ -251,7 +261,7 @@ impl Planner<'_> {
     }
 
     /// Reports what the promoted templates would break in the workflows that the target keeps.
-    async fn check_kept_workflows(&self, catalog: &Catalog, plan: &mut Plan) -> Result<(), Problem> {
+    async fn check_kept_workflows(&self, catalog: &Catalog, plan: &mut Plan) -> Result<(), PromotionError> {
         let templates = plan.changed_names("template");
         let replaced = plan.changed_names("workflow");
         for (name, current) in &self.target.workflows {
@@ -273,11 +283,15 @@ impl Planner<'_> {
         workflow: &Workflow,
         catalog: &Catalog,
         promoted_templates: &BTreeSet<String>,
-    ) -> Result<Findings, Problem> {
+    ) -> Result<Findings, PromotionError> {
         let mut templates = BTreeMap::new();
         for name in BTreeSet::from_iter(workflow.sends().map(|(_, send)| send.template.as_str())) {
             let side = if promoted_templates.contains(name) { self.source } else { self.target };
-            templates.insert(name, read_catalog(self.api, &side.owner, side.live_template(name)).await?);
+            let template = match side.live_template(name) {
+                Some(entry) => self.stores.read_template(&side.owner, entry).await?.catalog,
+                None => self.stores.templates.folder(),
+            };
+            templates.insert(name, template);
         }
         let problems = reference_problems(workflow, &catalog.policy, &catalog.categories, &|name| &*templates[name]);
         let warnings = template_warnings(workflow, &|name| &*templates[name]);
@@ -287,9 +301,9 @@ impl Planner<'_> {
         })
     }
 
-    async fn check_quotas(&self, plan: &mut Plan) -> Result<(), Problem> {
+    async fn check_quotas(&self, plan: &mut Plan) -> Result<(), PromotionError> {
         let target = self.target;
-        let brands = self.api.call_store("brand", self.api.directory.brands.count(&target.owner)).await?;
+        let brands = self.stores.call("brand", self.stores.brands.count(&target.owner)).await?;
         let workflows = target.workflows.values().filter(|current| current.last_change.is_some()).count();
         let is_new = |item: &&Item| match item.write {
             Some(Write::Template(_)) => !target.templates.contains_key(&item.name),
@@ -310,8 +324,8 @@ impl Planner<'_> {
         Ok(())
     }
 
-    async fn read_brand(&self, side: &Environment, id: &str) -> Result<Option<Brand>, Problem> {
-        self.api.call_store("brand", self.api.directory.brands.read(&side.owner, id)).await
+    async fn read_brand(&self, side: &Environment, id: &str) -> Result<Option<Brand>, PromotionError> {
+        self.stores.call("brand", self.stores.brands.read(&side.owner, id)).await
     }
 
     fn diff(&self, folder: &str, file: &str, old: Option<&str>, new: Option<&str>) -> String {
@@ -358,12 +372,11 @@ impl Plan {
     }
 }
 
-fn check_size(plan: &Plan, template_bytes: usize) -> Result<(), Problem> {
+fn check_size(plan: &Plan, template_bytes: usize) -> Result<(), PromotionError> {
     if template_bytes <= MAX_TEMPLATE_BYTES && plan.changes().count() <= MAX_CHANGES {
         return Ok(());
     }
-    let detail = format!("must select less: a promotion has at most {MAX_CHANGES} changes and 32 MiB of templates");
-    Err(Problem::invalid(vec![FieldProblem::new("/workflows", detail)]))
+    Err(PromotionError::TooLarge)
 }
 
 fn describe(problems: Vec<FieldProblem>) -> Vec<String> {

@@ -9,15 +9,15 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_directory::brands::BrandChange;
 use belfry_domain::workflow::Workflow;
+use belfry_domain::{hex, sha256};
 use belfry_templates::stored::{Change, TemplateVersion};
 use belfry_workflows::definitions::{Expected, SaveResult};
 use serde_json::json;
 
-use super::environment::Environment;
-use super::view::{Promotion, PromotionChange, PromotionItem};
-use crate::api_keys::secret;
-use crate::problem::{Code, Problem};
-use crate::state::Api;
+use crate::environment::Environment;
+use crate::error::PromotionError;
+use crate::stores::Stores;
+use crate::view::{Promotion, PromotionChange, PromotionItem};
 
 pub const MAX_CHANGES: usize = 1_000;
 /// With the longest names, this many changes fit in an audit entry.
@@ -70,7 +70,7 @@ impl Plan {
     fn hashes(&self) -> impl Iterator<Item = String> {
         let source = json!([self.environments, Vec::from_iter(self.items.iter().map(|item| [&item.name, &item.new]))]);
         let overwritten = self.changes().map(|item| json!([item.kind, item.name, item.old]));
-        std::iter::once(source).chain(overwritten).map(|part| secret::hash(&part.to_string())[..HASH_CHARS].to_owned())
+        std::iter::once(source).chain(overwritten).map(|part| hex(&sha256(part.to_string()))[..HASH_CHARS].to_owned())
     }
 
     /// Whether this is the plan with that token, or what remains of it.
@@ -117,19 +117,16 @@ impl Plan {
     }
 
     /// The source holds the same content, so the store already has the format that it needs.
-    pub async fn apply(&self, api: &Api, target: &Environment, author: &str) -> Result<(), Problem> {
+    pub async fn apply(&self, stores: &Stores<'_>, target: &Environment, author: &str) -> Result<(), PromotionError> {
         // An earlier attempt may have written what is now unchanged, and failed before the nodes' caches were told.
         for kind in BTreeSet::from_iter(self.items.iter().filter(|item| !item.is_changed()).map(|item| item.kind)) {
-            api.call_store(kind, invalidate_caches(api, &target.owner, kind)).await?;
+            stores.call(kind, invalidate_caches(stores, &target.owner, kind)).await?;
         }
         for Item { kind, name, write, .. } in &self.items {
             if let Some(write) = write
-                && !write.apply(api, target, name, author).await?
+                && !write.apply(stores, target, name, author).await?
             {
-                let detail = format!(
-                    "The target changed during the promotion, which stopped at {kind} {name}. Preview it again."
-                );
-                return Err(Problem::new(Code::VersionConflict, detail));
+                return Err(PromotionError::TargetChanged { kind, name: name.clone() });
             }
         }
         Ok(())
@@ -138,39 +135,42 @@ impl Plan {
 
 impl Write {
     /// Returns `false` if the store refuses what the plan allowed.
-    async fn apply(&self, api: &Api, target: &Environment, name: &str, author: &str) -> Result<bool, Problem> {
+    async fn apply(
+        &self,
+        stores: &Stores<'_>,
+        target: &Environment,
+        name: &str,
+        author: &str,
+    ) -> Result<bool, PromotionError> {
         let owner = &target.owner;
         Ok(match self {
             Self::Category(category) => {
-                let result = api.call_store("category", api.directory.categories.put(owner, category)).await?;
+                let result = stores.call("category", stores.categories.put(owner, category)).await?;
                 matches!(result, PutCategoryResult::Created | PutCategoryResult::Replaced)
             }
             Self::Brand(change) => {
-                let put = api.directory.brands.put_with(owner, name, |stored| change.apply_to(stored));
-                api.call_store("brand", put).await?.0 != PutBrandResult::TooMany
+                let put = stores.brands.put_with(owner, name, |stored| change.apply_to(stored));
+                stores.call("brand", put).await?.0 != PutBrandResult::TooMany
             }
             Self::Template(version) => {
                 let expected = Some(target.live_template(name).map(|entry| entry.version.as_str()));
-                let publish = api.deps.templates.publish_copy(owner, name, version, Change { author, expected });
-                api.call_store("write_template", publish).await?.is_ok()
+                let publish = stores.templates.publish_copy(owner, name, version, Change { author, expected });
+                stores.call("write_template", publish).await?.is_ok()
             }
             Self::Workflow(workflow) => {
                 let expected = Expected::Exactly(target.workflows.get(name).map(|current| current.workflow.version));
-                let publish = api.deps.workflow_definitions.publish(owner, workflow.clone(), author, expected);
-                !matches!(
-                    api.call_store("write_workflow", publish).await?,
-                    SaveResult::TooMany | SaveResult::Conflict(_)
-                )
+                let publish = stores.workflows.publish(owner, workflow.clone(), author, expected);
+                !matches!(stores.call("write_workflow", publish).await?, SaveResult::TooMany | SaveResult::Conflict(_))
             }
         })
     }
 }
 
-async fn invalidate_caches(api: &Api, owner: &Owner, kind: &str) -> Result<(), StoreError> {
+async fn invalidate_caches(stores: &Stores<'_>, owner: &Owner, kind: &str) -> Result<(), StoreError> {
     match kind {
-        "category" => api.directory.categories.invalidate(owner).await,
-        "brand" => api.directory.brands.invalidate(owner).await,
-        "template" => api.deps.templates.invalidate(owner).await,
-        _ => api.deps.workflow_definitions.invalidate(owner).await,
+        "category" => stores.categories.invalidate(owner).await,
+        "brand" => stores.brands.invalidate(owner).await,
+        "template" => stores.templates.invalidate(owner).await,
+        _ => stores.workflows.invalidate(owner).await,
     }
 }

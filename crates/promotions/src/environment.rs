@@ -8,8 +8,8 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_templates::stored::VersionEntry;
 use belfry_workflows::definitions::CurrentWorkflow;
 
-use crate::problem::Problem;
-use crate::state::Api;
+use crate::error::PromotionError;
+use crate::stores::Stores;
 
 const PAGE_SIZE: u16 = 200;
 
@@ -23,16 +23,15 @@ pub struct Environment {
 }
 
 impl Environment {
-    pub async fn load(api: &Api, tenant: &str, name: &str) -> Result<Self, Problem> {
-        let owner = api.current_owner(Owner { tenant: tenant.to_owned(), environment: name.to_owned() }).await?;
-        let categories = api.call_store("category", api.directory.categories.read(&owner)).await?;
-        let workflows = api.call_store("workflow", api.deps.workflow_definitions.list(&owner)).await?;
+    pub async fn load(stores: &Stores<'_>, owner: Owner) -> Result<Self, PromotionError> {
+        let categories = stores.call("category", stores.categories.read(&owner)).await?;
+        let workflows = stores.call("workflow", stores.workflows.list(&owner)).await?;
         let workflows = workflows.into_iter().map(|current| (current.workflow.name.clone(), current)).collect();
         let mut templates = BTreeMap::new();
         let mut cursor = None;
         loop {
             let (page, next_cursor) =
-                api.call_store("template", api.deps.templates.list(&owner, cursor.as_ref(), PAGE_SIZE)).await?;
+                stores.call("template", stores.templates.list(&owner, cursor.as_ref(), PAGE_SIZE)).await?;
             templates.extend(page.into_iter().filter_map(|entry| Some((entry.name, entry.record?.live))));
             cursor = next_cursor;
             if cursor.is_none() {
