@@ -1,7 +1,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
@@ -35,6 +35,8 @@ class BroadcastPreview:
         sendable (int):
         suppressed (int): Rows whose address is suppressed or whose recipient has opted out.
         columns (list[AudienceColumn] | Unset): How each column of the audience was understood. Only on the first page.
+        missing_variables (list[str] | Unset): The template variables for whose absence the rows in `problems` were
+            refused.
         next_cursor (str | Unset): Cursor for the next page. Present if `has_more` is true.
     """
 
@@ -51,6 +53,7 @@ class BroadcastPreview:
     suppressed: int
     next_cursor: str | Unset = UNSET
     columns: list[AudienceColumn] | Unset = UNSET
+    missing_variables: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -86,6 +89,10 @@ class BroadcastPreview:
                 columns_item = columns_item_data.to_dict()
                 columns.append(columns_item)
 
+        missing_variables: list[str] | Unset = UNSET
+        if not isinstance(self.missing_variables, Unset):
+            missing_variables = self.missing_variables
+
         next_cursor = self.next_cursor
 
         field_dict: dict[str, Any] = {}
@@ -107,6 +114,8 @@ class BroadcastPreview:
         )
         if columns is not UNSET:
             field_dict["columns"] = columns
+        if missing_variables is not UNSET:
+            field_dict["missing_variables"] = missing_variables
         if next_cursor is not UNSET:
             field_dict["next_cursor"] = next_cursor
 
@@ -154,6 +163,8 @@ class BroadcastPreview:
 
                 columns.append(columns_item)
 
+        missing_variables = cast(list[str], d.pop("missing_variables", UNSET))
+
         next_cursor = d.pop("next_cursor", UNSET)
 
         broadcast_preview = cls(
@@ -169,6 +180,7 @@ class BroadcastPreview:
             sendable=sendable,
             suppressed=suppressed,
             columns=columns,
+            missing_variables=missing_variables,
             next_cursor=next_cursor,
         )
 

@@ -18,9 +18,13 @@ class FieldProblem:
         detail (str):
         pointer (str): JSON pointer into the request; `/query/<name>` for a query parameter, `/path/<name>` for a part
             of the path.
+        code (str | Unset): `header_not_found` if no row of an uploaded table names a known column. More codes may be
+            added.
         column (int | Unset): The 1-based column in `line`; 0 if unknown.
         file (str | Unset): For an error in a template: the file's path.
         line (int | Unset): The 1-based line in `file`; 0 if unknown.
+        missing_variable (str | Unset): The variable that a template or an expression reads and the data lacks, such as
+            `order.id`.
     """
 
     detail: str
@@ -28,6 +32,8 @@ class FieldProblem:
     column: int | Unset = UNSET
     file: str | Unset = UNSET
     line: int | Unset = UNSET
+    code: str | Unset = UNSET
+    missing_variable: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -35,11 +41,15 @@ class FieldProblem:
 
         pointer = self.pointer
 
+        code = self.code
+
         column = self.column
 
         file = self.file
 
         line = self.line
+
+        missing_variable = self.missing_variable
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -49,12 +59,16 @@ class FieldProblem:
                 "pointer": pointer,
             }
         )
+        if code is not UNSET:
+            field_dict["code"] = code
         if column is not UNSET:
             field_dict["column"] = column
         if file is not UNSET:
             field_dict["file"] = file
         if line is not UNSET:
             field_dict["line"] = line
+        if missing_variable is not UNSET:
+            field_dict["missing_variable"] = missing_variable
 
         return field_dict
 
@@ -65,18 +79,24 @@ class FieldProblem:
 
         pointer = d.pop("pointer")
 
+        code = d.pop("code", UNSET)
+
         column = d.pop("column", UNSET)
 
         file = d.pop("file", UNSET)
 
         line = d.pop("line", UNSET)
 
+        missing_variable = d.pop("missing_variable", UNSET)
+
         field_problem = cls(
             detail=detail,
             pointer=pointer,
+            code=code,
             column=column,
             file=file,
             line=line,
+            missing_variable=missing_variable,
         )
 
         field_problem.additional_properties = d

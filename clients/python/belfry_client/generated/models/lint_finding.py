@@ -6,6 +6,8 @@ from typing import Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 T = TypeVar("T", bound="LintFinding")
 
 
@@ -18,6 +20,8 @@ class LintFinding:
         line (int): 1-based; 0 if unknown.
         message (str):
         rule (str):
+        missing_variable (str | Unset): The variable that the sample lacks. Absent from the findings of a stored
+            version.
     """
 
     file: str
@@ -25,6 +29,7 @@ class LintFinding:
     line: int
     message: str
     rule: str
+    missing_variable: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -38,6 +43,8 @@ class LintFinding:
 
         rule = self.rule
 
+        missing_variable = self.missing_variable
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -49,6 +56,8 @@ class LintFinding:
                 "rule": rule,
             }
         )
+        if missing_variable is not UNSET:
+            field_dict["missing_variable"] = missing_variable
 
         return field_dict
 
@@ -65,12 +74,15 @@ class LintFinding:
 
         rule = d.pop("rule")
 
+        missing_variable = d.pop("missing_variable", UNSET)
+
         lint_finding = cls(
             file=file,
             level=level,
             line=line,
             message=message,
             rule=rule,
+            missing_variable=missing_variable,
         )
 
         lint_finding.additional_properties = d

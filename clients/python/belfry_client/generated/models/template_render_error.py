@@ -18,6 +18,7 @@ class TemplateRenderError:
         file (str): The path in `files`; empty if no file is at fault.
         line (int): 1-based; 0 if unknown.
         message (str):
+        missing_variable (str | Unset): The variable that the data lacks, such as `order.id`.
         pointer (None | str | Unset): JSON pointer to the missing or invalid data.
     """
 
@@ -25,6 +26,7 @@ class TemplateRenderError:
     line: int
     message: str
     pointer: None | str | Unset = UNSET
+    missing_variable: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -33,6 +35,8 @@ class TemplateRenderError:
         line = self.line
 
         message = self.message
+
+        missing_variable = self.missing_variable
 
         pointer: None | str | Unset
         if isinstance(self.pointer, Unset):
@@ -49,6 +53,8 @@ class TemplateRenderError:
                 "message": message,
             }
         )
+        if missing_variable is not UNSET:
+            field_dict["missing_variable"] = missing_variable
         if pointer is not UNSET:
             field_dict["pointer"] = pointer
 
@@ -63,6 +69,8 @@ class TemplateRenderError:
 
         message = d.pop("message")
 
+        missing_variable = d.pop("missing_variable", UNSET)
+
         def _parse_pointer(data: object) -> None | str | Unset:
             if data is None:
                 return data
@@ -76,6 +84,7 @@ class TemplateRenderError:
             file=file,
             line=line,
             message=message,
+            missing_variable=missing_variable,
             pointer=pointer,
         )
 

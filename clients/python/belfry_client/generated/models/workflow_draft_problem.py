@@ -6,6 +6,8 @@ from typing import Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 T = TypeVar("T", bound="WorkflowDraftProblem")
 
 
@@ -15,16 +17,21 @@ class WorkflowDraftProblem:
     Attributes:
         field (str): A JSON pointer into the definition.
         message (str):
+        code (str | Unset): `not_tracked` if a step depends on opens or clicks that are not tracked. More codes may be
+            added.
     """
 
     field: str
     message: str
+    code: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
         field = self.field
 
         message = self.message
+
+        code = self.code
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -34,6 +41,8 @@ class WorkflowDraftProblem:
                 "message": message,
             }
         )
+        if code is not UNSET:
+            field_dict["code"] = code
 
         return field_dict
 
@@ -44,9 +53,12 @@ class WorkflowDraftProblem:
 
         message = d.pop("message")
 
+        code = d.pop("code", UNSET)
+
         workflow_draft_problem = cls(
             field=field,
             message=message,
+            code=code,
         )
 
         workflow_draft_problem.additional_properties = d
