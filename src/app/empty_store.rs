@@ -1,18 +1,11 @@
 //! Keeps a node from starting on an empty store beside a history database that is in use, and warns of one
-//! beside a SQLite file. Gives a new store the current format.
+//! beside a SQLite file.
 
-use std::sync::Arc;
-
-use belfry_admin::heartbeat::running_nodes;
-use belfry_core::crypto::vault::Vault;
 use belfry_core::history_status::EMPTY_STORE_MESSAGE;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::raw::{Collection, ScanCursor};
-use belfry_core::store_format::{FormatGate, StoreFormat};
-use belfry_core::system::SystemClock;
 
 use super::Stores;
 use super::stores::RETRY_DELAY;
@@ -68,24 +61,8 @@ impl Stores {
         Ok(())
     }
 
-    /// A new installation has no version to roll back to. Must run before this node stores its templates.
-    pub(super) async fn init_format(&self, config: &Config, vault: &Vault) -> Result<Arc<FormatGate>, StoreError> {
-        if !config.store.keep_rollback
-            && self.is_empty().await?
-            && running_nodes(vault, SystemClock.now()).await?.is_empty()
-        {
-            StoreFormat::CURRENT.write(&*self.installation).await?;
-        }
-        let format = FormatGate::new(self.installation.clone(), config.store.keep_rollback);
-        // Receipts use what this node knows of the format, without reading the store. A full Redis must not stop the start.
-        match format.allows(StoreFormat::CURRENT).await {
-            Ok(_) | Err(StoreError::Unavailable(_)) => Ok(format),
-            Err(error) => Err(error),
-        }
-    }
-
     /// Whether no node has completed a start. Each stores its templates before it first uses the history database.
-    async fn is_empty(&self) -> Result<bool, StoreError> {
+    pub(super) async fn is_empty(&self) -> Result<bool, StoreError> {
         self.has_none(Collection::Snapshots).await
     }
 

@@ -28,6 +28,7 @@ pub mod restore_hold;
 mod roles;
 pub mod sandbox;
 mod sender_refusals;
+mod store_format;
 mod stores;
 mod templates;
 mod workflow_folder;

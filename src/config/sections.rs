@@ -11,12 +11,11 @@ use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::pace::InvalidPaceError;
 use belfry_domain::warm_up::WarmUp;
 use belfry_domain::{Pace, PacePlan};
+pub use belfry_store_redis::client::RedisConfig;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::{Deserialize, Serialize};
 
 use super::timestamp::ConfigTime;
-
-pub use belfry_store_redis::client::RedisConfig;
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -74,7 +73,7 @@ pub enum StoreKind {
 #[serde(deny_unknown_fields)]
 pub struct StoreConfig {
     pub kind: StoreKind,
-    /// Whether inboxes stay in the format that version 0.2 can read.
+    /// Whether this node never raises the store's format.
     pub keep_rollback: bool,
     pub sqlite: SqliteConfig,
     pub redis: RedisConfig,

@@ -8,13 +8,14 @@ use belfry_core::observe::counters::{Counters, OMITTED_ANNOTATIONS, Tally, Tally
 use belfry_core::observe::log_throttle::LogThrottle;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::store_format::StoreFormat;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::logs::{LogKind, LogLine};
-use crate::rollout::{ConfigFingerprint, NodeConfiguration, OlderNodes, SILENT_AFTER};
+use crate::rollout::{ConfigFingerprint, NodeConfiguration, OLDER_NODE_GRACE_PERIOD, OlderNodes, SILENT_AFTER};
 use crate::{Admin, Result, STORE_TIMEOUT, document_key, lock};
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
@@ -111,6 +112,14 @@ pub(crate) async fn heartbeat_keys(vault: &Vault) -> Result<Vec<Key>> {
             return Ok(keys);
         }
     }
+}
+
+/// Returns the newest format that every recently running node supports, for a process that is not a node itself.
+pub async fn oldest_node_format(vault: &Vault, now: UnixMs) -> Result<StoreFormat> {
+    let heartbeats = vault.get_all::<Heartbeat>(heartbeat_keys(vault).await?).await?;
+    let is_older =
+        |heartbeat: &Heartbeat| heartbeat.configuration.is_none() && now.since(heartbeat.at) < OLDER_NODE_GRACE_PERIOD;
+    Ok(if heartbeats.iter().flatten().any(is_older) { StoreFormat::V0_2 } else { StoreFormat::CURRENT })
 }
 
 /// Returns the names of the nodes whose heartbeat is recent. Only nodes that share their store have one.

@@ -20,7 +20,7 @@ const MAX_ROLLOUT_DURATION: Duration = Duration::from_secs(3_600);
 /// How long work that began under the previous configuration may still be in progress.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
 /// An older node that has stopped may only be restarting. Nodes look for one every minute.
-const OLDER_NODE_GRACE_PERIOD: Duration = Duration::from_secs(300);
+pub(crate) const OLDER_NODE_GRACE_PERIOD: Duration = Duration::from_secs(300);
 
 /// A short hash of each section of a configuration.
 pub type ConfigFingerprint = BTreeMap<String, String>;

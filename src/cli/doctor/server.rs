@@ -53,6 +53,11 @@ pub(super) async fn check_redis_node(config: &Config) -> CheckResult {
     }
 }
 
+pub(super) async fn reports_older_format(config: &Config) -> bool {
+    let readiness = request_readiness(config).await.ok().and_then(|(_, response)| parse_readiness(&response));
+    readiness.and_then(|readiness| readiness.checks).iter().flatten().any(|check| check.name == "store_format")
+}
+
 /// Returns the problem that the running server reports with its history database, if any.
 pub(super) async fn history_problem(config: &Config) -> Option<String> {
     let (_, response) = request_readiness(config).await.ok()?;

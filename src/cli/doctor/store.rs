@@ -70,17 +70,20 @@ pub(super) async fn check_store(
 
 async fn check_format(config: &Config, stores: &Stores) -> Option<CheckResult> {
     let format = StoreFormat::from_markers(&stores.installation.get_markers().await.ok()?);
+    (format < StoreFormat::CURRENT).then(|| older_format_note(config))
+}
+
+pub(super) fn older_format_note(config: &Config) -> CheckResult {
     let next_step = match config.store.keep_rollback {
         true => FormatBlocker::KeepRollback.message(),
         false => "their first use or `belfry store upgrade` raises it, once every node is upgraded",
     };
     let message = format!(
-        "the store has format {}, so it can be rolled back. Opens, clicks, consent records, categories, workspaces, names, \
+        "the store has an older format. Opens, clicks, consent records, categories, workspaces, names, \
          destinations, Slack, WhatsApp and the newer inbox and workflow features wait for format {}: {next_step}",
-        format.name(),
         StoreFormat::CURRENT.name()
     );
-    (format < StoreFormat::CURRENT).then(|| CheckResult::new("engagement", CheckVerdict::Note, message))
+    CheckResult::new("engagement", CheckVerdict::Note, message)
 }
 
 fn redis_limitation_note(limitation: String) -> CheckResult {

@@ -2,6 +2,7 @@
 
 mod copy;
 pub(super) mod key_usage;
+mod upgrade;
 
 use belfry_admin::reencryption::Options;
 use belfry_cli::client::ServerArgs;
@@ -11,10 +12,10 @@ use belfry_cli::terminal::{Format, print, print_json};
 use belfry_core::crypto::links::KeyId;
 use belfry_domain::plural;
 use clap::{Args, Subcommand};
+use key_usage::{KeyUsage, Scanner};
 
 use super::ServerContext;
 use super::store_access::{StoreAccess, map_store_error};
-use key_usage::{KeyUsage, Scanner};
 
 /// Maximum number of passes that write. The second normally finds nothing left.
 const MAX_PASSES: usize = 3;
@@ -29,6 +30,10 @@ pub enum StoreCommand {
     ///
     /// Nodes can keep running. After an interruption, run it again: finished records are skipped.
     Reencrypt(ReencryptArgs),
+    /// Give the store the newest format, which ends rollback to releases that lack it
+    ///
+    /// Nodes can keep running. It is refused while an older node runs or store.keep_rollback is set.
+    Upgrade(ServerArgs),
 }
 
 #[derive(Args)]
@@ -53,6 +58,7 @@ pub async fn run(context: &ServerContext, command: &StoreCommand) -> anyhow::Res
     match command {
         StoreCommand::Copy(args) => copy::run(context, args).await,
         StoreCommand::Reencrypt(args) => run_reencrypt(context, args).await,
+        StoreCommand::Upgrade(server) => upgrade::run(context, server).await,
     }
 }
 

@@ -21,6 +21,7 @@ mod schedules;
 mod serve;
 pub mod server_process;
 pub mod startup;
+mod store_upgrade;
 mod stored_templates;
 mod support_commands;
 mod suppressions;

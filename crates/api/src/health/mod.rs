@@ -11,6 +11,7 @@ use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::flows::{FlowSide, FlowStatus};
 use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::ports::provider::UpstreamService;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::plural;
 use belfry_request::instant::rfc3339;
 use belfry_service::pauses::describe_pause_target;
@@ -120,6 +121,7 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
     if verbose && store_ok && !draining {
         checks.extend(workers_check(&api).await);
         checks.extend(configuration_check(&api).await);
+        checks.extend(format_check(&api).await);
     }
     if verbose {
         checks.extend(api.deps.deliveries.history_status().map(history_check));
@@ -141,6 +143,13 @@ pub async fn readyz(State(api): State<SharedApi>, uri: Uri) -> Response {
 fn store_parts_check(unavailable_parts: &[String]) -> Option<Check> {
     let detail = unavailable_parts.join("; ").into();
     (!unavailable_parts.is_empty()).then_some(Check { name: "store_parts".into(), ok: false, detail, took_ms: 0 })
+}
+
+/// Reports that features wait for a newer store format.
+async fn format_check(api: &SharedApi) -> Option<Check> {
+    let is_current = api.call_store("markers", api.platform.format.allows(StoreFormat::CURRENT)).await.ok()?;
+    let detail = "the store has an older format: see belfry doctor".into();
+    (!is_current).then(|| Check { name: "store_format".into(), ok: true, detail, took_ms: 0 })
 }
 
 /// Reports the history database. Readiness is unaffected, because accepting and sending do not need that database.

@@ -130,6 +130,10 @@ problem_set!(
     RestoreHoldProblems = COMMON_CODES, BODY_CODES, [Code::RestoreHoldConflict]
 );
 problem_set!(
+    /// Problems of raising the store's format.
+    UpgradeProblems = COMMON_CODES, [Code::InvalidState]
+);
+problem_set!(
     /// Problems of re-encrypting the store.
     ReencryptProblems = COMMON_CODES, BODY_CODES, [Code::InvalidState]
 );

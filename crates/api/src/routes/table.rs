@@ -248,6 +248,7 @@ operations! {
 
     // Store
     store::reencrypt => Local;
+    store::upgrade::upgrade => Local;
 
     // Health and metrics
     health::livez => Local, on_every_node();
