@@ -8,6 +8,7 @@ use belfry_core::policy::routing::RouteSubject;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::provider::{FetchRequest, Provider};
 use belfry_core::records::Result;
+use belfry_core::timeout::with_timeout;
 use belfry_domain::ChannelKind;
 use belfry_domain::endpoint::Endpoint;
 use belfry_domain::workflow::{FetchFailure, FetchStep, Workflow};
@@ -67,12 +68,8 @@ impl Fetches {
 
     pub(super) async fn request(&self, attempt: &Attempt) -> Result<Response> {
         let endpoint = self.find_endpoint(&attempt.run.trigger.state.owner(), &attempt.fetch).await?;
-        let clock = &self.clock;
-        Ok(tokio::select! {
-            biased;
-            response = self.call_provider(attempt, endpoint) => response,
-            () = clock.sleep_until(clock.monotonic() + attempt.fetch.timeout) => Err(FetchFailure::TimedOut.into()),
-        })
+        let response = with_timeout(&*self.clock, attempt.fetch.timeout, self.call_provider(attempt, endpoint)).await;
+        Ok(response.unwrap_or_else(|| Err(FetchFailure::TimedOut.into())))
     }
 
     /// Returns the provider, and the request without its id and body.
