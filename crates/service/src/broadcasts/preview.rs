@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use belfry_accept::submission::Refusal;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, broadcast_owner};
 use belfry_core::ports::deliveries::NewNotification;
@@ -48,6 +49,23 @@ pub struct BroadcastPreview {
     pub columns: Vec<ColumnUse>,
     /// The chunk to continue from; `None` on the last page.
     pub next_chunk: Option<u32>,
+}
+
+impl BroadcastPreview {
+    fn add_refusal(&mut self, line: u64, refusal: Refusal) {
+        let is_address_field = |pointer: &str| pointer.starts_with("/to") || pointer.starts_with("/channels");
+        let has_no_address = refusal.errors.iter().all(|error| is_address_field(&error.pointer));
+        if has_no_address {
+            self.no_address_count += 1
+        } else {
+            self.refused_count += 1
+        }
+        if self.problems.len() < MAX_REPORTED_ROWS {
+            let missing_variable = refusal.errors.first().and_then(|error| error.missing_variable.as_deref());
+            self.missing_variables.extend(missing_variable.map(str::to_owned));
+            self.problems.push(row_problem(line, refusal));
+        }
+    }
 }
 
 impl BroadcastService {
@@ -129,22 +147,7 @@ impl BroadcastService {
                     zones_and_send_times.push((zone, send_at));
                     batch.push(new_notification);
                 }
-                Err(refusal) => {
-                    let is_address_field =
-                        |pointer: &str| pointer.starts_with("/to") || pointer.starts_with("/channels");
-                    let has_no_address = refusal.errors.iter().all(|error| is_address_field(&error.pointer));
-                    if has_no_address {
-                        preview.no_address_count += 1
-                    } else {
-                        preview.refused_count += 1
-                    }
-                    if preview.problems.len() < MAX_REPORTED_ROWS {
-                        let missing_variable =
-                            refusal.errors.first().and_then(|error| error.missing_variable.as_deref());
-                        preview.missing_variables.extend(missing_variable.map(str::to_owned));
-                        preview.problems.push(row_problem(line, refusal));
-                    }
-                }
+                Err(refusal) => preview.add_refusal(line, refusal),
             }
         }
         let already_accepted = self.find_already_accepted(&batch).await?;
