@@ -2356,6 +2356,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/store/upgrade": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Upgrade the store's format
+         * @description Gives the store the newest format, which ends rollback to releases that lack it. The response is 409 while an older
+         *     node runs or `store.keep_rollback` is set. Idempotent. Requires an operator key.
+         */
+        post: operations["upgrade_store"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/suppressions": {
         parameters: {
             query?: never;
@@ -6294,6 +6315,13 @@ export interface components {
         StepCountsList: {
             /** @description The current version's steps in order, followed by steps that only the runs of other versions have. */
             data: components["schemas"]["StepCounts"][];
+        };
+        StoreUpgraded: {
+            /**
+             * @description The store's format, named after the oldest release that can open it.
+             * @example 0.3
+             */
+            format: string;
         };
         /** @description A stored device. */
         StoredDevice: {
@@ -13425,6 +13453,37 @@ export interface operations {
             429: components["responses"]["rate_limited.metered"];
             500: components["responses"]["internal.metered"];
             503: components["responses"]["store_unavailable-busy.metered"];
+        };
+    };
+    upgrade_store: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The store has the newest format. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StoreUpgraded"];
+                };
+            };
+            400: components["responses"]["bad_parameter.metered"];
+            401: components["responses"]["unauthenticated"];
+            403: components["responses"]["forbidden.metered"];
+            405: components["responses"]["method_not_allowed"];
+            406: components["responses"]["not_acceptable"];
+            409: components["responses"]["not_in_this_state.metered"];
+            429: components["responses"]["rate_limited.metered"];
+            500: components["responses"]["internal.metered"];
+            503: components["responses"]["store_unavailable.metered"];
         };
     };
     suppressions: {

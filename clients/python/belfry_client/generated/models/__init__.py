@@ -287,6 +287,7 @@ from .slack_target import SlackTarget
 from .step_counts import StepCounts
 from .step_counts_list import StepCountsList
 from .step_counts_outcomes import StepCountsOutcomes
+from .store_upgraded import StoreUpgraded
 from .stored_device import StoredDevice
 from .stored_preferences import StoredPreferences
 from .stored_preferences_categories import StoredPreferencesCategories
@@ -655,6 +656,7 @@ __all__ = (
     "StoredRecipient",
     "StoredRecipientAttributes",
     "StoredRecipientList",
+    "StoreUpgraded",
     "Subscriber",
     "SubscriberChanges",
     "SubscriberList",
