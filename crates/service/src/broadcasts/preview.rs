@@ -153,13 +153,9 @@ impl BroadcastService {
         let already_accepted = self.find_already_accepted(&batch).await?;
         // Discard the returned telemetry events, since this is only a preview.
         drop(self.intake.apply_suppressions(&mut batch).await);
-        let is_capped = check_caps_full(
-            &(self.platform.policy)(),
-            &*self.caps,
-            batch.iter().map(first_unsuppressed_call).collect(),
-        )
-        .await?;
         let policy = (self.platform.policy)();
+        let calls = batch.iter().map(first_unsuppressed_call).collect();
+        let is_capped = check_caps_full(&policy, &*self.caps, calls).await?;
         for (new_notification, ((zone, send_at), is_capped)) in
             batch.iter().zip(zones_and_send_times.into_iter().zip(is_capped))
         {

@@ -115,9 +115,8 @@ impl ReceiptService {
                 (Some(report_event(self.bounce_status(&delivery, &provider_ref, &reason), reason)), suppression)
             }
             MailStatus::AddressUnresolved(reason) => {
-                let suppression =
-                    bounce_entry(&reason, Some(self.platform.clock.now().plus(UNRESOLVED_ADDRESS_SUPPRESSION)));
-                (Some(report_event(ReportStatus::Bounced, reason)), Some(suppression))
+                let entry = bounce_entry(&reason, Some(self.platform.clock.now().plus(UNRESOLVED_ADDRESS_SUPPRESSION)));
+                (Some(report_event(ReportStatus::Bounced, reason)), Some(entry))
             }
             MailStatus::Opened => return self.record_engagement(&delivery, Engagement::Opened, accepted_event).await,
             MailStatus::Clicked => return self.record_engagement(&delivery, Engagement::Clicked, accepted_event).await,

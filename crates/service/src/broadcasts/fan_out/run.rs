@@ -138,18 +138,17 @@ impl FanOut {
         backpressure: &mut Backpressure,
         max_rows: usize,
     ) -> Result<FanOutStep, StoreError> {
-        let now = deps.clock.monotonic();
+        let clock = &*deps.clock;
+        let now = clock.monotonic();
         let (Some(content), Some(chunk)) = (&self.content, &self.chunk) else {
             return Ok(FanOutStep::WaitUntil(now + RETRY_DELAY));
         };
         let start_index = usize::try_from(self.broadcast.cursor.row).unwrap_or(usize::MAX).min(chunk.rows.len());
         let rows = &chunk.rows[start_index..(start_index + max_rows).min(chunk.rows.len())];
-        let stored =
-            with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.load_recipients(&self.broadcast, rows)).await?;
-        let brands =
-            with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.load_brands(&self.broadcast, content)).await?;
+        let stored = with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_recipients(&self.broadcast, rows)).await?;
+        let brands = with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_brands(&self.broadcast, content)).await?;
         let templates =
-            with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.load_templates(&self.broadcast, content)).await?;
+            with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_templates(&self.broadcast, content)).await?;
         let mut prepared_rows = deps
             .rows
             .prepare(&self.broadcast, (content, &stored, &brands, &templates), rows, Some(now + PREPARE_TIME_BUDGET))
@@ -173,7 +172,7 @@ impl FanOut {
             return Ok(FanOutStep::Finished);
         }
         let accepted_rows =
-            with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.accept(&self.broadcast, prepared_rows)).await?;
+            with_store_timeout(clock, STORE_TIMEOUT, deps.rows.accept(&self.broadcast, prepared_rows)).await?;
         let processed_count = accepted_rows.counts.processed;
         self.timing_out_since = None;
         if let Some(rate_limiter) = &mut self.rate_limiter {
@@ -191,17 +190,15 @@ impl FanOut {
         };
         let progress =
             FanOutProgress { counts: accepted_rows.counts, refused_rows: accepted_rows.refused, next_cursor: cursor };
-        let outcome = self.write_broadcast(deps, self.broadcast.apply_step(progress, deps.clock.now())).await?;
+        let outcome = self.write_broadcast(deps, self.broadcast.apply_step(progress, clock.now())).await?;
         // If the broadcast was stopped between the check above and this write, the cancellation of its group may have
         // missed these rows, so cancel them here.
         if matches!(outcome, FanOutStep::Finished)
             && self.broadcast.state == BroadcastState::Running
             && self.load_broadcast(deps).await?.is_some_and(|stored| stored.cancels_in_flight_rows())
         {
-            try_join_all(accepted_rows.created.iter().map(|(id, _)| {
-                with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.rows.cancel(&self.broadcast, *id))
-            }))
-            .await?;
+            let cancel = |id| with_store_timeout(clock, STORE_TIMEOUT, deps.rows.cancel(&self.broadcast, id));
+            try_join_all(accepted_rows.created.iter().map(|(id, _)| cancel(*id))).await?;
         }
         Ok(outcome)
     }
