@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use reqwest::blocking::{Client, RequestBuilder, Response};
+use reqwest::redirect::Policy;
 use serde_json::{Value, json};
 
 use crate::wait::wait_for;
@@ -21,7 +22,8 @@ impl Api {
     pub fn new(address: &str) -> Self {
         rustls::crypto::ring::default_provider().install_default().ok();
         // No root certificates are needed for plain HTTP, and loading them is slow in a debug build.
-        let client = Client::builder().no_proxy().tls_certs_only([]).timeout(Duration::from_secs(60)).build().unwrap();
+        let builder = Client::builder().no_proxy().tls_certs_only([]);
+        let client = builder.redirect(Policy::none()).timeout(Duration::from_secs(60)).build().unwrap();
         Self { url: format!("http://{address}"), client, headers: Vec::new() }.with_key(BOOTSTRAP_KEY)
     }
 

@@ -3,13 +3,19 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::process::Command;
 
-use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use belfry_test_support::programs::stdout_of;
+use flate2::Compression;
+use flate2::read::GzDecoder;
+use flate2::write::GzEncoder;
 use serde_json::Value;
 
 use crate::installation::{Installation, Store};
 use crate::program::repository_root;
+
+pub const DUMP: &str = "postgres.sql";
 
 pub type Names = BTreeSet<String>;
 
@@ -24,6 +30,10 @@ impl Fixture {
 
     pub fn for_version(version: &str) -> Self {
         Self { directory: Self::root().join(version) }
+    }
+
+    pub fn last_release() -> Self {
+        Self::for_version("0.3.0")
     }
 
     pub fn fixtures() -> Vec<Self> {
@@ -47,14 +57,25 @@ impl Fixture {
         let installation = Installation::new(store, &self.inputs());
         let mut decoder = GzDecoder::new(File::open(self.path(store, "store.gz")).unwrap());
         io::copy(&mut decoder, &mut File::create(installation.store_file()).unwrap()).unwrap();
+        if let Some(postgres) = &installation.postgres {
+            postgres.sql(&fs::read_to_string(self.path(store, DUMP)).unwrap());
+        }
         installation
     }
 
-    pub fn write_store(&self, store: Store, file: &Path) {
+    pub fn write_store(&self, installation: &Installation) {
+        let store = installation.store;
         fs::create_dir_all(self.directory.join(store.name())).unwrap();
         let mut encoder = GzEncoder::new(File::create(self.path(store, "store.gz")).unwrap(), Compression::best());
-        io::copy(&mut File::open(file).unwrap(), &mut encoder).unwrap();
+        io::copy(&mut File::open(installation.store_file()).unwrap(), &mut encoder).unwrap();
         encoder.finish().unwrap();
+        let Some(postgres) = &installation.postgres else { return };
+        let dump = stdout_of(Command::new("pg_dump").args(["--inserts", "--no-owner", &postgres.url()]));
+        // Session settings and psql commands depend on the version of Postgres.
+        let is_statement =
+            |line: &&str| !line.is_empty() && !["--", "SET ", "\\"].iter().any(|start| line.starts_with(start));
+        let statements: Vec<&str> = dump.lines().filter(is_statement).collect();
+        fs::write(self.path(store, DUMP), statements.join("\n") + "\n").unwrap();
     }
 
     pub fn read_json(&self, store: Store, name: &str) -> Value {
@@ -76,8 +97,12 @@ impl Fixture {
 
 /// Returns the union of the entries in the snapshot `file` of every release that has one.
 pub fn recorded_names(file: &str) -> Names {
+    names_in(&Fixture::fixtures(), file)
+}
+
+pub fn names_in(fixtures: &[Fixture], file: &str) -> Names {
     let mut names = Names::new();
-    for path in Fixture::fixtures().iter().map(|fixture| fixture.directory.join(file)).filter(|path| path.exists()) {
+    for path in fixtures.iter().map(|fixture| fixture.directory.join(file)).filter(|path| path.exists()) {
         names.extend(fs::read_to_string(path).unwrap().lines().map(str::to_owned));
     }
     assert!(!names.is_empty(), "no release has {file}");

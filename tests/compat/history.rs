@@ -1,19 +1,14 @@
 //! Records that a release moved to Postgres can still be read, found, recognised as duplicates and sent again.
 
-use std::fs;
-use std::process::Command;
-
-use belfry_test_support::programs::stdout_of;
 use serde_json::{Value, json};
 
 use crate::api::expect_str;
-use crate::fixture::Fixture;
+use crate::fixture::{DUMP, Fixture};
 use crate::installation::{Installation, Store};
 use crate::json::{differences, stable_part};
 use crate::scenario::{email_request, full_email_request};
 use crate::wait::wait_for;
 
-const DUMP: &str = "postgres.sql";
 const REPLAY_TIMES: [&str; 2] = ["2026-01-15T12:05:00Z", "2026-01-15T12:10:30Z"];
 
 pub fn record(fixture: &Fixture) {
@@ -30,22 +25,14 @@ pub fn record(fixture: &Fixture) {
         api.metrics().contains("belfry_history_moved_records_total 3\n").then_some(()).ok_or_else(String::new)
     });
     installation.stop();
-    fixture.write_store(Store::History, &installation.store_file());
+    fixture.write_store(&installation);
     fixture.write_json(Store::History, "manifest", &requests);
-    let url = installation.postgres.as_ref().unwrap().url();
-    let dump = stdout_of(Command::new("pg_dump").args(["--inserts", "--no-owner", &url]));
-    // Session settings and psql commands depend on the version of Postgres.
-    let is_statement =
-        |line: &&str| !line.is_empty() && !["--", "SET ", "\\"].iter().any(|start| line.starts_with(start));
-    let statements: Vec<&str> = dump.lines().filter(is_statement).collect();
-    fs::write(fixture.path(Store::History, DUMP), statements.join("\n") + "\n").unwrap();
     let [first, second] = REPLAY_TIMES.map(|time| replay(fixture, time));
     fixture.write_json(Store::History, "read", &stable_part(&first, &second));
 }
 
 fn replay(fixture: &Fixture, time: &str) -> Value {
     let mut installation = fixture.open(Store::History);
-    installation.postgres.as_ref().unwrap().sql(&fs::read_to_string(fixture.path(Store::History, DUMP)).unwrap());
     let api = installation.start(time);
     let mut results = json!({});
     for (key, request) in fixture.read_json(Store::History, "manifest").as_object().unwrap() {

@@ -133,6 +133,11 @@ impl Installation {
         settings
     }
 
+    pub fn append_config(&self, sections: &str) {
+        let path = self.path("belfry.toml");
+        fs::write(&path, format!("{}\n{sections}", fs::read_to_string(&path).unwrap())).unwrap();
+    }
+
     /// Writes the configuration with the store settings that otherwise come from the environment.
     pub fn save_config(&self, file: &str) {
         let settings: String = self.store_settings().iter().map(|(key, value)| format!("{key} = {value}\n")).collect();

@@ -27,19 +27,30 @@ mod source_literals;
 mod stored_names;
 mod telemetry;
 mod wait;
+mod workspace;
 
+use fixture::Fixture;
 use installation::{Installation, Store};
 
 /// The checks share one run of the scenario, which is the costly part.
 #[test]
 fn the_scenario_emits_and_stores_the_released_names() {
     let mut installation = Installation::new(Store::Sqlite, &program::repository_root().join("tests/compat/inputs"));
-    installation.keep_rollback = true;
     let (api, _) = scenario::run(&mut installation);
     telemetry::wait_for_recorded_metrics(&api);
     installation.stop();
     fixture::assert_none_removed(telemetry::LOG_FIELDS, &telemetry::log_fields(&installation));
-    stored_names::assert_same_as_released(&installation.store_file());
+    stored_names::assert_same_as_released(&[Fixture::last_release()], &installation.store_file());
     newer_records::assert_render_inputs_drop_no_field(&installation.store_file());
+    procedures::assert_rotation_misses_nothing(&installation);
+}
+
+#[test]
+fn a_store_that_keeps_format_0_2_has_only_the_names_of_that_format() {
+    let mut installation = Installation::new(Store::Sqlite, &program::repository_root().join("tests/compat/inputs"));
+    installation.keep_rollback = true;
+    scenario::run(&mut installation);
+    installation.stop();
+    stored_names::assert_same_as_released(&["0.1.0", "0.2.0"].map(Fixture::for_version), &installation.store_file());
     procedures::assert_rotation_misses_nothing(&installation);
 }

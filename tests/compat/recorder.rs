@@ -5,7 +5,7 @@ use crate::installation::{Installation, Store};
 use crate::json::stable_part;
 use crate::program::{copy_directory, env_var, repository_root};
 use crate::replay::{READ, REPEAT, RESUME, SEND};
-use crate::{commands, config_keys, exports, history, scenario, source_literals, stored_names, telemetry};
+use crate::{commands, config_keys, exports, history, scenario, source_literals, stored_names, telemetry, workspace};
 
 fn new_fixture() -> Fixture {
     let fixture = Fixture::for_version(&env_var("BELFRY_RECORD_VERSION").expect("run scripts/record-compat"));
@@ -37,6 +37,7 @@ fn record_stores() {
         scope.spawn(|| record_store(&fixture, Store::Redis));
         history::record(&fixture);
     });
+    workspace::record(&fixture);
 }
 
 fn record_store(fixture: &Fixture, store: Store) {
@@ -47,7 +48,7 @@ fn record_store(fixture: &Fixture, store: Store) {
     assert!(retry_at > "2026-01-15T12:30", "the random retry delay is too short for the replays; record again");
     let metrics = telemetry::collect_metric_names(&api);
     installation.stop();
-    fixture.write_store(store, &installation.store_file());
+    fixture.write_store(&installation);
     fixture.write_json(store, "manifest", &manifest);
     if store == Store::Sqlite {
         fixture.write_names(telemetry::METRICS, &metrics);

@@ -9,7 +9,7 @@ use rusqlite::Connection;
 use rusqlite::types::ValueRef;
 use serde_json::Value;
 
-use crate::fixture::{Names, assert_none_removed, recorded_names};
+use crate::fixture::{Fixture, Names, names_in};
 use crate::raw_store::sealing_key;
 
 pub const SNAPSHOT: &str = "stored-names.txt";
@@ -84,15 +84,16 @@ fn is_enum_variant(path: &str, text: &str) -> bool {
         && text.chars().all(|ch| ch.is_ascii_lowercase() || ch == '_')
 }
 
-/// Fails if a name has gone, or if one is written that no release knows although the scenario uses nothing new.
-pub fn assert_same_as_released(database: &Path) {
+/// Fails if a name has gone, or if one is written that none of `releases` knows although the scenario uses nothing new.
+pub fn assert_same_as_released(releases: &[Fixture], database: &Path) {
     let names = read_stored_names(database);
-    assert_none_removed(SNAPSHOT, &names);
-    let recorded = recorded_names(SNAPSHOT);
+    let recorded = names_in(releases, SNAPSHOT);
+    let removed_names = &recorded - &names;
+    assert!(removed_names.is_empty(), "entries of {SNAPSHOT} have disappeared: {removed_names:#?}");
     let mut added_names = &names - &recorded;
     // If the run is slow enough for a worker to recheck a waiting delivery, its reason also appears in the timeline.
     added_names.retain(|name| !recorded.contains(&name.replace(".timeline.entries[].why=", ".why=")));
-    // Every templated notification has this field, and the recorded releases ignore it.
+    // Every templated notification has this field, and releases before 0.3 ignore it.
     added_names.remove("inputs.body.source.template.rules");
     assert!(added_names.is_empty(), "omit these when they are unused, or older nodes must wait: {added_names:#?}");
 }

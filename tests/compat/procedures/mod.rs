@@ -1,4 +1,4 @@
-//! Runs the procedures of the operations pages on the last release's recorded stores, which hold every kind of record.
+//! Runs the procedures of the operations pages on recorded stores, which hold every kind of record.
 
 mod authoring;
 mod copy;
@@ -30,7 +30,8 @@ const NEW_KEY: &str = "another-fake-encryption-key-for-rotation-tests";
 const TODAY: &str = READ.start_times[0];
 const NEXT_DAY: &str = SEND.start_times[0];
 
-fn last_release() -> Fixture {
+/// Most procedures start from format 0.2, so they also meet its records, and the raise to the current format.
+fn old_release() -> Fixture {
     Fixture::for_version("0.2.0")
 }
 
@@ -40,7 +41,11 @@ fn recorded_store(store: Store) -> Store {
 }
 
 fn open(store: Store) -> Installation {
-    let mut installation = last_release().open(recorded_store(store));
+    open_release(&old_release(), store)
+}
+
+fn open_release(release: &Fixture, store: Store) -> Installation {
+    let mut installation = release.open(recorded_store(store));
     installation.store = store;
     installation.postgres = (store == Store::History).then(belfry_test_support::postgres::PostgresServer::start);
     installation
@@ -54,31 +59,31 @@ fn wait_for_history(installation: &Installation) {
 }
 
 fn recorded(store: Store, name: &str) -> Value {
-    last_release().read_json(recorded_store(store), name)
+    old_release().read_json(recorded_store(store), name)
 }
 
 fn assert_replays(replay: &Replay, store: Store, api: &Api) {
-    let changes = differences("", &recorded(store, replay.name), &replay.collect(api, &recorded(store, "manifest")));
+    assert_replays_of(&old_release(), replay, store, api);
+}
+
+fn assert_replays_of(release: &Fixture, replay: &Replay, store: Store, api: &Api) {
+    let recorded = |name| release.read_json(recorded_store(store), name);
+    let changes = differences("", &recorded(replay.name), &replay.collect(api, &recorded("manifest")));
     assert!(changes.is_empty(), "{}:\n{}", replay.name, changes.join("\n"));
 }
 
 /// Checks that everything reads back, that duplicates are recognised, and that each waiting message is sent once.
-fn assert_intact(installation: &mut Installation, api: &Api) {
-    assert_replays(&READ, installation.store, api);
-    assert_replays(&REPEAT, installation.store, api);
+fn assert_intact(release: &Fixture, installation: &mut Installation, api: &Api) {
+    assert_replays_of(release, &READ, installation.store, api);
+    assert_replays_of(release, &REPEAT, installation.store, api);
     assert!(!has_logged(installation, "encryption_key_missing"));
     installation.stop();
-    assert_replays(&SEND, installation.store, &installation.start(NEXT_DAY));
+    assert_replays_of(release, &SEND, installation.store, &installation.start(NEXT_DAY));
     assert!(!has_logged(installation, "encryption_key_missing"));
 }
 
 fn has_logged(installation: &Installation, event: &str) -> bool {
     installation.log().iter().any(|line| line["fact"] == event)
-}
-
-fn append_config(installation: &Installation, sections: &str) {
-    let path = installation.path("belfry.toml");
-    fs::write(&path, format!("{}\n{sections}", fs::read_to_string(&path).unwrap())).unwrap();
 }
 
 fn set_keys(installation: &Installation, keys: &[&str]) {

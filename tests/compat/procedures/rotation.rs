@@ -3,7 +3,9 @@
 use belfry_core::crypto::links::KeyId;
 use rusqlite::Connection;
 
-use super::{NEW_KEY, OLD_KEY, TODAY, assert_doctor_says, assert_intact, open, set_keys, wait_for_history};
+use super::{
+    NEW_KEY, OLD_KEY, TODAY, assert_doctor_says, assert_intact, old_release, open, set_keys, wait_for_history,
+};
 use crate::installation::{Installation, Store};
 use crate::raw_store::sealing_key;
 
@@ -27,7 +29,7 @@ fn rotate(store: Store) {
 
     set_keys(&installation, &[NEW_KEY]);
     let api = installation.restart();
-    assert_intact(&mut installation, &api);
+    assert_intact(&old_release(), &mut installation, &api);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::fs;
 use belfry_test_support::api_stub::{ApiReply, ApiStub};
 use serde_json::json;
 
-use super::{NEW_KEY, OLD_KEY, append_config, has_logged, open, set_keys};
+use super::{NEW_KEY, OLD_KEY, has_logged, open, set_keys};
 use crate::api::{Api, BOOTSTRAP_KEY, expect_str};
 use crate::installation::{Installation, Store};
 use crate::wait::wait_for;
@@ -29,7 +29,7 @@ fn ok() -> ApiReply {
 fn open_with_slack(store: Store, slack: &ApiStub) -> Installation {
     let installation = open(store);
     let provider = format!("kind = 'slack_app'\nurl = '{}'\nclient_id = '1'\nclient_secret_file = 'slack'", slack.url);
-    append_config(&installation, &format!("[channels.chat]\nproviders = ['slack']\n[providers.slack]\n{provider}"));
+    installation.append_config(&format!("[channels.chat]\nproviders = ['slack']\n[providers.slack]\n{provider}"));
     fs::write(installation.path("slack"), "secret").unwrap();
     installation
 }
@@ -49,7 +49,7 @@ fn a_post_whose_lease_is_lost_waits_for_five_failed_lookups_and_is_then_flagged(
     let failures = vec![ApiReply::json(200, &json!({"ok": false, "error": "service_unavailable"})); 7];
     let slack = ApiStub::start([vec![ok(), ApiReply::Stall], failures, vec![ok()]].concat());
     let mut installation = open_with_slack(Store::Sqlite, &slack);
-    append_config(&installation, "[classes.receipt]\nretry.base = '10ms'");
+    installation.append_config("[classes.receipt]\nretry.base = '10ms'");
     let api = installation.start("2026-01-15T20:00:00Z");
     api.call(&format!("PUT {CONNECTION}"), json!({"token": "xoxb-1"}));
     let path = send(&api, "1");
@@ -77,11 +77,8 @@ fn a_connection_outlives_every_procedure_and_the_rest_expires() {
     let mut installation = open_with_slack(Store::Redis, &slack);
     let [failing_sink, sink] = [503, 200].map(|status| ApiStub::start([ApiReply::text(status, "")]));
     fs::write(installation.path("sink"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
-    append_config(&installation, "[sinks.revoked]\ntransport = 'sink'\nevents = ['connection']");
-    append_config(
-        &installation,
-        &format!("[transports.sink]\nurl = '{}'\ncredentials_file = 'sink'", failing_sink.url),
-    );
+    installation.append_config("[sinks.revoked]\ntransport = 'sink'\nevents = ['connection']");
+    installation.append_config(&format!("[transports.sink]\nurl = '{}'\ncredentials_file = 'sink'", failing_sink.url));
 
     let api = installation.start("2026-01-15T20:00:00Z");
     api.call(&format!("PUT {CONNECTION}"), json!({"token": "xoxb-1"}));

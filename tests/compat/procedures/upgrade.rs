@@ -3,8 +3,9 @@
 use rusqlite::Connection;
 use serde_json::json;
 
-use super::{NEW_KEY, OLD_KEY, TODAY, assert_intact, assert_replays, open, set_keys};
+use super::{NEW_KEY, OLD_KEY, TODAY, assert_intact, assert_replays_of, open, open_release, set_keys};
 use crate::api::Api;
+use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
 use crate::program::env_var;
 use crate::replay::READ;
@@ -23,7 +24,7 @@ fn count_readable_snapshots(installation: &Installation) -> u32 {
 }
 
 #[test]
-fn snapshots_stay_readable_by_the_last_release_until_they_are_reencrypted() {
+fn snapshots_stay_readable_by_version_0_2_until_they_are_reencrypted() {
     let mut installation = open(Store::Sqlite);
     let api = installation.start(TODAY);
     schedule_with_new_template(&api, "first");
@@ -48,36 +49,34 @@ fn the_first_use_of_an_inbox_converts_it_and_ends_rollback() {
             .unwrap()
             .query_row("PRAGMA user_version", [], |row| row.get::<_, u32>(0));
         assert_eq!(layout.unwrap(), expected_layout);
+        let report = installation.run("doctor --output json", &[0, 3]);
+        assert_eq!(report.contains("wait for format 0.3"), keep_rollback, "{report}");
         pages
     });
     assert_eq!(document, records);
-    assert!(installation.run("doctor --output json", &[0, 3]).contains("opens and clicks are ignored"));
 }
 
 #[test]
 #[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
 fn upgrade_rotate_and_roll_back() {
     let older = env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade");
+    let release = Fixture::last_release();
     for store in [Store::Sqlite, Store::Redis, Store::History] {
-        let mut installation = open(store);
+        let mut installation = open_release(&release, store);
         set_keys(&installation, &[NEW_KEY, OLD_KEY]);
         installation.program = Some(older.clone());
-        assert_replays(&READ, store, &installation.start(TODAY));
+        assert_replays_of(&release, &READ, store, &installation.start(TODAY));
 
         installation.program = None;
         installation.keep_rollback = true;
         installation.run("check-config", &[0]);
-        if store != Store::Sqlite {
-            assert!(installation.run("store reencrypt", &[1]).contains("a version before 0.3"));
-        }
-        assert_replays(&READ, store, &installation.restart());
+        assert_replays_of(&release, &READ, store, &installation.restart());
         installation.run("store reencrypt", &[0]);
 
-        installation.run("store reencrypt --unencrypted-snapshots", &[0]);
         set_keys(&installation, &[NEW_KEY]);
         installation.program = Some(older.clone());
         let api = installation.restart();
-        assert_intact(&mut installation, &api);
+        assert_intact(&release, &mut installation, &api);
     }
 }
 

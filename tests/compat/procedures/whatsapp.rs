@@ -7,7 +7,7 @@ use redis::Commands as _;
 use ring::hmac;
 use serde_json::{Value, json};
 
-use super::{NEW_KEY, OLD_KEY, append_config, open, set_keys};
+use super::{NEW_KEY, OLD_KEY, open, set_keys};
 use crate::api::{Api, expect_str};
 use crate::installation::Store;
 use crate::wait::wait_for;
@@ -40,7 +40,7 @@ fn assert_send_ends(api: &Api, key: &str, state: &str) {
 fn a_stop_and_a_brand_deletion_outlive_every_procedure_and_the_order_of_replies_expires() {
     let meta = ApiStub::start([ApiReply::json(200, &json!({"messages": [{"id": "wamid.1"}]}))]);
     let mut installation = open(Store::History);
-    append_config(&installation, &format!("{PROVIDER}\nurl = '{}'", meta.url));
+    installation.append_config(&format!("{PROVIDER}\nurl = '{}'", meta.url));
     fs::write(installation.path("meta"), "secret").unwrap();
     let api = installation.start("2026-01-15T20:00:00Z");
     api.call("PUT /v1/brands/gone", json!({"name": "Gone"}));

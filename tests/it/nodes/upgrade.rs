@@ -224,7 +224,7 @@ fn each_version_uses_the_resources_and_triggers_that_the_other_wrote_to_one_redi
 
 #[test]
 #[ignore = "needs an older binary; run by scripts/check-upgrade"]
-fn inboxes_stay_documents_until_the_older_node_is_gone() {
+fn both_versions_share_an_inbox() {
     let (older_binary, newer_binary) = older_and_newer_binaries();
     let store = belfry_test_support::redis::RedisServer::start_default();
     let sink = SmtpSink::start();
@@ -238,8 +238,8 @@ fn inboxes_stay_documents_until_the_older_node_is_gone() {
             (nodes[1 - index].client().get("/v1/inbox/ann").unwrap().json()["unread"] == index + 1).then_some(())
         });
     }
-    assert_eq!(nodes[1].client().get("/v1/inbox/ann/counts").unwrap().status, 409);
-    nodes.into_iter().for_each(stop_gracefully);
-    let node = dirs[1].start_program(&newer_binary, &[]);
-    assert_eq!(node.client().get("/v1/inbox/ann/counts").unwrap().json()["unread"], 2);
+    for node in nodes {
+        assert_eq!(node.client().get("/v1/inbox/ann/counts").unwrap().json()["unread"], 2);
+        stop_gracefully(node);
+    }
 }
