@@ -112,7 +112,7 @@ const CONFINED_LIBRARIES: &[(&str, &[&str])] = &[
     ("figment", &["belfry"]),
     ("lapin", &["brokers"]),
     ("lettre", &["email"]),
-    ("minijinja", &["templates"]),
+    ("minijinja", &["api", "templates"]),
     ("opentelemetry", &["telemetry"]),
     ("opentelemetry-otlp", &["telemetry"]),
     ("opentelemetry_sdk", &["telemetry"]),
