@@ -319,7 +319,9 @@ mod tests {
             ("/tags/1/name", "must be a string"),
             ("/title", "is required"),
         ];
-        assert_eq!(problems, expected.map(|(pointer, detail)| FieldProblem::new(pointer, detail)));
+        let mut expected = expected.map(|(pointer, detail)| FieldProblem::new(pointer, detail));
+        expected[1].kind = Some(ProblemKind::UnknownField);
+        assert_eq!(problems, expected);
     }
 
     #[test]
