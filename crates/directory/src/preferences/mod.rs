@@ -37,7 +37,7 @@ pub const MAX_WORKSPACE_BYTES: usize = 64 * 1024;
 /// Default lifetime of a link to a recipient's preferences page.
 pub const DEFAULT_LINK_TTL: Duration = Duration::from_secs(24 * 3600);
 
-/// Is told of the email through whose link someone opted out.
+/// Called with the delivery whose link was used to unsubscribe.
 pub type UnsubscribeListener = Arc<dyn Fn(DeliveryId) + Send + Sync>;
 
 #[async_trait]
