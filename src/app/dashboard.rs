@@ -130,6 +130,7 @@ impl AppComponents {
         let admin = Admin::new(AdminDeps {
             node: self.node_name.clone(),
             roles: self.roles.to_string(),
+            format: self.format.clone(),
             store: StoreInfo { location, is_shared, durability: self.stores.durability.clone() },
             node_services,
             deliveries: self.stores.deliveries.clone(),
@@ -148,7 +149,7 @@ impl AppComponents {
         admin.announce_configuration(super::fingerprint(config, &catalog, &self.workflow_definitions.folder())).await;
         self.format.rollout().attach(Arc::<Admin>::downgrade(&admin));
         if !self.format.all_nodes_support(StoreFormat::CURRENT) {
-            let feature = "everything that version 0.2 lacks";
+            let feature = "everything that the older release lacks";
             self.recorder.record(&TelemetryEvent::FormatBlocked { feature, blocker: FormatBlocker::OlderNode });
         }
         self.supervisor.spawn("heartbeat", admin.clone(), Admin::run_heartbeats);

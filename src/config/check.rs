@@ -24,9 +24,7 @@ pub(super) fn check(
     validator.check_listener(config);
     config.validate_maintenance().into_iter().for_each(|(key, message)| validator.report(&key, message));
     config.history.validate().into_iter().for_each(|(key, message)| validator.report(&key, message));
-    if config.store.keep_rollback && config.history.records {
-        validator.report("store.keep_rollback", "cannot be combined with history.records, which version 0.2 lacks");
-    }
+
     validator.check_http(&config.http);
     config.sandbox.problems().for_each(|(key, problem)| validator.report(key, problem));
     validator.check_nonzero_and_nonempty_values(config);

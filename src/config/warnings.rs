@@ -88,9 +88,7 @@ impl Config {
         let obstacle = if self.are_links_unreachable() {
             Some("has no effect: set http.public_url, so that recipients can reach tracked links")
         } else {
-            self.store
-                .keep_rollback
-                .then_some("has no effect while store.keep_rollback keeps the format of version 0.2")
+            self.store.keep_rollback.then_some("has no effect if store.keep_rollback keeps the store in format 0.2")
         };
         self.classes.iter().filter(|(_, class)| !class.track.is_empty()).filter_map(move |(name, _)| {
             let key = format!("classes.{name}.track");

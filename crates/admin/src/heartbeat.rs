@@ -33,6 +33,9 @@ pub struct Heartbeat {
     pub(super) at: UnixMs,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) configuration: Option<NodeConfiguration>,
+    /// The name of the newest store format that the node supports. Releases before 0.4 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    format: Option<String>,
     /// The counts since the previous heartbeat, which was `interval_ms` ago.
     counters: Counters,
     #[serde(rename = "over_ms")]
@@ -62,6 +65,18 @@ struct FlowState {
     is_paused: bool,
     #[serde(rename = "trouble")]
     error: Option<String>,
+}
+
+impl Heartbeat {
+    fn supported_format(&self) -> StoreFormat {
+        match &self.format {
+            Some(name) => {
+                StoreFormat::ALL.into_iter().find(|format| format.name() == name).unwrap_or(StoreFormat::CURRENT)
+            }
+            None if self.configuration.is_some() => StoreFormat::V0_3,
+            None => StoreFormat::V0_2,
+        }
+    }
 }
 
 impl Document for Heartbeat {
@@ -117,9 +132,8 @@ pub(crate) async fn heartbeat_keys(vault: &Vault) -> Result<Vec<Key>> {
 /// Returns the newest format that every recently running node supports, for a process that is not a node itself.
 pub async fn oldest_node_format(vault: &Vault, now: UnixMs) -> Result<StoreFormat> {
     let heartbeats = vault.get_all::<Heartbeat>(heartbeat_keys(vault).await?).await?;
-    let is_older =
-        |heartbeat: &Heartbeat| heartbeat.configuration.is_none() && now.since(heartbeat.at) < OLDER_NODE_GRACE_PERIOD;
-    Ok(if heartbeats.iter().flatten().any(is_older) { StoreFormat::V0_2 } else { StoreFormat::CURRENT })
+    let recent = heartbeats.iter().flatten().filter(|heartbeat| now.since(heartbeat.at) < OLDER_NODE_GRACE_PERIOD);
+    Ok(recent.map(Heartbeat::supported_format).min().unwrap_or(StoreFormat::CURRENT))
 }
 
 /// Returns the names of the nodes whose heartbeat is recent. Only nodes that share their store have one.
@@ -215,6 +229,8 @@ impl Admin {
         self.store_heartbeat().await?;
         lock(&self.heartbeat_state).older_nodes.record_own_heartbeat(self.deps.clock.now());
         self.add_counters(&heartbeat.counters).await?;
+        // Lets `is_known_to_allow` follow a raise by another process.
+        self.deps.format.allows(StoreFormat::CURRENT).await?;
         let pending_lines = lock(&self.heartbeat_state).pending_lines.clone();
         for (log_kind, line) in pending_lines {
             self.write_log(log_kind, &line).await?;
@@ -257,6 +273,7 @@ impl Admin {
             started_at: now,
             at: now,
             configuration: None,
+            format: Some(StoreFormat::CURRENT.name().into()),
             counters: Counters::default(),
             interval_ms: 1_000,
             gauges: TallyGauges::default(),
@@ -280,12 +297,13 @@ impl Admin {
             }
         }
         let now = self.deps.clock.now();
-        for heartbeat in heartbeats.iter().filter(|heartbeat| heartbeat.configuration.is_none()) {
-            lock(&self.heartbeat_state).older_nodes.record_heartbeat(heartbeat.at, now);
+        for heartbeat in &heartbeats {
+            lock(&self.heartbeat_state).older_nodes.record_heartbeat(heartbeat.supported_format(), heartbeat.at, now);
         }
         for expired in Vec::from_iter(heartbeats.extract_if(.., |heartbeat| now.since(heartbeat.at) > NODE_TTL)) {
             // After a long outage, the other nodes must find an older node's heartbeat too.
-            if expired.configuration.is_some() || !lock(&self.heartbeat_state).older_nodes.may_be_running(now) {
+            let format = expired.supported_format();
+            if format == StoreFormat::CURRENT || lock(&self.heartbeat_state).older_nodes.oldest_format(now) > format {
                 vault.remove(heartbeat_key(&expired.node)).await?;
             }
         }

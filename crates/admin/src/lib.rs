@@ -21,6 +21,7 @@ pub mod same_content;
 pub mod sso;
 pub mod users;
 
+use belfry_core::store_format::FormatGate;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -81,6 +82,7 @@ pub struct AdminDeps {
     pub node: String,
     pub roles: String,
     pub store: StoreInfo,
+    pub format: Arc<FormatGate>,
     pub node_services: Arc<dyn NodeServices>,
     pub deliveries: Arc<dyn DeliveryStore>,
     pub support: Arc<dyn SupportStore>,

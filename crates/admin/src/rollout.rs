@@ -31,10 +31,10 @@ pub(crate) struct NodeConfiguration {
     pub loaded_at: UnixMs,
 }
 
-/// Whether a node of a release before 0.3 may be running.
+/// Which older releases may be running.
 #[derive(Default)]
 pub(crate) struct OlderNodes {
-    assumed_until: Option<UnixMs>,
+    assumed_until: BTreeMap<StoreFormat, UnixMs>,
     /// The first and the last of this node's heartbeats since it was last silent.
     contact: Option<(UnixMs, UnixMs)>,
 }
@@ -48,15 +48,16 @@ impl OlderNodes {
         self.contact = Some((self.in_contact_since(now), now));
     }
 
-    /// Notes an older node's stored heartbeat. After a store outage, a running node's heartbeat can have any age, so
+    /// Notes a node's stored heartbeat. After a store outage, a running node's heartbeat can have any age, so
     /// the node first gets time to store another.
-    pub fn record_heartbeat(&mut self, at: UnixMs, now: UnixMs) {
+    pub fn record_heartbeat(&mut self, format: StoreFormat, at: UnixMs, now: UnixMs) {
         let until = at.plus(OLDER_NODE_GRACE_PERIOD).max(self.in_contact_since(now).plus(SILENT_AFTER));
-        self.assumed_until = self.assumed_until.max(Some(until));
+        let assumed_until = self.assumed_until.entry(format).or_insert(until);
+        *assumed_until = until.max(*assumed_until);
     }
 
-    pub fn may_be_running(&self, now: UnixMs) -> bool {
-        self.assumed_until.is_some_and(|until| now < until)
+    pub fn oldest_format(&self, now: UnixMs) -> StoreFormat {
+        self.assumed_until.iter().find(|(_, until)| now < **until).map_or(StoreFormat::CURRENT, |(format, _)| *format)
     }
 }
 
@@ -96,8 +97,7 @@ impl RolloutMonitor for Admin {
     }
 
     fn oldest_node_format(&self) -> StoreFormat {
-        let has_older_nodes = lock(&self.heartbeat_state).older_nodes.may_be_running(self.deps.clock.now());
-        if has_older_nodes { StoreFormat::V0_2 } else { StoreFormat::CURRENT }
+        lock(&self.heartbeat_state).older_nodes.oldest_format(self.deps.clock.now())
     }
 }
 
@@ -109,10 +109,12 @@ mod tests {
     fn an_older_node_is_gone_only_after_it_has_had_time_to_reconnect() {
         let mut nodes = OlderNodes::default();
         // The store is down before 60 s, and between 80 s and 900 s.
-        for (seconds, expected) in [(60, true), (70, true), (80, true), (900, true), (910, true), (915, false)] {
+        for (seconds, is_running) in [(60, true), (70, true), (80, true), (900, true), (910, true), (915, false)] {
             let now = UnixMs(seconds * 1_000);
-            nodes.record_heartbeat(UnixMs(0), now);
-            assert_eq!(nodes.may_be_running(now), expected, "after {seconds} s");
+            nodes.record_heartbeat(StoreFormat::V0_2, UnixMs(0), now);
+            nodes.record_heartbeat(StoreFormat::V0_3, now, now);
+            let expected = if is_running { StoreFormat::V0_2 } else { StoreFormat::V0_3 };
+            assert_eq!(nodes.oldest_format(now), expected, "after {seconds} s");
             nodes.record_own_heartbeat(now);
         }
     }

@@ -15,24 +15,30 @@ pub enum StoreFormat {
     V0_2,
     /// Adds inbox records, names, categories, workspaces, destinations, consent records and engagement.
     V0_3,
+    /// Adds what `docs/upgrades.md` lists for it.
+    V0_4,
 }
 
 impl StoreFormat {
-    pub const CURRENT: Self = Self::V0_3;
+    pub const CURRENT: Self = Self::V0_4;
+    pub const ALL: [Self; 3] = [Self::V0_2, Self::V0_3, Self::V0_4];
 
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::V0_2 => "0.2",
             Self::V0_3 => "0.3",
+            Self::V0_4 => "0.4",
         }
     }
 
-    /// Version 0.3.0 sets these markers separately, and each ends rollback.
+    /// Version 0.3.0 sets its markers separately, and each ends rollback.
     #[must_use]
     pub fn from_markers(markers: &Markers) -> Self {
         let is_set = |marker| markers.contains_key(marker);
-        if Self::V0_3.markers().iter().any(is_set) || is_set(&Marker::RecordsInHistory) {
+        if is_set(&Marker::Format4) {
+            Self::V0_4
+        } else if Self::V0_3.markers().iter().any(is_set) || is_set(&Marker::RecordsInHistory) {
             Self::V0_3
         } else {
             Self::V0_2
@@ -43,6 +49,7 @@ impl StoreFormat {
         match self {
             Self::V0_2 => &[],
             Self::V0_3 => &[Marker::People, Marker::InboxRecords],
+            Self::V0_4 => &[Marker::People, Marker::InboxRecords, Marker::Format4],
         }
     }
 
@@ -105,7 +112,7 @@ impl FormatGate {
         &self.rollout
     }
 
-    /// Like [`Self::allows`], without reading the store.
+    /// Like [`Self::allows`], without reading the store. It follows another node's raise within a few seconds.
     pub fn is_known_to_allow(&self, format: StoreFormat) -> bool {
         self.known.load(Ordering::SeqCst) >= format as u8
     }

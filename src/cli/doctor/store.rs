@@ -79,8 +79,8 @@ pub(super) fn older_format_note(config: &Config) -> CheckResult {
         false => "their first use or `belfry store upgrade` raises it, once every node is upgraded",
     };
     let message = format!(
-        "the store has an older format. Opens, clicks, consent records, categories, workspaces, names, \
-         destinations, Slack, WhatsApp and the newer inbox and workflow features wait for format {}: {next_step}",
+        "the store has an older format. The features that docs/upgrades.md lists under Store format \
+         wait for format {}: {next_step}",
         StoreFormat::CURRENT.name()
     );
     CheckResult::new("engagement", CheckVerdict::Note, message)

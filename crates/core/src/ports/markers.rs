@@ -21,13 +21,15 @@ pub enum Marker {
     Outdated,
     /// The store may hold names, categories, workspaces and the settings that go with them.
     People,
+    /// The store has format 0.4. Version 0.3.0 refuses a store with a marker that it does not know.
+    Format4,
 }
 
 /// The markers that are set, each with a text that its feature defines.
 pub type Markers = BTreeMap<Marker, String>;
 
 impl Marker {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::InboxRecords,
         Self::RecordsInHistory,
         Self::CopyInProgress,
@@ -35,6 +37,7 @@ impl Marker {
         Self::Copied,
         Self::Outdated,
         Self::People,
+        Self::Format4,
     ];
 
     /// Returns the stored name, which must never change.
@@ -48,6 +51,7 @@ impl Marker {
             Self::Copied => "copied",
             Self::Outdated => "outdated",
             Self::People => "people",
+            Self::Format4 => "format_0.4",
         }
     }
 
