@@ -56,7 +56,7 @@ impl BodySize {
 
     pub fn add_chunk(&mut self, chunk: &[u8]) {
         self.bytes += chunk.len();
-        self.element_count += chunk.iter().filter(|byte| matches!(byte, b',' | b'{' | b'[' | b'\n')).count();
+        self.element_count += b",{[\n".iter().map(|byte| memchr::memchr_iter(*byte, chunk).count()).sum::<usize>();
     }
 
     /// Estimates the memory that processing the body takes, in bytes.
