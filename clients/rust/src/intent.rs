@@ -68,6 +68,11 @@ impl Intent {
         self.with("channels", channels)
     }
 
+    /// Skips the channels on which the recipient has no address, instead of refusing the intent.
+    pub fn partial(self) -> Self {
+        self.with("partial", true)
+    }
+
     /// Sets a business key, which deduplicates the intent regardless of its idempotency key.
     pub fn unique(self, name: &str) -> Self {
         self.with("unique", name)

@@ -74,6 +74,11 @@ impl Trigger {
         self.with_field("cancel_key", key.into())
     }
 
+    /// Skips the recipients whose inline profile is invalid, instead of refusing the trigger.
+    pub fn partial(self) -> Self {
+        self.with_field("partial", true.into())
+    }
+
     /// Attaches a file to each of the trigger's emails.
     pub fn attach(mut self, filename: &str, content_type: &str, content: &[u8]) -> Self {
         if let Value::Array(files) = self.fields.entry("attachments").or_insert_with(|| json!([])) {

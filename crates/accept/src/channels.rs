@@ -3,10 +3,10 @@
 
 use belfry_core::policy::Policy;
 use belfry_domain::escalation::Escalation;
+use belfry_domain::notification::{ChannelSkipReason, SkippedChannels};
 use belfry_domain::{ChannelKind, Class};
 use belfry_request::closed_sets::ALL_PUSH_CHANNELS;
 use belfry_request::fields::{FieldProblem, ProblemKind, Problems};
-use belfry_request::json::RawJson;
 use belfry_request::rules::{Reader, Rule};
 use belfry_request::{closed_sets, rules};
 use belfry_templates::inputs::Destinations;
@@ -24,6 +24,8 @@ pub struct ChannelSelection {
     pub channels: Vec<ChannelKind>,
     /// The selected channels, and those that were skipped because they had no address or no provider.
     pub considered: Vec<ChannelKind>,
+    /// The named channels that `partial` has left out.
+    pub skipped: SkippedChannels,
 }
 
 /// Selects the channels that the request names, else those of the escalation, else the class's first with an address.
@@ -41,6 +43,7 @@ pub fn select_channels(
             ChannelSelection {
                 channels: policy.served_channels(&channels_with_address(&considered, to, problems)),
                 considered,
+                ..ChannelSelection::default()
             }
         }
         (None, Some(class)) => select_first_with_address(class, to, problems),
@@ -56,6 +59,7 @@ fn select_first_with_address(class: &Class, to: &Destinations, problems: &mut Pr
     ChannelSelection {
         channels: vec![selected_channel],
         considered: skipped_channels.chain([selected_channel]).collect(),
+        ..ChannelSelection::default()
     }
 }
 
@@ -85,14 +89,18 @@ fn select_named_channels(
     problems: &mut Problems,
 ) -> ChannelSelection {
     let items = request.channels.take(problems).unwrap_or_default();
-    let ChannelSelection { mut channels, mut considered } = ChannelSelection::default();
-    for (index, requested_channels) in rules::valid_items(items) {
+    let ChannelSelection { mut channels, mut considered, mut skipped } = ChannelSelection::default();
+    let can_send_others = || items.iter().flatten().copied().flatten().any(|channel| to.has_address(*channel));
+    for (index, requested_channels) in items.iter().enumerate().filter_map(|(index, item)| Some((index, (*item)?))) {
         let pointer = || format!("/channels/{index}");
         let addressable_channels = || requested_channels.iter().copied().filter(|channel| to.has_address(*channel));
-        if addressable_channels().next().is_none()
-            && problems.permanent.iter().all(|problem| !problem.pointer.starts_with("/to"))
-        {
-            report_missing_address(pointer(), requested_channels, to, problems);
+        let lacks_address = addressable_channels().next().is_none();
+        if lacks_address && request.partial == Some(true) && can_send_others() {
+            let name = if let [channel] = requested_channels { channel.name() } else { ALL_PUSH_CHANNELS };
+            skipped.insert(name.to_owned(), ChannelSkipReason::NoAddress);
+        } else if lacks_address && problems.permanent.iter().all(|problem| !problem.pointer.starts_with("/to")) {
+            let hint = if can_send_others() { "; set `partial` to send on the other channels" } else { "" };
+            report_missing_address(pointer(), requested_channels, to, hint, problems);
             // Select the channel anyway, so that its content is still validated.
             channels.extend(requested_channels.first());
         } else if addressable_channels().any(|channel| channels.contains(&channel)) {
@@ -102,11 +110,17 @@ fn select_named_channels(
         }
         considered.extend(requested_channels);
     }
-    ChannelSelection { channels, considered }
+    ChannelSelection { channels, considered, skipped }
 }
 
 /// Reports a channel without an address. For a stored recipient the problem is transient, since the profile can change.
-fn report_missing_address(pointer: String, channels: &[ChannelKind], to: &Destinations, problems: &mut Problems) {
+fn report_missing_address(
+    pointer: String,
+    channels: &[ChannelKind],
+    to: &Destinations,
+    hint: &str,
+    problems: &mut Problems,
+) {
     match to.recipient {
         Some(_) => {
             let missing = if channels.iter().any(|channel| channel.has_destinations()) {
@@ -114,11 +128,12 @@ fn report_missing_address(pointer: String, channels: &[ChannelKind], to: &Destin
             } else {
                 "usable address for it"
             };
-            let detail = format!("has no address in /to, and the stored recipient has no {missing}");
+            let detail = format!("has no address in /to, and the stored recipient has no {missing}{hint}");
             problems.add_transient(FieldProblem::new(pointer, detail).with_kind(ProblemKind::MissingAddress));
         }
-        None => problems
-            .add_permanent(FieldProblem::new(pointer, "has no address in /to").with_kind(ProblemKind::MissingAddress)),
+        None => problems.add_permanent(
+            FieldProblem::new(pointer, format!("has no address in /to{hint}")).with_kind(ProblemKind::MissingAddress),
+        ),
     }
 }
 
@@ -147,16 +162,4 @@ pub fn parse_channel(name: &str) -> Result<&'static [ChannelKind], String> {
         let names: Vec<_> = ChannelKind::ALL.iter().map(|channel| channel.name()).collect();
         format!("must be one of {} or {ALL_PUSH_CHANNELS}", names.join(", "))
     })
-}
-
-/// Returns a channel that version 0.2 lacks, if the `notification` of a broadcast or schedule names one or has content
-/// for one.
-#[must_use]
-pub fn find_newer_channel(request: RawJson<'_>) -> Option<&'static str> {
-    let notification = request.member("notification")?;
-    ChannelKind::find_newer(ChannelKind::matching(|channel| {
-        let is_named = |list: RawJson<'_>| list.items().any(|item| item.text().as_deref() == Some(channel.name()));
-        notification.member("channels").is_some_and(is_named)
-            || notification.member("content").and_then(|content| content.member(channel.name())).is_some()
-    }))
 }

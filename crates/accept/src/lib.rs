@@ -40,5 +40,5 @@ pub mod unreadable;
 pub mod urgent_traffic;
 
 pub use candidate::Candidate;
-pub use prepare::{DerivedIntent, StepIntent};
+pub use prepare::{DerivedIntent, RowIntent, StepIntent};
 pub use service::{Intake, IntakeService};

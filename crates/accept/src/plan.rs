@@ -141,6 +141,7 @@ pub(super) fn plan_notification(
             brand: submission.inputs.brand.map(|brand| brand.id),
             category: submission.category,
             requested_expires_at,
+            skipped_channels: submission.skipped_channels,
         },
     };
     planned.collapse_groups =

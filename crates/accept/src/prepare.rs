@@ -29,19 +29,24 @@ pub enum DerivedIntent<'a> {
         slot: UnixMs,
     },
     Step(StepIntent<'a>),
-    /// A row of a broadcast.
-    Row {
-        id: NotificationId,
-        arrival: &'a Arrival,
-        legacy_node: Option<&'a Node<'a>>,
-        cells: Option<&'a Cells>,
-    },
+    Row(RowIntent<'a>),
     /// A test of a template, with sample people.
     Test {
         id: NotificationId,
         arrival: &'a Arrival,
         people: &'a People,
     },
+}
+
+/// What a broadcast's row has besides its request.
+pub struct RowIntent<'a> {
+    pub id: NotificationId,
+    pub arrival: &'a Arrival,
+    /// The request that an earlier release built from the same row, if it differs.
+    pub legacy_node: Option<&'a Node<'a>>,
+    pub cells: Option<&'a Cells>,
+    /// The time to which the broadcast's rate postpones the row.
+    pub send_at: Option<UnixMs>,
 }
 
 /// What a workflow's `send` step has besides its request.
@@ -160,19 +165,19 @@ impl IntakeService {
         self.validate_and_plan((id, entry_point), validation, arrival, node, ignored_member).await
     }
 
-    /// Prepares a row of a broadcast. `legacy_node` is the request that an earlier release built from the same row, if
-    /// it differs.
     pub(super) async fn prepare_row(
         &self,
-        id: NotificationId,
+        row: RowIntent<'_>,
         context: RequestContext<'_>,
-        arrival: &Arrival,
-        (node, legacy_node): (&Node<'_>, Option<&Node<'_>>),
-        cells: Option<&Cells>,
+        node: &Node<'_>,
     ) -> Candidate {
+        let RowIntent { id, arrival, legacy_node, cells, send_at } = row;
         let policy = (self.platform.policy)();
-        let validation =
-            ValidationContext { cells, ..self.validation_context(&policy, context, self.platform.clock.now()) };
+        let validation = ValidationContext {
+            cells,
+            send_at,
+            ..self.validation_context(&policy, context, self.platform.clock.now())
+        };
         Candidate {
             legacy_fingerprint: legacy_node.map(|legacy_node| fingerprint(&self.platform.secret, legacy_node, None)),
             ..self.validate_and_plan((id, EntryPoint::Broadcast), validation, arrival, node, None).await
@@ -243,6 +248,7 @@ impl IntakeService {
             is_accepted_work: false,
             escalation: None,
             cells: None,
+            send_at: None,
             people: None,
             rules: rollout::render_rules(&self.platform.format),
         }

@@ -31,6 +31,9 @@ request! {
         pub brand: Field<String> = brand_id(),
         /// The channels to send on. Defaults to the first of the class's channels for which the recipient has an address.
         pub channels: Field<Vec<Option<&'static [ChannelKind]>>> = named_channels(),
+        /// Skips those of `channels` on which the recipient has no address, instead of refusing the request. The response
+        /// lists them in `skipped_channels`. At least one channel must remain.
+        pub partial: Option<bool> = boolean(),
         /// What the notification is about, such as `order:42`. Used by caps.
         pub scope: Field<String> = label(),
         /// Your own identifier for the notification, for searching.

@@ -2,9 +2,10 @@
 //! same bytes while the record exists.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use belfry_domain::delivery::{DeferReason, NewDelivery};
-use belfry_domain::notification::{NotificationRecord, Tombstone, least_finished_state};
+use belfry_domain::notification::{NotificationRecord, SkippedChannels, Tombstone, least_finished_state};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Delivery, Notification, NotificationId, Reason, State};
 use belfry_request::instant::rfc3339;
@@ -47,6 +48,10 @@ pub struct Receipt {
     #[schema(format = DateTime)]
     pub remembered_until: String,
     pub deliveries: Vec<ReceiptDelivery>,
+    /// With `partial`: the channels that were left out, each with the reason `no_address`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false, value_type = BTreeMap<String, String>)]
+    pub skipped_channels: SkippedChannels,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -83,6 +88,7 @@ impl Receipt {
             state: least_finished_state(deliveries.iter().map(|delivery| delivery.state.name())).name(),
             created_at: rfc3339(notification.created_at),
             remembered_until: rfc3339(notification.dedup_until),
+            skipped_channels: notification.skipped_channels.clone(),
             deliveries: deliveries
                 .iter()
                 .map(|delivery| ReceiptDelivery {

@@ -5,6 +5,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::ChannelKind;
 use belfry_request::fields::FieldProblem;
+use belfry_request::json::RawJson;
 use belfry_templates::RenderRules;
 use belfry_templates::inputs::RenderInputs;
 
@@ -35,13 +36,18 @@ pub(super) async fn require_format_for_people(
     Ok(())
 }
 
-/// Refuses the candidates with a delivery on a channel that version 0.2 lacks, while that version may run.
+/// Refuses the candidates with a delivery on a channel that version 0.2 lacks, while that version may run. While
+/// version 0.3 may, a `partial` request is sent without the record of its skipped channels.
 pub(super) async fn require_format_for_channels(
     format: &FormatGate,
     candidates: &mut [Candidate],
 ) -> Result<(), StoreError> {
     for candidate in candidates {
-        let Ok(Some(planned)) = &candidate.plan else { continue };
+        let Ok(Some(planned)) = &mut candidate.plan else { continue };
+        let skipped_channels = &mut planned.notification.skipped_channels;
+        if !skipped_channels.is_empty() && format.raise(StoreFormat::V0_4).await?.is_err() {
+            skipped_channels.clear();
+        }
         let newer_channel = ChannelKind::find_newer(planned.deliveries.iter().map(|delivery| delivery.channel));
         if let Some(refusal) = newer_channel_refusal(format, newer_channel).await? {
             candidate.plan = Err(refusal);
@@ -66,4 +72,25 @@ pub async fn should_await_rollout(format: &FormatGate, problems: &[FieldProblem]
         Ok(status) => status.is_in_progress,
         Err(error) => matches!(error, StoreError::Unavailable(_)),
     }
+}
+
+/// Returns a field of a broadcast or schedule for which an older node would refuse its messages, and the format it needs.
+#[must_use]
+pub fn find_newer_field(request: RawJson<'_>) -> Option<(StoreFormat, &'static str)> {
+    let objects = [Some(request), request.member("notification"), request.member("trigger")];
+    if objects.into_iter().flatten().any(|object| object.member("partial").is_some()) {
+        return Some((StoreFormat::V0_4, "partial"));
+    }
+    find_newer_channel(request).map(|channel| (StoreFormat::V0_3, channel))
+}
+
+/// Returns a channel that version 0.2 lacks, if the `notification` of a broadcast or schedule names one or has content
+/// for one.
+fn find_newer_channel(request: RawJson<'_>) -> Option<&'static str> {
+    let notification = request.member("notification")?;
+    ChannelKind::find_newer(ChannelKind::matching(|channel| {
+        let is_named = |list: RawJson<'_>| list.items().any(|item| item.text().as_deref() == Some(channel.name()));
+        notification.member("channels").is_some_and(is_named)
+            || notification.member("content").and_then(|content| content.member(channel.name())).is_some()
+    }))
 }

@@ -132,9 +132,7 @@ impl Intake for IntakeService {
         match intent {
             DerivedIntent::Slot { schedule, slot } => self.prepare_slot(context, schedule, slot, node).await,
             DerivedIntent::Step(step) => self.prepare_step(step, context, node).await,
-            DerivedIntent::Row { id, arrival, legacy_node, cells } => {
-                self.prepare_row(id, context, arrival, (node, legacy_node), cells).await
-            }
+            DerivedIntent::Row(row) => self.prepare_row(row, context, node).await,
             DerivedIntent::Test { id, arrival, people } => {
                 self.prepare_with_people(id, people, context, arrival, node).await
             }

@@ -11,7 +11,7 @@ use belfry_core::policy::{Policy, Route};
 use belfry_core::store_format::FormatGate;
 use belfry_domain::device::SkippedDevice;
 use belfry_domain::escalation::Escalation;
-use belfry_domain::notification::Collapse;
+use belfry_domain::notification::{Collapse, SkippedChannels};
 use belfry_domain::{ChannelKind, Class, NotificationId, Priority, UnixMs};
 use belfry_request::address;
 use belfry_request::fields::{FieldProblem, Problems};
@@ -63,6 +63,8 @@ pub struct ValidationContext<'a> {
     pub escalation: Option<&'a Escalation>,
     /// Present if the request's data comes from a row of a table.
     pub cells: Option<&'a Cells>,
+    /// Replaces the request's `send_at` without changing its fingerprint.
+    pub send_at: Option<UnixMs>,
     pub rules: RenderRules,
     /// The actors, and any recipient who takes the place of the stored one.
     pub people: Option<&'a People>,
@@ -153,6 +155,7 @@ pub struct Submission<'a> {
     pub escalation: Option<Escalation>,
     /// Stored devices that were skipped because nothing may be sent to them.
     pub skipped_devices: Vec<SkippedDevice>,
+    pub skipped_channels: SkippedChannels,
     /// Per slot: hex SHA-256 of the message.
     pub content_hashes: Vec<String>,
     /// The messages of the first slots, as many as may be kept for their first attempt.
@@ -262,6 +265,7 @@ pub(super) async fn validate_in_any_region<'a>(
                 slots,
                 escalation,
                 skipped_devices,
+                skipped_channels: selection.skipped,
                 content_hashes,
                 messages: validator.messages,
                 capable_routes: validator.capable_routes,
@@ -270,7 +274,7 @@ pub(super) async fn validate_in_any_region<'a>(
                 group,
                 collapse,
                 digest,
-                send_at,
+                send_at: context.send_at.or(send_at),
                 expires_at,
                 metadata,
             });

@@ -20,9 +20,10 @@ const MAX_RESULTS: usize = 20;
 /// The request members that define a message's content.
 const CONTENT_MEMBERS: [&str; 2] = ["template", "content"];
 /// The request members that do not change what the recipient reads.
-const ROUTING_MEMBERS: [&str; 11] = [
+const ROUTING_MEMBERS: [&str; 12] = [
     "to",
     "channels",
+    "partial",
     "reference",
     "metadata",
     "group",

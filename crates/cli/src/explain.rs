@@ -69,11 +69,12 @@ fn format_notification(output: &OutputStyle, notification: &NotificationView) ->
     if !notification.in_digests.is_empty() {
         text.push_str(&format!(" It is part of the digest {}.", notification.in_digests.join(" and ")));
     }
-    if let Some(SendingStep { name, run, step, skipped_channels }) = &notification.workflow {
+    if let Some(SendingStep { name, run, step, .. }) = &notification.workflow {
         text.push_str(&format!(" It was sent by the step {step} of the workflow {name}, in {run}."));
-        for (channel, reason) in skipped_channels {
-            text.push_str(&format!(" Not sent by {channel}: {}.", reason.replace('_', " ")));
-        }
+    }
+    let skipped_by_step = notification.workflow.iter().flat_map(|step| &step.skipped_channels);
+    for (channel, reason) in skipped_by_step.chain(&notification.skipped_channels) {
+        text.push_str(&format!(" Not sent by {channel}: {}.", reason.replace('_', " ")));
     }
     match notification.gathered.len() {
         0 => {}

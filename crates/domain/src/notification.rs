@@ -90,6 +90,9 @@ pub struct Notification {
     /// message, so releases before 0.3 can ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_expires_at: Option<UnixMs>,
+    /// The channels that a `partial` request named and that got no delivery. Needs store format 0.4.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub skipped_channels: SkippedChannels,
 }
 
 impl Notification {
@@ -122,11 +125,11 @@ pub struct WorkflowOrigin {
     pub sources: Option<MessageSources>,
 }
 
-/// The channels of a `send` step that got no delivery, by their names in the step.
+/// The channels that got no delivery, by their names in the request or `send` step.
 pub type SkippedChannels = BTreeMap<String, ChannelSkipReason>;
 
 named_enum!(
-    /// Why one of a step's channels got no delivery.
+    /// Why a channel got no delivery.
     ChannelSkipReason {
         NoAddress = "no_address",
         TooLarge = "too_large",

@@ -233,6 +233,7 @@ pub(super) fn new_notification(key: &str, recipient: Option<&str>) -> NewNotific
         message_id_version: Default::default(),
         category: None,
         requested_expires_at: None,
+        skipped_channels: [].into(),
         brand: None,
     };
     let recipient_hash = recipient.map(|_| "ab".repeat(16));

@@ -77,6 +77,7 @@ export interface Notification {
   scope?: string;
   template?: { name: string; version: string; locale: string };
   traceparent?: string;
+  skipped_channels?: Record<string, string>;
   workflow?: { name: string; run: string; step: string; skipped_channels?: Record<string, string> };
 }
 

@@ -165,6 +165,7 @@ export interface Trigger {
   /** Counts by state. */
   runs: Record<string, number>;
   runs_without_address: number;
+  invalid_profiles?: Record<string, string>;
   skipped: {
     excluded: number;
     muted: number;

@@ -34,6 +34,7 @@
       cancel_key: optional.cancelKey || undefined,
       brand: brand || undefined,
       data: toData(rows),
+      partial: true,
     };
     const { id } = await triggerWorkflow(workflow.name, body, confirmation).catch((error) => {
       required = missingFields(error);

@@ -55,6 +55,10 @@
                 <dd>{empty_topics.join(", ")}</dd>{/if}
               {#if invalid_recipients.length}<dt>Invalid ids</dt>
                 <dd>At index {invalid_recipients.join(", ")} of <code>to.recipients</code></dd>{/if}
+              {#each Object.entries(trigger.invalid_profiles ?? {}) as [pointer, detail] (pointer)}
+                <dt>Invalid profile</dt>
+                <dd><code>{pointer}</code> {detail}</dd>
+              {/each}
               {#if trigger.runs_without_address}<dt>No address</dt>
                 <dd>{plural(trigger.runs_without_address, "run")}, for at least one step</dd>{/if}
             </dl>

@@ -8,10 +8,9 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use belfry_accept::channels::find_newer_channel;
 use belfry_accept::references::References;
+use belfry_accept::rollout::find_newer_field;
 use belfry_core::ports::broadcasts::MAX_BROADCASTS;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::BroadcastError;
 use belfry_request::canonical::to_canonical_json;
@@ -64,8 +63,8 @@ pub async fn create(
     let parsed = api.deps.broadcasts.parse_request((&auth.caller, &brands, &templates), &key, &node).await;
     let outcome = match parsed {
         Ok((new_broadcast, content)) => {
-            if let Some(channel) = find_newer_channel(node.source()) {
-                api.require_format(StoreFormat::V0_3, channel).await?;
+            if let Some((format, field)) = find_newer_field(node.source()) {
+                api.require_format(format, field).await?;
             }
             api.call_store("create_broadcast", api.deps.broadcasts.create(new_broadcast, &content)).await?
         }

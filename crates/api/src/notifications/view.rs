@@ -120,6 +120,10 @@ pub struct NotificationView {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false, max_items = 40)]
     pub left_out: Vec<LeftOutView>,
+    /// With `partial`: the channels that were left out, each with the reason `no_address`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    pub skipped_channels: BTreeMap<String, String>,
 }
 
 /// A stored device that was skipped.
@@ -404,6 +408,11 @@ impl NotificationView {
             event_id: notification.event_id.clone(),
             repeats: record.duplicate_count,
             left_out: notification.skipped_devices.iter().map(LeftOutView::new).collect(),
+            skipped_channels: notification
+                .skipped_channels
+                .iter()
+                .map(|(channel, reason)| (channel.clone(), reason.to_string()))
+                .collect(),
             deliveries: record
                 .deliveries
                 .iter()

@@ -6,10 +6,9 @@ use axum::Json;
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
-use belfry_accept::channels::find_newer_channel;
 use belfry_accept::references::References;
+use belfry_accept::rollout::find_newer_field;
 use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, Schedule};
-use belfry_core::store_format::StoreFormat;
 use belfry_core::text::schedule_name::{INVALID_NAME_MESSAGE, is_valid_name};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
@@ -50,8 +49,8 @@ async fn parse_definition(api: &Api, caller: &Caller, name: &str, request: Reque
     let node = parse_json(&body.bytes)?;
     let stored = StoredContent::load(api, caller, References::find(node.source().member("notification"))).await?;
     let spec = api.deps.schedules.parse(stored.context(caller), name, &node).await.map_err(Problem::invalid)?;
-    if let Some(channel) = find_newer_channel(node.source()) {
-        api.require_format(StoreFormat::V0_3, channel).await?;
+    if let Some((format, field)) = find_newer_field(node.source()) {
+        api.require_format(format, field).await?;
     }
     let problems = api.call_store("workflows", api.deps.schedules.check_trigger(caller, name, &spec)).await?;
     if problems.is_empty() { Ok(spec) } else { Err(Problem::invalid(problems)) }

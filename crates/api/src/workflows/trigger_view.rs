@@ -22,6 +22,10 @@ pub struct TriggerReceiptView {
     pub version: String,
     #[schema(format = DateTime)]
     pub created_at: String,
+    /// With `partial`: the first 20 problems of the inline profiles that were left out, by JSON pointer.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    pub invalid_profiles: BTreeMap<String, String>,
 }
 
 page!(TriggerList = Page<TriggerReceiptView>);
@@ -60,6 +64,10 @@ pub struct TriggerView {
     /// The number of runs whose recipient had no address for one of the `send` steps.
     pub runs_without_address: u64,
     pub skipped: SkippedRecipientsView,
+    /// With `partial`: the first 20 problems of the inline profiles that were left out, by JSON pointer.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    pub invalid_profiles: BTreeMap<String, String>,
 }
 
 /// Who got no run, and why. A person is counted once for each topic or list through which they were reached.
@@ -72,7 +80,7 @@ pub struct SkippedRecipientsView {
     pub muted: u64,
     /// Recipients who belong to another region.
     pub other_region: u64,
-    /// The indexes in `to.recipients` of values that are not recipient ids.
+    /// The indexes in `to.recipients` of values that are not recipient ids or, with `partial`, valid profiles.
     pub invalid_recipients: Vec<u16>,
     /// Topics that had no subscribers or did not exist.
     pub empty_topics: Vec<String>,
@@ -103,20 +111,27 @@ pub struct WorkflowCancellation {
 }
 
 impl From<TriggerReceipt> for TriggerReceiptView {
-    fn from(TriggerReceipt { id, workflow, version, created_at }: TriggerReceipt) -> Self {
-        Self { id: id.to_string(), workflow, version: version.to_string(), created_at: rfc3339(created_at) }
+    fn from(TriggerReceipt { id, workflow, version, created_at, invalid_profiles }: TriggerReceipt) -> Self {
+        Self {
+            id: id.to_string(),
+            workflow,
+            version: version.to_string(),
+            created_at: rfc3339(created_at),
+            invalid_profiles,
+        }
     }
 }
 
 impl From<TriggerStatus> for TriggerView {
     fn from(status: TriggerStatus) -> Self {
-        let TriggerReceiptView { id, workflow, version, created_at } = status.receipt.into();
-        let SkippedRecipients { excluded, muted, other_region, invalid, empty_topics } = status.skipped;
+        let TriggerReceiptView { id, workflow, version, created_at, invalid_profiles } = status.receipt.into();
+        let SkippedRecipients { excluded, muted, other_region, invalid, empty_topics, .. } = status.skipped;
         Self {
             id,
             workflow,
             version,
             created_at,
+            invalid_profiles,
             state: status.state_name.into(),
             requested_by: status.requested_by,
             topics: status.topics,

@@ -397,3 +397,51 @@ async fn recipient_ids_with_symbols_survive_an_upload() {
         assert_eq!(search.send().await.json()["data"].as_array().unwrap().len(), 1, "{id}");
     }
 }
+
+/// Sends the file, and returns the broadcast and its notifications in the order of their references.
+async fn run_broadcast(app: &TestApp, path: &str, file: &str) -> (Value, Vec<Value>) {
+    assert_eq!(upload(app, path, CSV, file).await.status, 200);
+    broadcast_action(app, path, "start").await;
+    let tasks = Arc::default();
+    let fan_out = start_fan_out(app, &tasks);
+    let broadcast = wait_for_state(app, path, "done").await;
+    fan_out.stop();
+    tasks.shutdown().await;
+    let mut notifications = app.get("/v1/notifications").await.json()["data"].as_array().unwrap().clone();
+    notifications.sort_by_key(|notification| notification["reference"].to_string());
+    (broadcast, notifications)
+}
+
+#[tokio::test]
+async fn rows_at_a_local_time_keep_to_the_rate_across_workers_and_uploads() {
+    let app = TestApp::new().await;
+    let at = nine_oclock_in_days(5);
+    let mut body = broadcast_request();
+    body["rate"] = json!({"rows": 100});
+    body["local_time"] = json!({"at": at, "zone": "UTC"});
+    let path = create_broadcast(&app, "k", &body).await;
+    run_broadcast(&app, &path, &audience_csv(3)).await;
+
+    let file = "id,email\n3,new@example.com\n0,customer0@example.com\n";
+    let (broadcast, notifications) = run_broadcast(&app, &path, file).await;
+
+    let start = parse_unix_ms(&json!(at + "Z"));
+    let offsets =
+        Vec::from_iter(notifications.iter().map(|notification| parse_unix_ms(&notification["send_at"]) - start));
+    assert_eq!(offsets, [0, 10, 20, 30]);
+    assert_eq!(broadcast["progress"]["repeats"], 1);
+}
+
+#[tokio::test]
+async fn a_partial_broadcast_reaches_the_inbox_of_someone_without_a_device() {
+    let app = TestApp::new().await;
+    let notification =
+        json!({"class": "marketing", "channels": ["push", "inbox"], "content": {"push": {"title": "Sale"}}});
+    let path = create_broadcast(&app, "k", &json!({"name": "n", "notification": notification, "partial": true})).await;
+
+    let (broadcast, notifications) = run_broadcast(&app, &path, "recipient,email\nann,\n,bob@example.com\n").await;
+
+    assert_eq!(broadcast["progress"]["refused"], 1, "Bob has neither channel");
+    assert_eq!(notifications[0]["deliveries"][0]["channel"], "inbox");
+    assert_eq!(notifications[0]["skipped_channels"], json!({"push": "no_address"}));
+}

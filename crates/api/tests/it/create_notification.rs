@@ -369,3 +369,26 @@ async fn only_envelope_fields_may_accompany_a_template() {
     );
     assert!(error_detail_at("/content/colour").contains("unknown field"), "{}", error_detail_at("/content/colour"));
 }
+
+#[tokio::test]
+async fn partial_sends_on_the_channels_with_an_address_and_reports_the_others() {
+    let app = TestApp::new().await;
+    let mut body = json!({"class": "receipt", "to": {"recipient": "ann"}, "channels": ["push", "inbox"], "content": {"push": {"title": "Hi"}}});
+    let refusal = app.send("k", &body).await;
+    assert_eq!(refusal.error_pointers(), ["/channels/0"]);
+    assert!(refusal.text.contains("`partial`"), "{}", refusal.text);
+
+    body["partial"] = true.into();
+    let receipt = app.send("k", &body).await.json();
+    assert_eq!(receipt["deliveries"][0]["channel"], "inbox");
+    assert_eq!(receipt["skipped_channels"], json!({"push": "no_address"}));
+
+    let device = json!({"kind": "fcm", "token": "registered-since"});
+    assert!(
+        app.request(Method::PUT, "/v1/recipients/ann/devices/phone").json(&device).send().await.status.is_success()
+    );
+    assert_eq!(app.send("k", &body).await.json(), receipt);
+
+    body["to"] = json!({"email": "ann@example.com"});
+    assert_eq!(app.send("nothing-left", &body).await.error_pointers(), ["/channels/0", "/channels/1"]);
+}

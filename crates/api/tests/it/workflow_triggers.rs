@@ -269,3 +269,52 @@ async fn each_route_needs_its_permission_and_other_owners_see_nothing() {
         assert_eq!(app.get("/v1/recipients/ann/runs").await.json()["data"], json!([]));
     }
 }
+
+#[tokio::test]
+async fn a_partial_trigger_skips_and_reports_invalid_profiles() {
+    let app = delayed_mail_app().await;
+    put_recipient(&app, "cat", (0..20).map(|index| (format!("a{index}"), "x")).collect()).await;
+    let recipients = json!([{"id": "ann", "name": "Ann"}, {"id": "dan", "email": "dan"}, {"id": "cat", "attributes": {"one_more": "x"}}]);
+    let mut body =
+        json!({"to": {"recipients": recipients}, "actor": {"id": "eve", "phone": "none"}, "data": {"order": 42}});
+    let refusal = post_with_key(&app, TRIGGER_PATH, "k", &body).await;
+    assert_eq!(refusal.error_pointers(), ["/actor/phone", "/to/recipients/1/email"]);
+    assert!(refusal.text.contains("`partial`"), "{}", refusal.text);
+
+    body["partial"] = true.into();
+    let trigger = app.get(&trigger_and_process(&app, "k", &body).await).await.json();
+
+    assert_eq!(trigger["runs_total"], 1);
+    assert_eq!(trigger["skipped"]["invalid_recipients"], json!([1, 2]));
+    let pointers = Vec::from_iter(trigger["invalid_profiles"].as_object().unwrap().keys());
+    assert_eq!(pointers, ["/actor/phone", "/to/recipients/1/email", "/to/recipients/2/attributes"]);
+    assert_eq!(
+        post_with_key(&app, TRIGGER_PATH, "k", &body).await.json()["invalid_profiles"],
+        trigger["invalid_profiles"]
+    );
+    assert_eq!(app.get("/v1/recipients/ann").await.json()["name"], "Ann");
+    for id in ["dan", "eve"] {
+        assert_eq!(app.get(&format!("/v1/recipients/{id}")).await.status, 404);
+    }
+}
+
+#[tokio::test]
+async fn partial_skips_more_profiles_than_it_reports_but_needs_someone_to_send_to() {
+    let app = delayed_mail_app().await;
+    let recipients = Vec::from_iter((0..150).map(|index| json!({"id": format!("u{index}"), "email": "none"})));
+    let mut body = json!({"to": {"recipients": recipients}, "data": {"order": 42}, "partial": true});
+    assert_eq!(post_with_key(&app, TRIGGER_PATH, "k", &body).await.status, 422);
+
+    body["to"]["topics"] = json!(["buyers"]);
+    let trigger = app.get(&trigger_and_process(&app, "k", &body).await).await.json();
+
+    assert_eq!(trigger["runs_total"], 3);
+    assert_eq!(trigger["invalid_profiles"].as_object().unwrap().len(), 20);
+}
+
+#[tokio::test]
+async fn a_refusal_names_the_variable_that_the_data_lacks() {
+    let app = delayed_mail_app().await;
+    let response = post_with_key(&app, TRIGGER_PATH, "k", &json!({"to": {"topics": ["buyers"]}})).await;
+    assert_eq!(response.json()["errors"][0]["missing_variable"], "order");
+}

@@ -51,6 +51,9 @@ pub struct CreateBroadcastArgs {
     /// address
     #[arg(long = "channel")]
     channels: Vec<String>,
+    /// Skip the channels on which a recipient has no address, and send on the others
+    #[arg(long)]
+    partial: bool,
     /// Group for finding, pausing and cancelling the notifications together; defaults to the broadcast id
     #[arg(long)]
     group: Option<String>,
@@ -115,6 +118,9 @@ impl CreateBroadcastArgs {
         }
         if !self.channels.is_empty() {
             notification["channels"] = json!(self.channels);
+        }
+        if self.partial {
+            notification["partial"] = true.into();
         }
         if let Some(group) = &self.group {
             notification["group"] = group.as_str().into();

@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use belfry_api::notifications::view::NotificationView;
 use clap::Args;
-use serde_json::{Value, json};
-
 use request::{build_body, flag_for_pointer};
+use serde_json::{Value, json};
 
 use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
@@ -104,6 +103,9 @@ pub struct SendArgs {
     /// Channel to use, or push for all devices; may be repeated
     #[arg(long = "channel", value_name = "CHANNEL")]
     channels: Vec<String>,
+    /// Skip the channels on which a recipient has no address, and send on the others
+    #[arg(long)]
+    partial: bool,
     /// What the notification is about, such as order:42
     #[arg(long)]
     scope: Option<String>,

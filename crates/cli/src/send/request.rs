@@ -163,6 +163,9 @@ fn fields_from_flags(args: &SendArgs) -> Result<RawFields, CommandError> {
     if !args.channels.is_empty() {
         fields.insert("channels".into(), to_raw_json(&args.channels));
     }
+    if args.partial {
+        fields.insert("partial".into(), to_raw_json(&true));
+    }
     if let Some(argument) = &args.fields {
         fields.insert("data".into(), read_json_arg("--data", argument)?);
     }

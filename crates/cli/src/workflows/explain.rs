@@ -186,7 +186,12 @@ pub(super) fn format_trigger(output: &OutputStyle, trigger: &Value) -> String {
         join_items(&skipped["invalid_recipients"]).map(|indexes| format!("Invalid ids in to.recipients: {indexes}.")),
         join_items(&skipped["empty_topics"]).map(|topics| format!("Empty or unknown topics: {topics}.")),
     ];
-    lines.into_iter().flatten().map(|line| line + "\n").collect()
+    lines.into_iter().flatten().map(|line| line + "\n").chain([describe_invalid_profiles(trigger)]).collect()
+}
+
+pub(super) fn describe_invalid_profiles(trigger: &Value) -> String {
+    let problems = trigger["invalid_profiles"].as_object().into_iter().flatten();
+    problems.map(|(pointer, detail)| format!("Skipped: {pointer} {}.\n", detail.as_str().unwrap_or_default())).collect()
 }
 
 fn format_run_heading(output: &OutputStyle, run: &Value) -> String {

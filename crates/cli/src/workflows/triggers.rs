@@ -14,6 +14,7 @@ use serde_json::json;
 use serde_json::value::RawValue;
 
 use super::definitions::{triggered_workflow_path, workflow_path};
+use super::explain::describe_invalid_profiles;
 use crate::CommandContext;
 use crate::client::{Client, ServerArgs, shell_quote};
 use crate::exit::{CommandError, Exit};
@@ -62,6 +63,9 @@ pub struct TriggerArgs {
     /// Attach this file to the emails; repeat for several
     #[arg(long, value_name = "FILE")]
     attach: Vec<PathBuf>,
+    /// Skip the recipients whose profile is invalid, and start the others' runs
+    #[arg(long)]
+    partial: bool,
     #[command(flatten)]
     pub shared: SharedTriggerArgs,
 }
@@ -147,7 +151,7 @@ impl SharedTriggerArgs {
             } else {
                 "accepted; follow it with `belfry explain`"
             };
-            format!("{}  {result}\n", json_cells(receipt, &["id"]).concat())
+            format!("{}  {result}\n{}", json_cells(receipt, &["id"]).concat(), describe_invalid_profiles(receipt))
         })
         .await
     }
@@ -197,6 +201,9 @@ pub async fn trigger(context: &CommandContext, client: &Client, args: &TriggerAr
     }
     if let Some(cancel_key) = &args.cancel_key {
         fields["cancel_key"] = json!(cancel_key);
+    }
+    if args.partial {
+        fields["partial"] = true.into();
     }
     if !args.attach.is_empty() {
         fields["attachments"] = args.attach.iter().map(|path| read_attachment(path)).collect::<Result<_, _>>()?;

@@ -53,6 +53,8 @@ pub struct EventRoute {
     pub template: String,
     #[serde(default)]
     pub channels: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
     pub to: BTreeMap<String, String>,
     /// JSON pointer to the template's data. Defaults to `/data`.
     #[serde(rename = "data")]

@@ -10,6 +10,7 @@ pub mod preview;
 pub mod request;
 pub mod row;
 pub mod row_service;
+mod send_times;
 pub mod stored_audience;
 pub mod unsent;
 pub mod upload;

@@ -14,6 +14,7 @@ use super::BroadcastService;
 use super::columns::{ColumnUse, describe_columns};
 use super::row::{BroadcastContent, decode_chunk};
 use super::row_service::{PreparedRow, row_problem};
+use super::send_times::SendTimes;
 use crate::cap_check::{check_caps_full, first_unsuppressed_call};
 
 /// Maximum number of audience chunks examined in one call.
@@ -96,8 +97,16 @@ impl BroadcastService {
             let recipients = self.rows.load_recipients(broadcast, &rows).await?;
             let brands = self.rows.load_brands(broadcast, &content).await?;
             let templates = self.rows.load_templates(broadcast, &content).await?;
-            let prepared_rows =
-                self.rows.prepare(broadcast, (&content, &recipients, &brands, &templates), &rows, None).await;
+            let prepared_rows = self
+                .rows
+                .prepare(
+                    broadcast,
+                    (&content, &recipients, &brands, &templates),
+                    &rows,
+                    None,
+                    &mut SendTimes::default(),
+                )
+                .await;
             self.preview_rows(prepared_rows, &mut seen_ids, &mut preview).await?;
         }
         preview.next_chunk = (end_chunk < audience.chunk_count).then_some(end_chunk);
@@ -120,8 +129,10 @@ impl BroadcastService {
         let recipients = self.rows.load_recipients(broadcast, &rows).await?;
         let brands = self.rows.load_brands(broadcast, &content).await?;
         let templates = self.rows.load_templates(broadcast, &content).await?;
-        let prepared_rows =
-            self.rows.prepare(broadcast, (&content, &recipients, &brands, &templates), &rows, None).await;
+        let prepared_rows = self
+            .rows
+            .prepare(broadcast, (&content, &recipients, &brands, &templates), &rows, None, &mut SendTimes::default())
+            .await;
         Ok(Ok(prepared_rows
             .into_iter()
             .filter_map(|row| Some((row.line, row.candidate.into_planned().ok()?)))

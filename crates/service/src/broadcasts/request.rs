@@ -31,7 +31,7 @@ pub const MAX_BROADCAST_NAME_CHARS: usize = 255;
 /// Maximum number of rows in a canary, the trial batch that is sent before the rest of the audience.
 const MAX_CANARY_ROWS: usize = 1_000_000;
 /// A placeholder recipient with an address of every kind, used for validation before any row exists.
-const PLACEHOLDER_RECIPIENT: &str = r#"{"email":"anybody@example.com","phone":"+46701234567","webhook":"https://example.com/","chat":"anybody","devices":[{"kind":"apns","token":"00112233445566778899aabbccddeeff"},{"kind":"fcm","token":"anybody"},{"kind":"web_push","token":"anybody"},{"kind":"expo","token":"anybody"}]}"#;
+const PLACEHOLDER_RECIPIENT: &str = r#"{"recipient":"anybody","email":"anybody@example.com","phone":"+46701234567","webhook":"https://example.com/","chat":"anybody","devices":[{"kind":"apns","token":"00112233445566778899aabbccddeeff"},{"kind":"fcm","token":"anybody"},{"kind":"web_push","token":"anybody"},{"kind":"expo","token":"anybody"}]}"#;
 
 request! {
     /// The content and settings of a new broadcast.
@@ -50,6 +50,8 @@ request! {
         pub starts_at: Option<UnixMs> = timestamp(),
         /// Sends each row at this local time in the recipient's time zone.
         pub local_time: Option<BroadcastLocalTime> = nested::<BroadcastLocalTime>(),
+        /// The same as `notification.partial`: a row without an address on some channels is sent on the others.
+        pub partial: Option<bool> = boolean(),
     }
 
     /// A rate, in rows per period.
@@ -114,7 +116,7 @@ pub async fn parse_create_request(
         None => None,
     };
     NewBroadcast::parse_with(node, |request, problems| {
-        let NewBroadcast { name, notification: _, canary, rate, starts_at, local_time } = request;
+        let NewBroadcast { name, notification: _, partial: _, canary, rate, starts_at, local_time } = request;
         for problem in notification_problems.into_sorted() {
             problems
                 .permanent

@@ -101,8 +101,12 @@ impl BroadcastContent {
     pub fn from_stored(stored_json: &str, default_group: &str) -> Result<Self, StoreError> {
         let corrupt_error = || StoreError::Corrupt("invalid broadcast content".into());
         let node = parse(stored_json.as_bytes()).map_err(|_| corrupt_error())?;
-        let node = node.member(NOTIFICATION_MEMBER).ok_or_else(corrupt_error)?;
-        Self::from_notification(node, default_group).ok_or_else(corrupt_error)
+        let notification = node.member(NOTIFICATION_MEMBER).ok_or_else(corrupt_error)?;
+        let mut content = Self::from_notification(notification, default_group).ok_or_else(corrupt_error)?;
+        if let (Some(partial), None) = (node.member("partial"), notification.member("partial")) {
+            write!(content.common_members, ",\"partial\":{}", partial.raw).unwrap_or_default();
+        }
+        Ok(content)
     }
 
     pub(super) fn from_notification(notification: &Node<'_>, default_group: &str) -> Option<Self> {

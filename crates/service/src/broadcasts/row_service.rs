@@ -13,7 +13,7 @@ use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_accept::submission::Refusal;
 use belfry_accept::templates::LoadedTemplates;
 use belfry_accept::unreadable::missing_key;
-use belfry_accept::{Candidate, DerivedIntent, Intake};
+use belfry_accept::{Candidate, DerivedIntent, Intake, RowIntent};
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
@@ -25,6 +25,7 @@ use belfry_request::json::{Node, Value, parse};
 
 use super::cells::interpret_cells;
 use super::row::{AudienceRow, BroadcastContent};
+use super::send_times::SendTimes;
 use crate::deliveries::DeliveryService;
 
 /// Result of accepting a batch of rows.
@@ -117,6 +118,22 @@ impl RowService {
             .await
     }
 
+    pub(super) async fn load_send_times(&self, broadcast: &Broadcast) -> Result<SendTimes, StoreError> {
+        let Some(key) = SendTimes::key(broadcast) else { return Ok(SendTimes::default()) };
+        Ok(self.platform.vault.get(key).await.or_else(StoreError::absent_if_missing_key)?.unwrap_or_default())
+    }
+
+    /// Rows that were all duplicates or refused reserve nothing, so a repeated upload does not delay its new rows.
+    pub(super) async fn save_send_times(
+        &self,
+        broadcast: &Broadcast,
+        rows: &AcceptedRows,
+        send_times: SendTimes,
+    ) -> Result<(), StoreError> {
+        let Some(key) = SendTimes::key(broadcast).filter(|_| !rows.created.is_empty()) else { return Ok(()) };
+        self.platform.vault.replace(key.into(), |stored| *stored = Some(send_times.clone())).await
+    }
+
     /// Validates and plans rows until the deadline passes. The first row is always prepared.
     pub async fn prepare(
         &self,
@@ -129,6 +146,7 @@ impl RowService {
         ),
         rows: &[AudienceRow],
         deadline: Option<MonotonicTime>,
+        send_times: &mut SendTimes,
     ) -> Vec<PreparedRow> {
         let caller = broadcast_caller(broadcast);
         let is_past = |deadline| self.platform.clock.monotonic() >= deadline;
@@ -146,6 +164,7 @@ impl RowService {
                     content,
                     row,
                     RequestContext { caller: &caller, recipients, brands, templates },
+                    send_times,
                 )
                 .await,
             );
@@ -204,6 +223,7 @@ impl RowService {
         content: &BroadcastContent,
         row: &AudienceRow,
         context: RequestContext<'_>,
+        send_times: &mut SendTimes,
     ) -> PreparedRow {
         let id = NotificationId::from_broadcast_row(&broadcast.tenant, &broadcast.environment, broadcast.id, &row.id);
         let resolve_send_time_and_zone = |row: &AudienceRow| {
@@ -226,8 +246,15 @@ impl RowService {
         let legacy_request = legacy_request.as_ref().and_then(|request| parse(request.as_bytes()).ok());
         let cell_formats = layout.and_then(|layout| layout.cells.as_ref()).filter(|_| content.uses_template());
         let cells = cell_formats.map(|cell_formats| interpret_cells(row, cell_formats, content));
-        let intent =
-            DerivedIntent::Row { id, arrival: &arrival, legacy_node: legacy_request.as_ref(), cells: cells.as_ref() };
+        let now = self.platform.clock.now();
+        let reserved_at = broadcast.plan.rate.zip(send_at).map(|(rate, due_at)| send_times.reserve(rate, due_at, now));
+        let intent = DerivedIntent::Row(RowIntent {
+            id,
+            arrival: &arrival,
+            legacy_node: legacy_request.as_ref(),
+            cells: cells.as_ref(),
+            send_at: reserved_at,
+        });
         let candidate = self.intake.prepare_derived(intent, context, &node).await;
         PreparedRow { line: row.line, zone, send_at, id, candidate }
     }

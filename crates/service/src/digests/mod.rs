@@ -399,6 +399,7 @@ impl DigestService {
             inputs,
             slots,
             skipped_devices: Vec::new(),
+            skipped_channels: [].into(),
             content_hashes,
             messages: Vec::new(),
             capable_routes: Vec::new(),

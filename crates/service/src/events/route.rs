@@ -261,6 +261,9 @@ impl<'a> StructuredEvent<'a> {
     fn build_request(&self, route: &EventRoute, time: Option<UnixMs>) -> Result<String, FieldProblem> {
         let mut body =
             if route.workflow.is_some() { self.build_trigger(route)? } else { self.build_notification(route, time)? };
+        if route.partial {
+            body["partial"] = true.into();
+        }
         for (name, expression) in route.field_mappings() {
             if name == "actor"
                 && let Some(actor) = self.node_at(expression).and_then(inline_person)

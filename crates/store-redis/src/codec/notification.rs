@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use belfry_domain::device::SkippedDevice;
 use belfry_domain::inbox::MessageSources;
 use belfry_domain::message_id::MessageIdVersion;
-use belfry_domain::notification::{Collapse, Fingerprint, Notification, TemplateRef, WorkflowOrigin};
+use belfry_domain::notification::{Collapse, Fingerprint, Notification, SkippedChannels, TemplateRef, WorkflowOrigin};
 use belfry_domain::workflow::RunId;
 use belfry_domain::{Key, NotificationId, UnixMs};
 use minicbor::bytes::ByteArray;
@@ -81,6 +81,8 @@ struct StoredNotification<'a> {
     category: Option<&'a str>,
     #[n(29)]
     requested_expires_at: Option<i64>,
+    #[b(30)]
+    skipped_channels: Option<Vec<(&'a str, &'a str)>>,
 }
 
 #[derive(Encode, Decode)]
@@ -169,6 +171,7 @@ pub fn encode_notification_body(notification: &Notification, out: &mut Vec<u8>) 
         brand: notification.brand.as_deref(),
         category: notification.category.as_deref(),
         requested_expires_at: notification.requested_expires_at.map(|at| at.0),
+        skipped_channels: encode_skipped_channels(&notification.skipped_channels),
         message_id_version: match notification.message_id_version {
             MessageIdVersion::V1 => None,
             MessageIdVersion::V2 => Some(2),
@@ -226,6 +229,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
         brand: to_owned(stored.brand),
         category: to_owned(stored.category),
         requested_expires_at: stored.requested_expires_at.map(UnixMs),
+        skipped_channels: decode_skipped_channels(stored.skipped_channels)?,
         message_id_version: match stored.message_id_version {
             None => MessageIdVersion::V1,
             Some(2) => MessageIdVersion::V2,
@@ -240,9 +244,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
 
 impl<'a> StoredWorkflowOrigin<'a> {
     fn new(origin: &'a WorkflowOrigin) -> Self {
-        let skipped: Vec<_> =
-            origin.skipped_channels.iter().map(|(channel, reason)| (channel.as_str(), reason.name())).collect();
-        let skipped_channels = (!skipped.is_empty()).then_some(skipped);
+        let skipped_channels = encode_skipped_channels(&origin.skipped_channels);
         let sources = (origin.sources.as_ref())
             .map(|sources| (sources.keys.iter().map(|key| (*key.as_bytes()).into()).collect(), sources.at.0));
         Self {
@@ -256,9 +258,7 @@ impl<'a> StoredWorkflowOrigin<'a> {
 
     fn decode(self) -> Result<Box<WorkflowOrigin>> {
         let run = RunId(Key::from_bytes(self.run.into()));
-        let skipped = self.skipped_channels.into_iter().flatten();
-        let skipped_channels =
-            skipped.map(|(channel, reason)| Ok((channel.to_owned(), parse_name(reason)?))).collect::<Result<_>>()?;
+        let skipped_channels = decode_skipped_channels(self.skipped_channels)?;
         let sources = self.sources.map(|(keys, at)| MessageSources {
             keys: keys.into_iter().map(|key| Key::from_bytes(key.into())).collect(),
             at: UnixMs(at),
@@ -298,4 +298,12 @@ impl<'a> StoredFingerprintPart<'a> {
     fn new((pointer, hash): (&'a String, &'a String)) -> Self {
         Self { pointer, hash: Hex(Cow::Borrowed(hash)) }
     }
+}
+
+fn encode_skipped_channels(skipped: &SkippedChannels) -> Option<Vec<(&str, &str)>> {
+    (!skipped.is_empty()).then(|| skipped.iter().map(|(channel, reason)| (channel.as_str(), reason.name())).collect())
+}
+
+fn decode_skipped_channels(stored: Option<Vec<(&str, &str)>>) -> Result<SkippedChannels> {
+    stored.into_iter().flatten().map(|(channel, reason)| Ok((channel.to_owned(), parse_name(reason)?))).collect()
 }

@@ -1,7 +1,7 @@
 //! Accepts a trigger: validates it against its workflow and stores it in one durable write, whatever the size of its
 //! audience. A repeated request finds the stored trigger and is a duplicate, even if it is no longer valid.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use belfry_accept::Intake;
@@ -32,7 +32,6 @@ use belfry_service::workflows::TriggerTarget;
 use belfry_templates::conditions::RunVariables;
 
 use super::attachments::TriggerAttachments;
-use super::audience::SkippedRecipients;
 use super::people::{TriggerPeople, explain_nameless_actor};
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, as_test, content_key, with_classes};
 use super::request::TriggerRequest;
@@ -59,6 +58,7 @@ pub struct TriggerReceipt {
     pub workflow: String,
     pub version: Key,
     pub created_at: UnixMs,
+    pub invalid_profiles: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -142,7 +142,13 @@ impl Triggers {
             // This request holds the lease, so that the profiles are stored before it is answered.
             state.due_at = state.due_at.plus(WORK_LEASE);
         }
-        let receipt = TriggerReceipt { id, workflow: state.workflow.clone(), version, created_at: state.created_at };
+        let receipt = TriggerReceipt {
+            id,
+            workflow: state.workflow.clone(),
+            version,
+            created_at: state.created_at,
+            invalid_profiles: state.skipped.invalid_profiles.clone(),
+        };
         let mut change = Change::default();
         let mut record = Tracked::new(id.0, state);
         self.trigger_records.put_trigger(&mut change, &mut record);
@@ -382,7 +388,7 @@ impl Triggers {
             due_at: now,
 
             was_restored: false,
-            skipped: SkippedRecipients { invalid: request.invalid_recipients, ..SkippedRecipients::default() },
+            skipped: request.skipped,
             cancelled_at: None,
             cancelled_runs: BTreeSet::new(),
         }

@@ -1,12 +1,13 @@
 //! Reads a trigger's audience page by page. A person is a member of a topic if they subscribe to it when the fan-out
 //! reads their page.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_directory::recipients::profiles::ProfileWrite;
 use belfry_domain::workflow::{RunId, Step, TriggerId, Workflow};
+use belfry_request::fields::FieldProblem;
 use serde::{Deserialize, Serialize};
 
 use super::fan_out::FanOuts;
@@ -50,13 +51,27 @@ pub struct SkippedRecipients {
     /// Subscribers who have muted the topic. They still get a run if they are reached in another way.
     pub muted: u64,
     pub other_region: u64,
-    /// The indexes in `to.recipients` of values that are not recipient ids.
+    /// The indexes in `to.recipients` of values that are not recipient ids or valid profiles.
     pub invalid: Vec<u16>,
     /// Topics without subscribers. A topic exists only while it has subscribers, so this includes unknown topics.
     pub empty_topics: Vec<String>,
+    /// The first problems of the inline profiles that `partial` has left out, by JSON pointer. Needs store format 0.4.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub invalid_profiles: BTreeMap<String, String>,
 }
 
 impl SkippedRecipients {
+    const MAX_PROFILE_PROBLEMS: usize = 20;
+    /// A pointer can end in a name that the caller chose.
+    const MAX_POINTER_CHARS: usize = 128;
+
+    pub(super) fn add_profile_problems(&mut self, problems: Vec<FieldProblem>) {
+        for problem in problems.into_iter().take(Self::MAX_PROFILE_PROBLEMS - self.invalid_profiles.len()) {
+            self.invalid_profiles
+                .insert(problem.pointer.chars().take(Self::MAX_POINTER_CHARS).collect(), problem.detail);
+        }
+    }
+
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()

@@ -78,10 +78,18 @@ impl TriggerPeople {
         used: &[PeopleUsed],
         written_at: Option<UnixMs>,
     ) -> Result<Vec<FieldProblem>> {
-        let merges = match self.recipients.plan_merges(owner, std::mem::take(&mut request.people), written_at).await? {
-            Ok(merges) => merges,
-            Err(problems) => return Ok(problems),
+        let merges = loop {
+            let people = if request.is_partial { request.people.clone() } else { std::mem::take(&mut request.people) };
+            match self.recipients.plan_merges(owner, people, written_at).await? {
+                Ok(merges) => break merges,
+                Err(problems) if std::mem::take(&mut request.is_partial) => request.skip_profiles(problems),
+                Err(problems) => return Ok(problems),
+            }
         };
+        if !request.skipped.invalid_profiles.is_empty() && self.format.raise(StoreFormat::V0_4).await?.is_err() {
+            // The recipients' indexes are still reported.
+            request.skipped.invalid_profiles.clear();
+        }
         let policy = (self.policy)();
         for PlannedMerge { write, is_change, renews_times, merged } in merges {
             if content.actor.as_ref() == Some(&write.id) {

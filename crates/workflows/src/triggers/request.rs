@@ -7,15 +7,16 @@ use belfry_accept::inline::attachment_list;
 use belfry_accept::request::NewNotification;
 use belfry_accept::submission::MAX_NAME_CHARS;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
+use belfry_directory::recipients::patch::ProfilePatch;
 use belfry_directory::recipients::request::{InlineRecipient, id_or_recipient};
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::{MAX_DEPTH, Node};
 use belfry_request::object::{Field, RequestObject as _, members, request, require_object};
-use belfry_request::rules;
+use belfry_request::rules::{self, Reader, Rule};
 use belfry_request::schema::{Components, Kind, Object, named_schema, without};
 use belfry_templates::stored_attachments::InputAttachment;
 
-use super::audience::Audience;
+use super::audience::{Audience, SkippedRecipients};
 use super::record::TopicNotification;
 
 /// Maximum number of ids in `to.recipients`, in `exclude` and in a cancellation's `recipients`.
@@ -37,7 +38,7 @@ request! {
     pub struct NewTrigger {
         pub to: Field<TriggerAudience> = nested::<TriggerAudience>().required(),
         /// The recipient who caused the event. They get no run. An object is merged into their profile.
-        pub actor: Option<InlineRecipient> = id_or_recipient(identifier(parse_id)),
+        pub actor: Field<InlineRecipient> = id_or_recipient(identifier(parse_id)),
         /// Other recipients who get no run.
         pub exclude: Vec<String> = list(MAX_RECIPIENTS, identifier(parse_id)),
         /// The data for the workflow's templates, conditions and keys. At most 128 KiB.
@@ -49,6 +50,9 @@ request! {
         pub brand: Option<String> = text(MAX_NAME_CHARS),
         /// Your name for cancelling the trigger's runs later. Several triggers can share one.
         pub cancel_key: Field<String> = text(MAX_NAME_CHARS),
+        /// Skips the recipients whose inline profile is invalid, and ignores an actor's invalid profile, instead of
+        /// refusing the trigger. The response lists them in `invalid_profiles`.
+        pub partial: Option<bool> = boolean(),
     }
 
     /// At least one topic or recipient. A person who is reached in several ways gets one run.
@@ -56,8 +60,7 @@ request! {
         pub topics: Vec<String> = list(MAX_TOPICS, identifier(parse_id)),
         /// Recipient ids, or objects that are merged into the recipients' profiles.
         /// An invalid bare id is reported in the trigger's status and does not affect the others.
-        pub recipients: Vec<Option<InlineRecipient>> =
-            sparse_list(MAX_RECIPIENTS, id_or_recipient(custom(Kind::String, |node, _| parse_id(node.text()?).ok()))),
+        pub recipients: Field<Vec<Option<InlineRecipient>>> = sparse_list(MAX_RECIPIENTS, audience_member()),
     }
 
     /// The fields of a topic notification that become a trigger and its step. The others are copied to each
@@ -90,6 +93,12 @@ fn topic_notification_schema(components: &mut Components) -> Object {
     object
 }
 
+/// Reads an id or a valid inline profile.
+fn audience_member<'a>() -> Rule<impl Reader<'a, InlineRecipient>> {
+    id_or_recipient(rules::custom(Kind::String, |node, _| rules::parse_id(node.text()?).ok()))
+        .then(|person, problems| problems.is_empty().then_some(person))
+}
+
 pub(crate) fn read_data<const MAX_BYTES: usize>(node: &Node<'_>, problems: &mut Problems) -> Option<String> {
     require_object(node, problems);
     if belfry_templates::json::validate(node.raw, MAX_DATA_DEPTH).is_err() {
@@ -101,8 +110,8 @@ pub(crate) fn read_data<const MAX_BYTES: usize>(node: &Node<'_>, problems: &mut 
 
 pub(super) struct TriggerRequest {
     pub audience: Audience,
-    /// The indexes in `to.recipients` of values that are not recipient ids.
-    pub invalid_recipients: Vec<u16>,
+    pub is_partial: bool,
+    pub skipped: SkippedRecipients,
     pub actor: Option<String>,
     /// The actor and the recipients with changes to their profiles, each with their JSON pointer.
     pub people: Vec<(String, InlineRecipient)>,
@@ -118,9 +127,9 @@ impl TriggerRequest {
     pub fn parse(node: &Node<'_>) -> Result<Self, Vec<FieldProblem>> {
         NewTrigger::parse_with(node, |mut trigger, problems| {
             let cancel_key = trigger.cancel_key.take(problems);
-            let to = trigger.to.take(problems)?;
-            let mut request = Self { cancel_key, ..Self::without_audience(trigger) };
-            request.set_audience(to, problems);
+            let to = trigger.to.take(problems);
+            let mut request = Self { cancel_key, ..Self::without_audience(trigger, problems) };
+            request.set_audience(to?, problems);
             Some(request)
         })
     }
@@ -144,7 +153,7 @@ impl TriggerRequest {
                 problems.within("content", |problems| rules::check_size(content.raw, MAX_DATA_BYTES, problems));
             }
             let forwarded_members = members(node).filter(|(name, _)| !TopicTrigger::field_names().contains(name));
-            let mut request = Self::without_audience(trigger);
+            let mut request = Self::without_audience(trigger, problems);
             request.audience.topics.push(topic.to_owned());
             request.notification = Some(TopicNotification {
                 template: template.take(problems),
@@ -157,12 +166,25 @@ impl TriggerRequest {
         })
     }
 
-    fn without_audience(NewTrigger { actor, exclude, data, attachments, brand, .. }: NewTrigger) -> Self {
+    fn without_audience(trigger: NewTrigger, problems: &mut Problems) -> Self {
+        let NewTrigger { mut actor, exclude, data, attachments, brand, partial, .. } = trigger;
+        let is_partial = partial == Some(true);
+        let mut skipped = SkippedRecipients::default();
+        let mut actor_problems = Problems::default();
+        let mut actor = actor.take(&mut actor_problems);
+        match &mut actor {
+            Some(actor) if is_partial && !actor_problems.is_empty() => {
+                actor.patch = ProfilePatch::default();
+                skipped.add_profile_problems(actor_problems.permanent);
+            }
+            actor => report_profile_problems(actor_problems.permanent, actor.is_some(), problems),
+        }
         let people = Vec::from_iter(actor.clone().map(|actor| ("/actor".to_owned(), actor)));
         let actor = actor.map(|actor| actor.id);
         Self {
             audience: Audience { excluded: exclude.into_iter().chain(actor.clone()).collect(), ..Audience::default() },
-            invalid_recipients: Vec::new(),
+            is_partial,
+            skipped,
             actor,
             people,
             data: data.unwrap_or_else(|| "{}".into()),
@@ -174,25 +196,59 @@ impl TriggerRequest {
     }
 
     /// An invalid recipient id is recorded and skipped; it is an error only if the audience is otherwise empty.
-    fn set_audience(&mut self, TriggerAudience { topics, recipients }: TriggerAudience, problems: &mut Problems) {
+    fn set_audience(&mut self, TriggerAudience { topics, mut recipients }: TriggerAudience, problems: &mut Problems) {
+        let mut profile_problems = Problems::default();
+        let recipients = profile_problems.within("to", |problems| recipients.take(problems)).unwrap_or_default();
         let invalid_recipients = (0_u16..).zip(&recipients).filter(|(_, id)| id.is_none());
-        self.invalid_recipients = invalid_recipients.map(|(index, _)| index).collect();
+        self.skipped.invalid = invalid_recipients.map(|(index, _)| index).collect();
         self.audience.topics = BTreeSet::from_iter(topics).into_iter().collect();
         self.audience.recipients =
             BTreeSet::from_iter(recipients.iter().flatten().map(|person| person.id.clone())).into_iter().collect();
         let inline = rules::valid_items(recipients).filter(|(_, person)| !person.patch.is_empty());
         self.people.extend(inline.map(|(index, person)| (format!("/to/recipients/{index}"), person)));
+        let can_send_others = !self.audience.is_empty() && !profile_problems.has_any_at("/to/recipients");
+        if self.is_partial && can_send_others {
+            self.skipped.add_profile_problems(profile_problems.permanent);
+        } else {
+            report_profile_problems(profile_problems.permanent, can_send_others, problems);
+        }
         if !self.audience.is_empty() {
             return;
         }
-        for index in &self.invalid_recipients {
-            if !problems.has_any_at(&format!("/to/recipients/{index}/id")) {
+        for index in &self.skipped.invalid {
+            let prefix = format!("/to/recipients/{index}/");
+            if !problems.permanent.iter().any(|problem| problem.pointer.starts_with(&prefix)) {
                 problems.add(format!("/to/recipients/{index}"), INVALID_ID_MESSAGE);
             }
         }
         if problems.is_empty() {
             problems.add("/to", "must name at least one topic or recipient");
         }
+    }
+
+    /// Leaves out the inline profiles that cannot be merged with the stored ones, and their recipients.
+    pub fn skip_profiles(&mut self, problems: Vec<FieldProblem>) {
+        let is_invalid =
+            |pointer: &str| problems.iter().any(|problem| problem.pointer.starts_with(&format!("{pointer}/")));
+        let invalid = self.people.iter().filter(|(pointer, _)| is_invalid(pointer));
+        let ids: BTreeSet<String> = invalid.map(|(_, person)| person.id.clone()).collect();
+        for (pointer, person) in self.people.iter_mut().filter(|(_, person)| ids.contains(&person.id)) {
+            person.patch = ProfilePatch::default();
+            self.skipped
+                .invalid
+                .extend(pointer.strip_prefix("/to/recipients/").and_then(|index| index.parse::<u16>().ok()));
+        }
+        self.audience.recipients.retain(|id| !ids.contains(id));
+        self.skipped.add_profile_problems(problems);
+    }
+}
+
+fn report_profile_problems(found: Vec<FieldProblem>, can_send_others: bool, problems: &mut Problems) {
+    for mut problem in found {
+        if can_send_others {
+            problem.detail.push_str("; set `partial` to skip this profile");
+        }
+        problems.add_permanent(problem);
     }
 }
 

@@ -38,6 +38,7 @@ impl Trigger {
             workflow: self.state.workflow.clone(),
             version: self.workflow.version,
             created_at: self.state.created_at,
+            invalid_profiles: self.state.skipped.invalid_profiles.clone(),
         }
     }
 }

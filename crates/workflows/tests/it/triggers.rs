@@ -33,7 +33,7 @@ async fn each_recipient_gets_one_run_and_skipped_recipients_are_counted() {
     let empty_topics = vec!["typo".to_owned()];
     assert_eq!(
         status.skipped,
-        SkippedRecipients { excluded: 2, muted: 2, other_region: 0, invalid: vec![1], empty_topics }
+        SkippedRecipients { excluded: 2, muted: 2, invalid: vec![1], empty_topics, ..Default::default() }
     );
     let expected = ["ann", "eve"].map(|recipient| RunId::new(id, recipient).notification_id("in_app"));
     assert_eq!(harness.accepted_ids(), expected);

@@ -15,7 +15,7 @@ use futures::future::try_join_all;
 use super::backpressure::Backpressure;
 use super::{FanOutDeps, OWNERSHIP_TIMEOUT, STORE_TIMEOUT, emit_broadcast_event};
 use crate::broadcasts::row::{AudienceRow, BroadcastContent, decode_chunk};
-use crate::broadcasts::row_service::PreparedRow;
+use crate::broadcasts::row_service::{AcceptedRows, PreparedRow};
 
 /// Delay before retrying a broadcast that cannot proceed now.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -149,10 +149,11 @@ impl FanOut {
         let brands = with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_brands(&self.broadcast, content)).await?;
         let templates =
             with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_templates(&self.broadcast, content)).await?;
-        let mut prepared_rows = deps
-            .rows
-            .prepare(&self.broadcast, (content, &stored, &brands, &templates), rows, Some(now + PREPARE_TIME_BUDGET))
-            .await;
+        let mut send_times =
+            with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_send_times(&self.broadcast)).await?;
+        let inputs = (content, &stored, &brands, &templates);
+        let mut prepared_rows =
+            deps.rows.prepare(&self.broadcast, inputs, rows, Some(now + PREPARE_TIME_BUDGET), &mut send_times).await;
         // Stop before the first row whose render timed out, so that it is retried. If the first row has used up its
         // retry period, keep it so that it is rejected; the rows after it get their own retry period.
         let expired_row_count =
@@ -173,6 +174,9 @@ impl FanOut {
         }
         let accepted_rows =
             with_store_timeout(clock, STORE_TIMEOUT, deps.rows.accept(&self.broadcast, prepared_rows)).await?;
+        // A failure lets one step's rows exceed the rate, and must not keep them from being counted or cancelled.
+        let save = deps.rows.save_send_times(&self.broadcast, &accepted_rows, send_times);
+        with_store_timeout(clock, STORE_TIMEOUT, save).await.ok();
         let processed_count = accepted_rows.counts.processed;
         self.timing_out_since = None;
         if let Some(rate_limiter) = &mut self.rate_limiter {
@@ -188,6 +192,16 @@ impl FanOut {
             true => RowCursor { chunk: self.broadcast.cursor.chunk + 1, row: 0 },
             false => RowCursor { row: u32::try_from(next_index).unwrap_or(u32::MAX), ..self.broadcast.cursor },
         };
+        self.record_progress(deps, accepted_rows, cursor).await
+    }
+
+    async fn record_progress(
+        &mut self,
+        deps: &FanOutDeps,
+        accepted_rows: AcceptedRows,
+        cursor: RowCursor,
+    ) -> Result<FanOutStep, StoreError> {
+        let clock = &*deps.clock;
         let progress =
             FanOutProgress { counts: accepted_rows.counts, refused_rows: accepted_rows.refused, next_cursor: cursor };
         let outcome = self.write_broadcast(deps, self.broadcast.apply_step(progress, clock.now())).await?;
