@@ -39,6 +39,7 @@ mod sms;
 mod store_copy;
 mod stored_templates;
 mod tidy;
+mod ways_and_rules;
 mod webhooks;
 mod whatsapp;
 

@@ -27,7 +27,7 @@ const ROUTE: &str =
 
 /// Returns the configuration of the transport `t` and its source `s`, which reads from `e`. `extra_keys` holds
 /// additional keys for the source.
-fn source_config(url: &str, extra_keys: &str) -> String {
+pub(crate) fn source_config(url: &str, extra_keys: &str) -> String {
     format!("[transports.t]\nurl = '{url}'\n[sources.s]\ntransport = 't'\nfrom = 'e'\nack_wait = '3s'\n{extra_keys}\n")
 }
 
@@ -76,7 +76,7 @@ fn login_event(event_id: usize) -> Value {
     json!({"specversion": "1.0", "source": "/shop", "id": event_id.to_string(), "type": "shop.login", "data": data})
 }
 
-fn publish(url: &str, events: impl IntoIterator<Item = Value>) {
+pub(crate) fn publish(url: &str, events: impl IntoIterator<Item = Value>) {
     publish_with_headers(url, events, Vec::new());
 }
 

@@ -5,7 +5,7 @@ mod alerts;
 mod apprise;
 mod mime;
 mod shadow;
-mod smtp;
+pub(crate) mod smtp;
 mod smtp_clients;
 
 use serde_json::Value;
@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 use crate::regions::config_errors;
 use crate::server::LiveServer;
 
-const SMTP_CONFIG: &str = "[integrations.smtp]\nenabled = true\nlisten = '127.0.0.1:0'\n";
+pub(crate) const SMTP_CONFIG: &str = "[integrations.smtp]\nenabled = true\nlisten = '127.0.0.1:0'\n";
 
 fn start_node(config: &str, files: &[(&str, &str)]) -> LiveServer {
     LiveServer::start(Runtime::new().unwrap(), config, files)

@@ -18,7 +18,7 @@ use crate::server::{KEY, LiveServer, on_both_stores};
 const ANN_ADDRESS: &str = "ann@example.com";
 const EMAIL: &str = "Message-ID: <1@shop.example>\r\nSubject: Hello\r\n\r\nHello\r\n";
 
-struct SmtpClient(BufReader<TcpStream>);
+pub(crate) struct SmtpClient(BufReader<TcpStream>);
 
 impl SmtpClient {
     fn connect(address: SocketAddr) -> Self {
@@ -27,7 +27,7 @@ impl SmtpClient {
         Self(BufReader::new(stream))
     }
 
-    fn connect_and_log_in(address: SocketAddr, key: &str) -> Self {
+    pub(crate) fn connect_and_log_in(address: SocketAddr, key: &str) -> Self {
         let mut client = Self::connect(address);
         client.expect_reply("220 ");
         client.command("EHLO shop", "250 AUTH");
@@ -63,7 +63,7 @@ impl SmtpClient {
     }
 
     #[track_caller]
-    fn send_email(&mut self, to: &[&str], email: &str, expected_prefix: &str) -> String {
+    pub(crate) fn send_email(&mut self, to: &[&str], email: &str, expected_prefix: &str) -> String {
         self.begin_email(to);
         self.command(&format!("{email}."), expected_prefix)
     }

@@ -1,0 +1,166 @@
+//! The rules: what each sets up, what it changes while the message waits, and where the message must then arrive.
+
+use belfry_test_support::wait::wait_until;
+use jiff::{SignedDuration, Timestamp};
+use serde_json::json;
+
+use super::{Cell, TIMEOUT, wait_until_decided};
+use crate::server::LiveServer;
+
+pub const EARLIER_GROUP: &str = "earlier";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rule {
+    OptOut,
+    LateOptOut,
+    Suppression,
+    Cap,
+    CapAcrossDevices,
+    QuietHours,
+    Erasure,
+    OptOutThenErasure,
+    ChangedAddress,
+    UnsubscribeThenChangedAddress,
+    ChangedDevice,
+    MissingChannel,
+    Workspace,
+    OtherWorkspace,
+}
+
+impl Rule {
+    pub const ALL: [Self; 14] = [
+        Self::OptOut,
+        Self::LateOptOut,
+        Self::Suppression,
+        Self::Cap,
+        Self::CapAcrossDevices,
+        Self::QuietHours,
+        Self::Erasure,
+        Self::OptOutThenErasure,
+        Self::ChangedAddress,
+        Self::UnsubscribeThenChangedAddress,
+        Self::ChangedDevice,
+        Self::MissingChannel,
+        Self::Workspace,
+        Self::OtherWorkspace,
+    ];
+
+    pub fn channels(self) -> &'static [&'static str] {
+        match self {
+            Self::CapAcrossDevices | Self::ChangedDevice => &["push"],
+            Self::MissingChannel => &["push", "email"],
+            _ => &["email"],
+        }
+    }
+
+    pub fn brand(self) -> &'static str {
+        if self == Self::Workspace { "acme" } else { "shop" }
+    }
+
+    pub fn current_email(self) -> &'static str {
+        if matches!(self, Self::ChangedAddress | Self::UnsubscribeThenChangedAddress) { "new-email" } else { "email" }
+    }
+
+    pub fn expected_addresses(self) -> &'static [&'static str] {
+        match self {
+            Self::MissingChannel | Self::OtherWorkspace => &["email"],
+            Self::ChangedAddress => &["new-email"],
+            Self::CapAcrossDevices => &["phone", "tablet"],
+            Self::ChangedDevice => &["new-phone"],
+            Self::OptOut
+            | Self::LateOptOut
+            | Self::Suppression
+            | Self::Cap
+            | Self::QuietHours
+            | Self::Erasure
+            | Self::OptOutThenErasure
+            | Self::UnsubscribeThenChangedAddress
+            | Self::Workspace => &[],
+        }
+    }
+}
+
+impl Cell {
+    pub fn prepare(self, server: &LiveServer) {
+        self.set_email(server, "email");
+        match self.rule {
+            Rule::OptOut => self.opt_out(server, ""),
+            Rule::Workspace | Rule::OtherWorkspace => self.opt_out(server, "?brand=acme"),
+            Rule::Suppression => {
+                let suppression = json!({"channel": "email", "address": self.address("email"), "kind": "unsubscribe"});
+                server.post("/v1/suppressions", "-", &suppression);
+            }
+            Rule::Cap => self.send_earlier_emails(server, 2),
+            Rule::CapAcrossDevices => {
+                self.send_earlier_emails(server, 1);
+                self.register(server, "phone");
+                self.register(server, "tablet");
+            }
+            Rule::QuietHours => {
+                let time = |hours| (Timestamp::now() + SignedDuration::from_hours(hours)).strftime("%H:%M").to_string();
+                let preferences = json!({"quiet_hours": {"start": time(-1), "end": time(1)}});
+                server.put(&format!("/v1/preferences/{}", self.id()), &preferences);
+            }
+            Rule::OptOutThenErasure => {
+                self.opt_out(server, "");
+                self.erase(server);
+            }
+            Rule::UnsubscribeThenChangedAddress => {
+                self.send_earlier_emails(server, 1);
+                let email = self.outbox(server, "email").remove(0);
+                let link = email["message"]["text"].as_str().unwrap().trim();
+                let path = &link[link.find("/u/").unwrap()..];
+                assert_eq!(server.post_callback(path, ("accept", "*/*"), "List-Unsubscribe=One-Click".into()), 200);
+            }
+            Rule::ChangedDevice => self.register(server, "phone"),
+            Rule::LateOptOut | Rule::Erasure | Rule::ChangedAddress | Rule::MissingChannel => {}
+        }
+        self.set_email(server, self.rule.current_email());
+    }
+
+    pub fn change_while_waiting(self, server: &LiveServer) {
+        match self.rule {
+            Rule::LateOptOut => self.opt_out(server, ""),
+            Rule::Erasure => self.erase(server),
+            Rule::ChangedDevice => {
+                self.register(server, "new-phone");
+                server.call_with_retries("DELETE", &format!("/v1/recipients/{}/devices/phone", self.id()), None, None);
+            }
+            _ => {}
+        }
+    }
+
+    fn set_email(self, server: &LiveServer, label: &str) {
+        server.put(
+            &format!("/v1/recipients/{}", self.id()),
+            &json!({"email": self.address(label), "attributes": {"cell": self.id()}}),
+        );
+    }
+
+    fn register(self, server: &LiveServer, label: &str) {
+        let device = json!({"kind": "fcm", "token": self.address(label)});
+        server.put(&format!("/v1/recipients/{}/devices/{label}", self.id()), &device);
+    }
+
+    fn opt_out(self, server: &LiveServer, query: &str) {
+        server.put(
+            &format!("/v1/preferences/{}{query}", self.id()),
+            &json!({"categories": {self.class(): {"email": false}}}),
+        );
+    }
+
+    fn erase(self, server: &LiveServer) {
+        wait_until("the erasure ends", TIMEOUT, || {
+            (server.post("/v1/erasures", "-", &json!({"recipient": self.id()}))["done"] == true).then_some(())
+        });
+    }
+
+    fn send_earlier_emails(self, server: &LiveServer, count: usize) {
+        let body =
+            json!({"class": self.class(), "to": {"recipient": self.id()}, "template": "news", "group": EARLIER_GROUP});
+        for index in 0..count {
+            wait_until_decided(server, &server.send(&format!("{}/{index}", self.id()), &body));
+        }
+        assert_eq!(self.outbox(server, "email").len(), count, "{self:?}");
+    }
+}

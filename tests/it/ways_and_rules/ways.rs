@@ -1,0 +1,111 @@
+//! The ways of sending one cell's message.
+
+use belfry_domain::timeline::EntryPoint;
+use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
+
+use super::Cell;
+use crate::events::publish;
+use crate::integrations::smtp::SmtpClient;
+use crate::server::{KEY, LiveServer};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Way {
+    Notification,
+    Batch,
+    SendAt,
+    Schedule,
+    Topic,
+    Broadcast,
+    Workflow,
+    Digest,
+    Event,
+    Smtp,
+}
+
+impl Way {
+    /// A new entry point does not compile until it is listed here.
+    pub fn all() -> Vec<Self> {
+        let ways = EntryPoint::ALL.iter().flat_map(|entry_point| match entry_point {
+            EntryPoint::Http => vec![Self::Notification, Self::SendAt],
+            EntryPoint::Batch => vec![Self::Batch],
+            EntryPoint::Broadcast => vec![Self::Broadcast],
+            EntryPoint::Digest => vec![Self::Digest],
+            EntryPoint::Schedule => vec![Self::Schedule],
+            EntryPoint::Queue => vec![Self::Event],
+            EntryPoint::Smtp => vec![Self::Smtp],
+            EntryPoint::Workflow => vec![Self::Topic, Self::Workflow],
+            // These only say where a duplicate was recognised.
+            EntryPoint::Unique | EntryPoint::Action | EntryPoint::Fence | EntryPoint::Receipt => Vec::new(),
+        });
+        ways.collect()
+    }
+}
+
+fn with(mut object: Value, name: &str, value: impl Into<Value>) -> Value {
+    object[name] = value.into();
+    object
+}
+
+fn in_seconds(seconds: i64) -> Timestamp {
+    Timestamp::now() + SignedDuration::from_secs(seconds)
+}
+
+impl Cell {
+    pub fn event_route(self) -> Option<String> {
+        let id = self.id();
+        let fields = format!("channels = {:?}\nbrand = '{}'\npartial = true", self.rule.channels(), self.rule.brand());
+        let route = format!("type = '{id}'\nclass = 'news'\ntemplate = 'news'\nto.recipient = '{id}'\n{fields}");
+        (self.way == Way::Event).then(|| format!("[routes.{id}]\n{route}\n"))
+    }
+
+    pub fn send(self, server: &LiveServer, broker_url: &str) {
+        let id = self.id();
+        let content = json!({"class": self.class(), "template": "news", "channels": self.rule.channels()});
+        let unaddressed = with(with(content.clone(), "brand", self.rule.brand()), "partial", true);
+        let notification = with(unaddressed.clone(), "to", json!({"recipient": id}));
+        let post = |path: &str, body: Value| drop(server.post(path, &id, &body));
+        match self.way {
+            Way::Notification | Way::Digest => post("/v1/notifications", notification),
+            Way::SendAt => post("/v1/notifications", with(notification, "send_at", in_seconds(2).to_string())),
+            Way::Batch => post("/v1/notifications/batch", json!({"items": [with(notification, "key", &*id)]})),
+            Way::Schedule => {
+                let cron = in_seconds(65).strftime("%-M * * * *").to_string();
+                server.put(
+                    &format!("/v1/schedules/{id}"),
+                    &json!({"cron": cron, "time_zone": "UTC", "notification": notification}),
+                );
+            }
+            Way::Topic => {
+                post(&format!("/v1/topics/{id}/subscribers"), json!({"add": [id]}));
+                post(&format!("/v1/topics/{id}/notifications"), unaddressed);
+            }
+            Way::Broadcast => {
+                let broadcast = server.post("/v1/broadcasts", &id, &json!({"name": id, "notification": unaddressed}));
+                let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
+                server.put(&format!("{path}/audience"), &json!({"recipients": {"attributes": {"cell": id}}}));
+                post(&format!("{path}/start"), json!({}));
+            }
+            Way::Workflow => {
+                server.put(
+                    &format!("/v1/workflows/{id}"),
+                    &json!({"class": "news", "steps": [{"name": "news", "send": content}]}),
+                );
+                post(
+                    &format!("/v1/workflows/{id}/trigger"),
+                    json!({"to": {"recipients": [id]}, "brand": self.rule.brand()}),
+                );
+            }
+            Way::Event => publish(
+                broker_url,
+                [json!({"specversion": "1.0", "source": "/shop", "id": id, "type": id, "data": {}})],
+            ),
+            Way::Smtp => {
+                let headers = format!("X-Belfry-Key: {id}\r\nX-Belfry-Class: news\r\nX-Belfry-Recipient: {id}\r\n");
+                let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
+                let address = self.address(self.rule.current_email());
+                client.send_email(&[&address], &format!("{headers}Subject: News\r\n\r\nNews\r\n"), "250 ");
+            }
+        }
+    }
+}
