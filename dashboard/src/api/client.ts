@@ -21,6 +21,13 @@ export interface RequestOptions {
   /** An API key to send instead of the session. */
   bearer?: string;
   timeoutMs?: number;
+  /** Shared by a `GET` and the `PUT` after it, which then fails if anyone has changed the resource in between. */
+  revision?: Revision;
+}
+
+export interface Revision {
+  /** `null` if the resource did not exist. */
+  etag?: string | null;
 }
 
 /** Empty values are left out. */
@@ -28,12 +35,14 @@ export type Query = Record<string, string | number | boolean | null | undefined>
 
 /** Throws an `ApiError` whose message can be shown to the user. */
 export async function request<T = unknown>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
-  const { body, why, key, bearer, owner = router.owner, timeoutMs = TIMEOUT_MS } = options;
+  const { body, why, key, bearer, revision, owner = router.owner, timeoutMs = TIMEOUT_MS } = options;
   const headers = Object.entries({
     "belfry-owner": owner,
     "belfry-csrf": session.csrfToken,
     "belfry-why": why && encodeURIComponent(why),
     "idempotency-key": key,
+    "if-match": revision?.etag,
+    "if-none-match": revision?.etag === null ? "*" : undefined,
     "content-type": body === undefined || body instanceof Blob ? undefined : "application/json",
     authorization: bearer && `Bearer ${bearer}`,
   }).filter((header): header is [string, string] => !!header[1]);
@@ -46,6 +55,7 @@ export async function request<T = unknown>(method: string, path: string, options
     throw new Error("Belfry is not responding. Check your connection, and that the server is running.");
   });
   const result = await response.json().catch(() => null);
+  if (revision) revision.etag = response.status === 404 ? null : (response.headers.get("etag") ?? undefined);
   if (response.status === 401) session.user = null;
   if (!response.ok) throw errorFromResponse(response.status, result);
   return result;

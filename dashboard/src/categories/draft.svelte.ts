@@ -47,7 +47,8 @@ export class CategoryDraft {
       if (language in titles) throw invalid(`/titles/${language}`, "this language has more than one title");
       titles[language] = text;
     }
-    const current = await readCategory(this.name, { owner: options.owner });
+    const revision = {};
+    const current = await readCategory(this.name, { owner: options.owner, revision });
     if (current && !this.stored) throw invalid("/path/name", "is the name of an existing category");
     if (JSON.stringify(current) !== JSON.stringify(this.stored)) {
       throw new Error(
@@ -55,6 +56,6 @@ export class CategoryDraft {
       );
     }
     const { className, defaults, frequencies, track } = this;
-    await saveCategory(this.name, { class: className, titles, defaults, frequencies, track }, options);
+    await saveCategory(this.name, { class: className, titles, defaults, frequencies, track }, { ...options, revision });
   }
 }

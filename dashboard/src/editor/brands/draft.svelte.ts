@@ -89,7 +89,8 @@ export class BrandDraft {
    * edited take the new values, and the labels of all changed fields are returned.
    */
   async save(options: RequestOptions): Promise<string[]> {
-    const current = await readBrand(this.id, { owner: this.owner });
+    const revision = {};
+    const current = await readBrand(this.id, { owner: this.owner, revision });
     const [before, theirs] = [toForm(this.stored), toForm(current)];
     const changed = current ? FIELDS.filter((field) => theirs[field] !== before[field]) : [];
     for (const field of changed) if (this.form[field] === before[field]) this.form[field] = theirs[field];
@@ -97,7 +98,7 @@ export class BrandDraft {
     const defaults = this.isWorkspace && this.form.defaults !== theirs.defaults ? this.defaults : undefined;
     const body = { ...this.values, workspace: this.isWorkspace, defaults };
     if (changed.length) this.stored = current;
-    else this.reset(await saveBrand(this.id, body, options));
+    else this.reset(await saveBrand(this.id, body, { ...options, revision }));
     return changed.map((field) => FIELD_LABELS[field]);
   }
 }
