@@ -346,7 +346,8 @@ mod tests {
     #[test]
     fn recipient_ids_that_would_alter_the_url_are_rejected() {
         assert_eq!(preferences_path("user:7@x").unwrap(), "/v1/preferences/user%3A7%40x");
-        for invalid_id in ["", ".", "..", "a%2Fb", "a?b", "a b", "ä", "%2e", "#"] {
+        assert_eq!(preferences_path("å'#").unwrap(), "/v1/preferences/%C3%A5%27%23");
+        for invalid_id in ["", ".", "..", "a%2Fb", "a?b", "a b", "%2e"] {
             assert!(preferences_path(invalid_id).is_err(), "{invalid_id}");
         }
         assert!(preferences_path(&"a".repeat(255)).is_ok() && preferences_path(&"a".repeat(256)).is_err());

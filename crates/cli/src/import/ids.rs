@@ -90,6 +90,9 @@ impl IdParser {
         if number::is_scientific(recipient) && (recipient.contains('+') || !is_valid_id(recipient)) {
             return Err(format!("recipient {ROUNDED_ID_MESSAGE}"));
         }
+        if words::is_garbled(recipient) {
+            return Err("recipient was saved with the wrong text encoding".into());
+        }
         if !is_valid_id(recipient) {
             return Err(format!("recipient {INVALID_ID_MESSAGE}"));
         }

@@ -16,7 +16,6 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::schedules::{
     Schedule, SchedulePage, SchedulePause, ScheduleRecord, ScheduleStore, WriteScheduleResult,
 };
-use belfry_core::store_format::StoreFormat;
 use belfry_directory::recipients::Upserted;
 use belfry_domain::UnixMs;
 use belfry_domain::schedule::{MissedSlotPolicy, Recurrence};
@@ -115,10 +114,9 @@ impl ScheduleService {
         let (_, DerivedOutcome::Refused(mut problems)) =
             trigger.submit(&self.workflows, caller, name, None, None).await?
         else {
-            if trigger.needs_new_format()
-                && let Err(blocker) = self.platform.format.raise(StoreFormat::V0_3).await?
-            {
-                let detail = format!("has ids or inline people that version 0.2 would skip: {}", blocker.message());
+            if let Err(blocker) = self.platform.format.raise(trigger.required_format()).await? {
+                let detail =
+                    format!("has ids or inline people that an older version would skip: {}", blocker.message());
                 return Ok(vec![FieldProblem::new(trigger.definition_pointer(""), detail)]);
             }
             return Ok(Vec::new());

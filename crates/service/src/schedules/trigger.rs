@@ -2,7 +2,8 @@
 //! whose id derives from the slot.
 
 use belfry_core::ports::StoreError;
-use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
+use belfry_core::store_format::StoreFormat;
+use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id, needs_format_0_4};
 use belfry_domain::UnixMs;
 use belfry_domain::workflow::{TriggerId, check_workflow_name};
 use belfry_request::caller::Caller;
@@ -119,13 +120,22 @@ impl ScheduledTrigger {
         Ok((id, workflows.get()?.submit_trigger(caller, trigger).await?))
     }
 
-    /// Whether it has an inline person or an id that version 0.2, which may run the schedule, cannot read.
-    pub(super) fn needs_new_format(&self) -> bool {
-        let Ok(body) = parse(self.request.as_bytes()) else { return false };
-        let is_new_id = |id: &str| is_valid_id(id) && id.contains(['|', '+', '=', '/']);
+    /// Returns the oldest format whose nodes, which may run the schedule, can read its ids and inline people.
+    pub(super) fn required_format(&self) -> StoreFormat {
+        let Ok(body) = parse(self.request.as_bytes()) else { return StoreFormat::V0_2 };
+        let format_of_id = |id: &str| match id {
+            _ if needs_format_0_4(id) => StoreFormat::V0_4,
+            _ if id.contains(['|', '+', '=', '/']) => StoreFormat::V0_3,
+            _ => StoreFormat::V0_2,
+        };
+        let format_of_node = |node: &Node<'_>| {
+            let inline_id = node.member("id");
+            let id = inline_id.unwrap_or(node).text().filter(|id| is_valid_id(id)).unwrap_or_default();
+            format_of_id(id).max(if inline_id.is_some() { StoreFormat::V0_3 } else { StoreFormat::V0_2 })
+        };
         let audience = items_of(body.member("to"), "recipients").chain(items_of(body.member("to"), "topics"));
-        let mut nodes = audience.chain(items_of(Some(&body), "exclude")).chain(body.member("actor"));
-        is_new_id(&self.name) || nodes.any(|node| node.member("id").is_some() || node.text().is_some_and(is_new_id))
+        let nodes = audience.chain(items_of(Some(&body), "exclude")).chain(body.member("actor"));
+        nodes.map(format_of_node).fold(format_of_id(&self.name), StoreFormat::max)
     }
 
     /// Returns the trigger without any mention of `person`, or `None` if they were its whole audience.

@@ -11,7 +11,8 @@ const TOTAL_LABELS: &[&str] =
 pub fn read(cell: &str) -> Option<&str> {
     let id = unwrap_cell(cell);
     let is_missing = words::is_missing(cell) || matches!(cell, "None" | "undefined");
-    (!id.is_empty() && !is_missing && !words::is_formula_error(cell)).then_some(id)
+    // A spreadsheet fills a cell that is too narrow for its number with hashes.
+    (!id.trim_matches('#').is_empty() && !is_missing && !words::is_formula_error(cell)).then_some(id)
 }
 
 /// Returns `1007` for `1007.0`, which is how pandas writes a column of integers that has gaps.
