@@ -10,6 +10,7 @@ use super::evaluator::{EvaluationError, evaluate};
 use super::run::{RunState, StepOutcome};
 use super::steps::{Step, StepKind, Workflow, mentions, step_members};
 use super::validation::{FieldError, MAX_WAIT, read_duration, read_expression};
+use crate::channel::ChannelKind;
 use crate::delivery::Delivery;
 use crate::key::RunId;
 use crate::time::UnixMs;
@@ -92,6 +93,38 @@ impl WaitStep {
         let is_over = facts.read_at >= until || self.lacks_messages(workflow, run);
         let timed_out = is_over.then_some(StepOutcome::TimedOut { at: facts.read_at.min(until) });
         Ok(matched_at.map(|at| StepOutcome::Matched { at }).or(timed_out))
+    }
+}
+
+impl WaitStep {
+    /// Returns the deliveries of step `name` to which the recipient is expected to react. The timeout counts from when
+    /// one of them is sent, or all have ended. A wait that reads only outcomes has none, as it limits the sending itself.
+    #[must_use]
+    pub fn awaited_deliveries<'d>(&self, name: &str, deliveries: &'d [Delivery]) -> Vec<&'d Delivery> {
+        let WaitTarget::Condition(condition) = &self.target else { return Vec::new() };
+        let reads = |fact| step_members(condition).any(|member| member == (name, fact));
+        let reads_engagement = reads("clicked") || reads("opened");
+        let reads_seen = reads("seen");
+        let is_awaited = |delivery: &&Delivery| {
+            !delivery.is_cc_or_bcc() && (reads_seen || reads_engagement && delivery.channel == ChannelKind::Email)
+        };
+        deliveries.iter().filter(is_awaited).collect()
+    }
+}
+
+impl RunState {
+    /// Returns the `wait_for` step at which the run waits.
+    #[must_use]
+    pub fn open_wait<'w>(&self, workflow: &'w Workflow) -> Option<&'w WaitStep> {
+        let (index, _) = self.open_step().filter(|_| self.end().is_none())?;
+        if let StepKind::Wait(wait) = &workflow.step(index)?.kind { Some(wait) } else { None }
+    }
+
+    /// Makes the open wait's timeout count from `start`, unless the wait began later.
+    pub fn count_wait_from(&mut self, workflow: &Workflow, start: UnixMs) {
+        if let Some((wait, record)) = self.open_wait(workflow).zip(self.records.last()) {
+            self.replace_outcome(StepOutcome::Waiting { until: start.max(record.at).plus(wait.timeout) });
+        }
     }
 }
 

@@ -121,8 +121,10 @@ impl Conditions {
             let recipient = self.recipients.get_recipient(&owner, run.recipient()).await?;
             run.profile = recipient.map(|recipient| recipient.profile);
         }
-        if run.trigger.workflow.reads_progress() {
-            self.progress.refresh_progress(run).await?;
+        if run.trigger.workflow.reads_progress()
+            && let Some(start) = self.progress.refresh_progress(run).await?
+        {
+            run.record.value.state.count_wait_from(&run.trigger.workflow, start);
         }
         Ok(())
     }

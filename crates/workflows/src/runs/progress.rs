@@ -13,7 +13,7 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::records::Result;
 use belfry_domain::delivery::StateName;
 use belfry_domain::workflow::{SendFact, SendProgress};
-use belfry_domain::{Delivery, NotificationId, UnixMs};
+use belfry_domain::{Delivery, NotificationId, State, UnixMs};
 use belfry_service::inbox::InboxService;
 
 use super::record::ActiveRun;
@@ -21,6 +21,8 @@ use super::record::ActiveRun;
 /// Maximum time between copying a notification's progress and the expiry of its record.
 const MAX_EXPIRY_MARGIN: Duration = Duration::from_secs(600);
 pub(super) const MIN_OUTCOME_CHECK_DELAY: Duration = Duration::from_secs(5);
+/// Minimum time between checks of a message that is held for long.
+const HELD_CHECK_DELAY: Duration = Duration::from_secs(60);
 
 /// The engine wakes a run only after it has written an outcome, so a crash can lose the wake. Checks at doubling
 /// intervals make up for that while the delivery is unfinished.
@@ -38,6 +40,29 @@ impl ActiveRun {
         self.progress_check_at = Some(self.progress_check_at.map_or(at, |earlier| earlier.min(at)));
     }
 
+    /// Returns when one of the deliveries was sent or all had ended. While they are held, returns an estimate that is
+    /// not in the past, and schedules a check in case they leave sooner.
+    fn departure_time(&mut self, deliveries: &[&Delivery], timeout: Duration, now: UnixMs) -> Option<UnixMs> {
+        let sent_at = |delivery: &&Delivery| SendProgress::from_deliveries(std::slice::from_ref(*delivery)).sent_at;
+        if let Some(first_sent_at) = deliveries.iter().filter_map(sent_at).min() {
+            return Some(first_sent_at);
+        }
+        let estimate = |delivery: &&Delivery| match &delivery.state {
+            State::Sending { .. } => Some(now),
+            // The margin keeps a short timeout from polling a paused message.
+            state if state.is_waiting() => {
+                Some(delivery.due_at.max(now.plus((now.since(delivery.due_at) / 4).min(HELD_CHECK_DELAY))))
+            }
+            _ => None,
+        };
+        if let Some(earliest) = deliveries.iter().filter_map(estimate).min() {
+            self.check_progress_by(now.plus(timeout.max(HELD_CHECK_DELAY)));
+            return Some(earliest);
+        }
+        let ended_at = |delivery: &&Delivery| delivery.ended_at.or_else(|| Some(delivery.timeline.entries.last()?.at));
+        deliveries.iter().filter_map(ended_at).max()
+    }
+
     pub(super) fn awaits_outcome_of(&self, step: u8) -> bool {
         self.trigger.workflow.waiter(self.id(), step).is_some_and(|waiter| waiter.reads_outcome)
     }
@@ -52,10 +77,12 @@ pub(crate) struct ProgressReader {
 }
 
 impl ProgressReader {
-    /// Adds the latest progress of the run's notifications to its state, without writing it.
-    pub(super) async fn refresh_progress(&self, run: &mut ActiveRun) -> Result<()> {
+    /// Adds the latest progress of the run's notifications to its state, without writing it. Returns the time from
+    /// which its open wait counts, if that depends on them.
+    pub(super) async fn refresh_progress(&self, run: &mut ActiveRun) -> Result<Option<UnixMs>> {
         let (owner, workflow) = (run.trigger.state.owner(), run.trigger.workflow.clone());
         let send_steps: Vec<u8> = run.state().sends().collect();
+        let mut wait_start = None;
         for index in send_steps {
             let Some(step) = workflow.step(index) else { continue };
             let id = run.state().inherited_from(index).unwrap_or(run.id()).notification_id(&step.name);
@@ -71,13 +98,17 @@ impl ProgressReader {
                     if progress.seen_at.is_none() || workflow.reads_engagement() {
                         self.schedule_progress_check(run, ended_at.unwrap_or(now));
                     }
+                    if let Some(wait) = run.state().open_wait(&workflow) {
+                        let awaited = wait.awaited_deliveries(&step.name, &record.deliveries);
+                        wait_start = wait_start.max(run.departure_time(&awaited, wait.timeout, now));
+                    }
                     progress
                 }
                 None => self.progress_without_record(&owner, run, index, id).await?,
             };
             run.record.value.state.record_progress(index, progress);
         }
-        Ok(())
+        Ok(wait_start)
     }
 
     /// Schedules a progress check shortly before a notification's record can expire. `ended_at` is the time at which

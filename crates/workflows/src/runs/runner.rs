@@ -132,12 +132,13 @@ impl StepRunner {
             run.record.value.is_discarded = true;
             return Ok(run);
         }
+        let runnable_at = run.record.value.runnable_at();
         self.conditions.load_condition_inputs(&mut run).await?;
         self.batches.load_frequencies(&mut run).await?;
         if run.is_cancelled() {
             self.recover_sends(&mut run).await?;
             run.record.value.state.cancel(self.clock.now());
-        } else if run.record.value.runnable_at().zip(restored_at).is_some_and(|(runnable, at)| runnable <= at) {
+        } else if runnable_at.zip(restored_at).is_some_and(|(runnable, at)| runnable <= at) {
             // The run may have sent messages between the backup and the restore, of which no record is left.
             run.record.value.state.fail(RunError::Restored, self.clock.now());
         }

@@ -15,6 +15,7 @@ use belfry_core::ports::workflows::RunEraser as _;
 use belfry_core::records::Result;
 use belfry_domain::engagement::Tracked;
 use belfry_domain::workflow::{RunId, TriggerId};
+use belfry_domain::{ChannelKind, State};
 use belfry_inbox::SeenRecorder as _;
 use belfry_request::json::parse;
 use belfry_test_support::policy::DAY;
@@ -317,4 +318,43 @@ async fn a_wait_for_what_is_not_tracked_gets_a_warning() {
         let pointers = Vec::from_iter(warnings.iter().map(|warning| warning.pointer.as_str()));
         assert_eq!(pointers, vec!["/steps/1/wait_for/condition"; warning_count], "{channel} {fact}");
     }
+}
+
+async fn set_email_state(harness: &Harness, id: TriggerId, state: State, due_in: Duration) {
+    let now = harness.clock.now();
+    let record = harness.store.read(&owner(), RunId::new(id, "ann").notification_id("mail")).await.unwrap().unwrap();
+    let mut email = record.deliveries.into_iter().find(|delivery| delivery.channel == ChannelKind::Email).unwrap();
+    email.timeline.entries.clear();
+    email.ended_at = (!state.is_waiting()).then_some(now);
+    email.due_at = now.plus(due_in);
+    email.state = state;
+    email.rev += 1;
+    harness.store.apply(vec![email]).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_for_a_reaction_counts_from_when_the_message_leaves_or_ends() {
+    for (fact, held_for, end) in
+        [("clicked", DAY, State::Accepted), ("seen", NOW, State::Accepted), ("opened", 2 * DAY, State::Expired)]
+    {
+        let wait = json!({"name": "wait", "wait_for": {"condition": format!("steps.mail.{fact}"), "timeout": "1h"}});
+        let harness = Harness::new(&[send("mail", "email", "welcome"), wait]).await;
+        let id = harness.start("k", &to(&["ann"])).await;
+        set_email_state(&harness, id, State::Queued, held_for).await;
+        harness.advance_time(DAY).await;
+        harness.advance_time(30 * MINUTE).await;
+        set_email_state(&harness, id, end, NOW).await;
+        harness.advance_time(59 * MINUTE).await;
+        assert_eq!(harness.outcomes(id).await[1], "waiting", "{fact}");
+        harness.advance_time(MINUTE).await;
+        assert_eq!(harness.outcomes(id).await[1], "timed_out", "{fact}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wait_for_an_outcome_times_out_while_the_message_is_held() {
+    let harness = condition_harness("delivered").await;
+    let id = harness.start("k", &to(&["ann"])).await;
+    harness.advance_time(DAY).await;
+    assert_eq!(harness.outcomes(id).await[1], "timed_out");
 }
