@@ -195,9 +195,16 @@ class QuietHours(TypedDict, total=False):
     time_zone: str
 
 
+class SwitchName(TypedDict, total=False):
+    category: str | None
+    channel: Required[str]
+
+
 class Preferences(WorkspaceDefaults, total=False):
     #: `None` removes them.
     quiet_hours: QuietHours | None
+    #: Stored switches to remove.
+    unset: Sequence[SwitchName] | None
 
 
 class NewPreferencesLink(TypedDict, total=False):

@@ -91,6 +91,9 @@ codes! {
     /// The template's version does not match `expected`, because someone else changed the template; `detail` gives the
     /// current version. Nothing was done. Read the template again before deciding.
     VersionConflict = "version_conflict", CONFLICT, "The template has changed";
+    /// `If-Match` or `If-None-Match` does not hold, because someone else changed the resource. Nothing was done. Read it
+    /// again, and apply your change to the result.
+    PreconditionFailed = "precondition_failed", PRECONDITION_FAILED, "The resource has changed";
     /// The body is larger than allowed, counted after decompression.
     BodyTooLarge = "body_too_large", PAYLOAD_TOO_LARGE, "The body is too large";
     /// The Content-Type is not `application/json`.

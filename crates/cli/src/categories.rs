@@ -126,8 +126,11 @@ pub async fn run(context: &CommandContext, command: &CategoriesCommand) -> anyho
         CategoriesCommand::Set(args) => {
             let client = Client::discover(&args.target.server, &config)?;
             let path = format!("{PATH}/{}", args.target.name);
-            let stored = if args.replace { Value::Null } else { client.get_or_null(&path).await? };
-            client.put(&path, args.apply_to(&stored).to_string()).await?
+            if args.replace {
+                client.put(&path, args.apply_to(&Value::Null).to_string()).await?
+            } else {
+                client.update(&path, |stored| args.apply_to(stored)).await?
+            }
         }
         CategoriesCommand::Delete(NameArgs { name, server }) => {
             Client::discover(server, &config)?.delete(&format!("{PATH}/{name}")).await?.error_for_status()?;

@@ -10,7 +10,6 @@ use belfry_api::preferences::view::BlockingSuppression;
 use belfry_client::{Method, Request};
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_directory::preferences::request::QuietHours;
-use belfry_domain::ChannelKind;
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -110,8 +109,7 @@ pub struct LinkArgs {
     server: ServerArgs,
 }
 
-/// Channels are map keys here, unlike in the server's view, so that `set` keeps the choices for a channel that only a
-/// newer server knows.
+/// Channels are map keys here, unlike in the server's view, so that a channel that only a newer server knows is shown.
 #[derive(Deserialize)]
 struct PreferencesResponse {
     recipient: String,
@@ -166,9 +164,8 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
         }
         PreferencesCommand::Show(_) => get().await?.print(context, "preferences", to_text),
         PreferencesCommand::Set(args) => {
-            let preferences: PreferencesResponse = get().await?.parse("preferences")?;
-            let put_response = client.put(&path, args.apply_to(preferences).to_string()).await?;
-            put_response.error_for_status_with_flags(&|_| args.argument_label())?.print(context, "preferences", to_text)
+            let response = client.call(&Request::from_path(Method::PATCH, &path).json(&args.to_patch())).await?;
+            response.error_for_status_with_flags(&|_| args.argument_label())?.print(context, "preferences", to_text)
         }
         PreferencesCommand::Resubscribe { category, channel, .. } => {
             let path = format!("{}/resubscribe{query}", preferences_path(recipient)?);
@@ -215,32 +212,14 @@ fn argument_for_pointer(pointer: &str) -> Option<String> {
 }
 
 impl SetArgs {
-    /// Returns `preferences` with this change applied, as a request body. A concurrent change may be overwritten.
-    fn apply_to(&self, preferences: PreferencesResponse) -> Value {
-        let PreferencesResponse { mut every, mut categories, effective, .. } = preferences;
-        let channel_choices = match self.category.as_str() {
-            "every" => &mut every,
-            category => categories.entry(category.to_owned()).or_default(),
+    fn to_patch(&self) -> Value {
+        let category = Some(&self.category).filter(|name| *name != "every");
+        let switches = match self.to {
+            PreferenceSwitch::On => json!({&self.channel: true}),
+            PreferenceSwitch::Off => json!({&self.channel: false}),
+            PreferenceSwitch::Default => return json!({"unset": [{"category": category, "channel": self.channel}]}),
         };
-        let channels = match self.channel.as_str() {
-            "push" => {
-                channel_choices.remove(ChannelKind::Expo.name());
-                ChannelKind::DIRECT_PUSH.map(ChannelKind::name).to_vec()
-            }
-            channel => vec![channel],
-        };
-        for channel in channels {
-            match self.to {
-                PreferenceSwitch::On => channel_choices.insert(channel.to_owned(), true),
-                PreferenceSwitch::Off => channel_choices.insert(channel.to_owned(), false),
-                PreferenceSwitch::Default => channel_choices.remove(channel),
-            };
-        }
-        // The server keeps the settings of a stored category that the request omits.
-        let is_class =
-            |name: &String| effective.iter().any(|entry| entry.class.as_ref().unwrap_or(&entry.category) == name);
-        categories.retain(|name, choices| !choices.is_empty() || !is_class(name));
-        json!({ "every": every, "categories": categories })
+        category.map_or_else(|| json!({"every": switches}), |name| json!({"categories": {name: switches}}))
     }
 
     /// Returns the arguments to name in a validation error, in place of the API's JSON pointer.

@@ -123,6 +123,20 @@ impl CategoryStore {
         self.0.update(owner, DOCUMENT_NAME, |stored| stored.get_or_insert_default().put(category)).await
     }
 
+    /// Like [`Self::put`], but returns `None` if `is_expected` rejects the stored category.
+    pub async fn put_if(
+        &self,
+        owner: &Owner,
+        category: &Category,
+        is_expected: impl Fn(Option<&Category>) -> bool + Sync,
+    ) -> Result<Option<PutCategoryResult>, StoreError> {
+        let put = |stored: &mut Option<Categories>| {
+            let categories = stored.get_or_insert_default();
+            is_expected(categories.live.get(&category.name)).then(|| categories.put(category))
+        };
+        self.0.update(owner, DOCUMENT_NAME, put).await
+    }
+
     pub async fn remove(&self, owner: &Owner, name: &str) -> Result<(), StoreError> {
         self.0.update(owner, DOCUMENT_NAME, |stored| stored.iter_mut().for_each(|all| all.remove(name))).await
     }

@@ -65,7 +65,7 @@ const AUDITED_FIELDS: &[&str] = &[
     "workflows",
 ];
 /// Fields that hold only settings, and are written to the audit log whole.
-const SETTINGS_FIELDS: &[&str] = &["every", "categories", "frequency", "quiet_hours", "defaults", "track"];
+const SETTINGS_FIELDS: &[&str] = &["every", "categories", "frequency", "quiet_hours", "unset", "defaults", "track"];
 
 fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()

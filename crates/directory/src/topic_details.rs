@@ -58,6 +58,24 @@ impl TopicDetailsStore {
         self.0.replace(document_key(owner, topic), |stored| *stored = Some(details.clone())).await
     }
 
+    /// Replaces the details if `is_expected` accepts the stored ones, and returns whether it did.
+    pub async fn put_if(
+        &self,
+        owner: &Owner,
+        topic: &str,
+        details: &TopicDetails,
+        is_expected: impl Fn(&TopicDetails) -> bool + Sync,
+    ) -> Result<bool> {
+        let put = |stored: &mut Option<TopicDetails>| {
+            let is_allowed = is_expected(&stored.clone().unwrap_or_default());
+            if is_allowed {
+                *stored = Some(details.clone()).filter(|details| !details.is_empty());
+            }
+            is_allowed
+        };
+        self.0.replace(document_key(owner, topic), put).await
+    }
+
     pub async fn get(&self, owner: &Owner, topic: &str) -> Result<TopicDetails> {
         Ok(self.get_all(owner, &[topic]).await?.pop().unwrap_or_default())
     }

@@ -149,7 +149,7 @@ impl Write {
                 matches!(result, PutCategoryResult::Created | PutCategoryResult::Replaced)
             }
             Self::Brand(change) => {
-                let put = stores.brands.put_with(owner, name, |stored| change.apply_to(stored));
+                let put = stores.brands.put_with(owner, name, |stored| change.apply_to(stored), |_| true);
                 stores.call("brand", put).await?.0 != PutBrandResult::TooMany
             }
             Self::Template(version) => {

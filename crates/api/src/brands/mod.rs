@@ -15,10 +15,11 @@ use belfry_domain::Key;
 use belfry_request::fields::{FieldProblem, Problems};
 
 use crate::key_audit::KeyAudit;
-use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, PreconditionProblems};
 use crate::paging::{NOT_FROM_RESPONSE, Page, Pager, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates, Permission};
+use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::state::SharedApi;
 
 page!(
@@ -64,12 +65,12 @@ fn invalid_id_problem(detail: impl Into<String>) -> Problem {
     path = "/v1/brands/{id}",
     tag = "brands",
     operation_id = "put_brand",
-    params(("id" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
+    params(Precondition, ("id" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
     request_body = NewBrand,
     responses(
         (status = 200, description = "The brand was replaced.", body = BrandView),
         (status = 201, description = "The brand was created.", body = BrandView),
-        ConflictProblems
+        ConflictProblems, PreconditionProblems
     ),
     security(("key" = []))
 )]
@@ -81,6 +82,7 @@ pub(crate) async fn put(
     request: Request,
 ) -> Result<(StatusCode, Json<BrandView>), Problem> {
     let owner = auth.caller.owner();
+    let precondition = Precondition::from_headers(request.headers());
     let brands = &api.directory.brands;
     let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
     let parse =
@@ -93,12 +95,15 @@ pub(crate) async fn put(
     if requested.workspace || !requested.defaults.is_empty() {
         api.require_format(StoreFormat::V0_3, "workspace").await?;
     }
+    let is_expected = |stored: Option<&brand::Brand>| precondition.allows(stored, &change.apply_to(stored));
     let store_brand = async {
-        let (result, brand) =
-            api.call_store("brand", brands.put_with(&owner, &id, |stored| change.apply_to(stored))).await?;
+        let (result, brand) = api
+            .call_store("brand", brands.put_with(&owner, &id, |stored| change.apply_to(stored), is_expected))
+            .await?;
         match result {
             PutBrandResult::Created => Ok((StatusCode::CREATED, brand)),
             PutBrandResult::Replaced => Ok((StatusCode::OK, brand)),
+            PutBrandResult::Conflict => Err(Precondition::failure()),
             PutBrandResult::TooMany => {
                 Err(invalid_id_problem(format!("cannot be created: the limit of {MAX_BRANDS} brands is reached")))
             }
@@ -115,16 +120,16 @@ pub(crate) async fn put(
     tag = "brands",
     operation_id = "brand",
     params(("id" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
-    responses((status = 200, description = "The brand.", body = BrandView), PathIdLookupProblems),
+    responses((status = 200, description = "The brand.", body = BrandView, headers(("ETag" = String))), PathIdLookupProblems),
     security(("key" = []))
 )]
 pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadBrands>,
     BrandPath(id): BrandPath,
-) -> Result<Json<BrandView>, Problem> {
+) -> Result<Tagged<BrandView>, Problem> {
     let brand = api.call_store("brand", api.directory.brands.read(&auth.caller.owner(), &id)).await?;
-    Ok(Json(brand.ok_or_else(Problem::not_found)?.into()))
+    brand.map(|brand| (etag_header(&brand), Json(brand.into()))).ok_or_else(Problem::not_found)
 }
 
 /// List brands

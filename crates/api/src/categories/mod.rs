@@ -13,10 +13,11 @@ use belfry_request::fields::FieldProblem;
 
 use crate::brands::CanReadBrands;
 use crate::key_audit::KeyAudit;
-use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::openapi::{ConflictProblems, ListProblems, PathIdLookupProblems, PathIdProblems, PreconditionProblems};
 use crate::paging::{Page, page};
 use crate::problem::Problem;
 use crate::request::auth::{Authorized, CanEditTemplates};
+use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::state::SharedApi;
 
 page!(
@@ -49,12 +50,12 @@ fn invalid(pointer: &str, detail: impl Into<String>) -> Problem {
     path = "/v1/categories/{name}",
     tag = "categories",
     operation_id = "put_category",
-    params(("name" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
+    params(Precondition, ("name" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
     request_body = NewCategory,
     responses(
         (status = 200, description = "The category was replaced.", body = CategoryView),
         (status = 201, description = "The category was created.", body = CategoryView),
-        ConflictProblems
+        ConflictProblems, PreconditionProblems
     ),
     security(("key" = []))
 )]
@@ -66,12 +67,14 @@ pub(crate) async fn put(
     request: Request,
 ) -> Result<(StatusCode, Json<CategoryView>), Problem> {
     let owner = auth.caller.owner();
+    let precondition = Precondition::from_headers(request.headers());
     let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
     let category =
         api.parse_fields(request, |new: NewCategory, problems| new.validate(&name, &catalog, problems)).await?;
     api.require_format(StoreFormat::V0_3, "category").await?;
     let store = async {
-        match api.call_store("category", api.directory.categories.put(&owner, &category)).await? {
+        let put = api.directory.categories.put_if(&owner, &category, |stored| precondition.allows(stored, &category));
+        match api.call_store("category", put).await?.ok_or_else(Precondition::failure)? {
             PutCategoryResult::Created => Ok(StatusCode::CREATED),
             PutCategoryResult::Replaced => Ok(StatusCode::OK),
             PutCategoryResult::OtherClass(class) => Err(invalid(
@@ -95,16 +98,17 @@ pub(crate) async fn put(
     tag = "categories",
     operation_id = "category",
     params(("name" = String, Path, pattern = "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")),
-    responses((status = 200, description = "The category.", body = CategoryView), PathIdLookupProblems),
+    responses((status = 200, description = "The category.", body = CategoryView, headers(("ETag" = String))), PathIdLookupProblems),
     security(("key" = []))
 )]
 pub(crate) async fn read(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadBrands>,
     CategoryPath(name): CategoryPath,
-) -> Result<Json<CategoryView>, Problem> {
+) -> Result<Tagged<CategoryView>, Problem> {
     let mut categories = api.call_store("category", api.directory.categories.read(&auth.caller.owner())).await?;
-    Ok(Json(categories.live.remove(&name).ok_or_else(Problem::not_found)?.into()))
+    let category = categories.live.remove(&name).ok_or_else(Problem::not_found)?;
+    Ok((etag_header(&category), Json(category.into())))
 }
 
 /// List categories

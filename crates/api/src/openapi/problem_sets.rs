@@ -230,3 +230,7 @@ problem_set!(
 );
 problem_set!(ResetProblems = COMMON_CODES, [Code::InvalidState, Code::UnsupportedEncoding]);
 problem_set!(SlackProblems = COMMON_CODES, BODY_CODES, [Code::NotFound, Code::InvalidState]);
+problem_set!(
+    /// The additional problem of a conditional write.
+    PreconditionProblems = [Code::PreconditionFailed]
+);

@@ -5,6 +5,7 @@ pub mod body;
 pub mod budget;
 pub(crate) mod decoding;
 pub mod headers;
+pub(crate) mod precondition;
 pub mod query;
 pub mod rate_limit;
 mod receive;

@@ -16,12 +16,16 @@ use belfry_workflows::topics::{SubscriberChangesRequest, has_topic, read_subscri
 
 use self::request::{NewTopicDetails, RecipientTopicPath, TopicPager, TopicPath, decode_name_cursor};
 use self::view::{RecipientTopicList, SubscriberList, SubscribersChanged, TopicList, TopicView};
-use crate::openapi::{BodyProblems, ConflictProblems, Identifier, ListProblems, PathIdLookupProblems, PathIdProblems};
+use crate::openapi::{
+    BodyProblems, ConflictProblems, Identifier, ListProblems, PathIdLookupProblems, PathIdProblems,
+    PreconditionProblems,
+};
 use crate::paging::{NOT_FROM_RESPONSE, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::precondition::{Precondition, Tagged, etag_header};
 use crate::request::recipient_auth::{KeyOrToken, OwnTopics};
 use crate::state::{Api, SharedApi};
 
@@ -90,21 +94,24 @@ pub(crate) async fn list_topics(
     tag = "topics",
     operation_id = "get_topic",
     params(("topic" = Identifier, Path, description = "The topic's name.")),
-    responses((status = 200, description = "The topic.", body = TopicView), PathIdLookupProblems),
+    responses((status = 200, description = "The topic.", body = TopicView, headers(("ETag" = String))), PathIdLookupProblems),
     security(("key" = []))
 )]
 pub(crate) async fn get_topic(
     State(api): State<SharedApi>,
     auth: Authorized<CanReadOrSend>,
     TopicPath(topic): TopicPath,
-) -> Result<Json<TopicView>, Problem> {
+) -> Result<Tagged<TopicView>, Problem> {
     let owner = auth.caller.owner();
     let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;
     let details = api.call_store("topic_details", api.directory.topic_details.get(&owner, &topic)).await?;
     if subscribers == 0 && details.is_empty() {
         return Err(Problem::not_found());
     }
-    Ok(Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }))
+    Ok((
+        etag_header(&details),
+        Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }),
+    ))
 }
 
 /// Set a topic's title and brand
@@ -115,9 +122,9 @@ pub(crate) async fn get_topic(
     path = "/v1/topics/{topic}",
     tag = "topics",
     operation_id = "put_topic",
-    params(("topic" = Identifier, Path, description = "The topic's name.")),
+    params(Precondition, ("topic" = Identifier, Path, description = "The topic's name.")),
     request_body = NewTopicDetails,
-    responses((status = 200, description = "The topic.", body = TopicView), ConflictProblems),
+    responses((status = 200, description = "The topic.", body = TopicView), ConflictProblems, PreconditionProblems),
     security(("key" = []))
 )]
 pub(crate) async fn put_topic(
@@ -127,6 +134,7 @@ pub(crate) async fn put_topic(
     request: Request,
 ) -> Result<Json<TopicView>, Problem> {
     let owner = auth.caller.owner();
+    let precondition = Precondition::from_headers(request.headers());
     let details =
         api.parse_fields(request, |NewTopicDetails { title, brand }, _| Some(TopicDetails { title, brand })).await?;
     if let Some(brand) = &details.brand
@@ -137,7 +145,16 @@ pub(crate) async fn put_topic(
     if !details.is_empty() {
         api.require_format(StoreFormat::V0_3, if details.brand.is_some() { "brand" } else { "title" }).await?;
     }
-    api.call_store("topic_details", api.directory.topic_details.put(&owner, &topic, &details)).await?;
+    // A topic without details is found only while it has subscribers.
+    let is_expected = |stored: &TopicDetails| {
+        precondition.allows(Some(stored), &details) || stored.is_empty() && precondition.allows(None, &details)
+    };
+    if !api
+        .call_store("topic_details", api.directory.topic_details.put_if(&owner, &topic, &details, is_expected))
+        .await?
+    {
+        return Err(Precondition::failure());
+    }
     let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;
     Ok(Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }))
 }

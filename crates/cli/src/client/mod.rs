@@ -10,6 +10,7 @@ use belfry_client::{Answer, Error, Method, Request};
 use belfry_core::text::file;
 use clap::Args;
 use secrecy::ExposeSecret;
+use serde_json::Value;
 
 use super::exit::{CommandError, Exit};
 use crate::CliConfig;
@@ -94,6 +95,7 @@ impl TimeoutProfile {
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60);
 /// Maximum number of retries after a 503. Retries after a 429 are unlimited.
 const MAX_UNAVAILABLE_RETRIES: usize = 5;
+const MAX_UPDATE_ATTEMPTS: usize = 32;
 
 impl Client {
     /// Creates a client for the server in `args`, or else for the one on this machine.
@@ -178,10 +180,25 @@ impl Client {
         self.call(&Request::from_path(Method::GET, path)).await
     }
 
-    /// Returns a resource, or null if it does not exist.
-    pub async fn get_or_null(&self, path: &str) -> Result<serde_json::Value, CommandError> {
-        let response = self.get(path).await?;
-        Ok(if response.status == 404 { serde_json::Value::Null } else { response.error_for_status()?.body })
+    /// Replaces a resource with what `change` makes of it, or of null if it does not exist. Starts again if someone else
+    /// changes it in between.
+    pub async fn update(&self, path: &str, change: impl Fn(&Value) -> Value) -> Result<ApiResponse, CommandError> {
+        for _ in 0..MAX_UPDATE_ATTEMPTS {
+            let stored = self.get(path).await?;
+            let mut request = Request::from_path(Method::PUT, path);
+            if let Some(etag) = &stored.etag {
+                request = request.header("If-Match", etag);
+            }
+            request = match stored.status.as_u16() {
+                404 => request.header("If-None-Match", "*").json(&change(&Value::Null)),
+                _ => request.json(&change(&stored.error_for_status()?.body)),
+            };
+            let response = self.call(&request).await?;
+            if response.status != 412 {
+                return Ok(response);
+            }
+        }
+        Err(CommandError::new(Exit::RetryLater, "nothing was saved, because of too many concurrent changes"))
     }
 
     pub async fn delete(&self, path: &str) -> Result<ApiResponse, CommandError> {

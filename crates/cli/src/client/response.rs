@@ -17,6 +17,7 @@ pub struct ApiResponse {
     problem: Option<Problem>,
     /// Whether the response had `Idempotency-Replayed: true`.
     pub replayed: bool,
+    pub(super) etag: Option<String>,
     pub body: Value,
     /// The raw response body.
     pub text: String,
@@ -40,6 +41,7 @@ impl TryFrom<Answer> for ApiResponse {
             status: status_of(&answer),
             problem: answer.problem(),
             replayed: answer.replayed(),
+            etag: answer.headers.get("etag").and_then(|value| value.to_str().ok()).map(str::to_owned),
             body: answer.json().unwrap_or_default(),
             text: String::from_utf8_lossy(&answer.body).into_owned(),
         })

@@ -191,10 +191,16 @@ async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> any
 async fn set_details(context: &CommandContext, client: &Client, args: &SetArgs) -> anyhow::Result<Exit> {
     let topic = &args.target.topic;
     let path = format!("/v1/topics/{}", path_segment(topic));
-    let stored = if args.replace { json!(null) } else { client.get_or_null(&path).await? };
-    let title = args.title.as_deref().or(stored["title"].as_str());
-    let brand = args.brand.as_deref().or(stored["brand"].as_str());
-    let response = client.put(&path, json!({"title": title, "brand": brand}).to_string()).await?;
+    let change = |stored: &serde_json::Value| {
+        let title = args.title.as_deref().or(stored["title"].as_str());
+        let brand = args.brand.as_deref().or(stored["brand"].as_str());
+        json!({"title": title, "brand": brand})
+    };
+    let response = if args.replace {
+        client.put(&path, change(&json!(null)).to_string()).await?
+    } else {
+        client.update(&path, change).await?
+    };
     let response = response.error_for_status_with_flags(&|pointer| Some(pointer.replace('/', "--")))?;
     match context.output.format {
         Format::Json => print_json_text(&response.text)?,

@@ -30,6 +30,8 @@ pub enum PutBrandResult {
     Replaced,
     /// The owner already has [`MAX_BRANDS`].
     TooMany,
+    /// The stored brand is not as expected.
+    Conflict,
 }
 
 /// The brands of all owners. Every fallible method fails with a [`StoreError`] and is safe to retry.
@@ -79,15 +81,17 @@ impl BrandStore {
 
     /// Creates or replaces a brand.
     pub async fn put(&self, owner: &Owner, brand: &Brand) -> Result<PutBrandResult> {
-        self.put_with(owner, &brand.id, |_| brand.clone()).await.map(|(result, _)| result)
+        self.put_with(owner, &brand.id, |_| brand.clone(), |_| true).await.map(|(result, _)| result)
     }
 
-    /// Atomically stores the brand that `build` derives from the stored one, and returns it.
+    /// Atomically stores the brand that `build` derives from the stored one, and returns it. Stores nothing if
+    /// `is_expected` rejects the stored one.
     pub async fn put_with(
         &self,
         owner: &Owner,
         id: &str,
         build: impl Fn(Option<&Brand>) -> Brand + Sync,
+        is_expected: impl Fn(Option<&Brand>) -> bool + Sync,
     ) -> Result<(PutBrandResult, Brand)> {
         let is_new = !self.0.exists(owner, id).await?;
         if is_new && self.count(owner).await? >= usize::from(MAX_BRANDS) {
@@ -95,6 +99,9 @@ impl BrandStore {
         }
         let replace = |stored: &mut Option<Brand>| {
             let brand = build(stored.as_ref());
+            if !is_expected(stored.as_ref()) {
+                return (PutBrandResult::Conflict, brand);
+            }
             let previous = stored.replace(brand.clone());
             (if previous.is_some() { PutBrandResult::Replaced } else { PutBrandResult::Created }, brand)
         };

@@ -20,6 +20,7 @@ use crate::categories::Catalog;
 
 /// Maximum lifetime of a link to a recipient's preferences page.
 const MAX_LINK_TTL: Duration = Duration::from_secs(180 * 24 * 3600);
+const MAX_UNSET_SWITCHES: usize = 1_000;
 
 request! {
     /// A recipient's preferences: the general ones, or those in one workspace.
@@ -29,6 +30,16 @@ request! {
         /// A daily period in which messages wait, except those of required classes and the inbox. `null` removes it.
         pub quiet_hours: Field<OwnQuietHours> =
             nested().then(QuietHours::validate).doc_kind(Kind::Custom(nullable::<QuietHours>)),
+        /// Stored switches to remove, so that they fall back to more general ones. Applied before the other fields.
+        pub unset: Vec<SwitchName> = list(MAX_UNSET_SWITCHES, nested::<SwitchName>()),
+    }
+
+    /// One of a recipient's switches.
+    pub struct SwitchName {
+        /// A category or class. Omit it for a switch in `every`.
+        pub category: Option<String> = text(64),
+        /// A channel, `push` or `all`.
+        pub channel: Option<String> = text(16).ensure(is_switch, "must be a channel, push or all").required(),
     }
 
     /// A daily period, which may span midnight.
@@ -109,6 +120,27 @@ request! {
     }
 }
 
+fn is_switch(name: &str) -> bool {
+    matches!(name, "all" | "push") || ChannelKind::ALL.iter().any(|channel| channel.name() == name)
+}
+
+impl SwitchName {
+    fn remove_from(&self, settings: &mut Settings) {
+        let remove = |toggles: &mut ChannelToggles| match self.channel.as_deref().unwrap_or_default() {
+            "all" => toggles.all = None,
+            "push" => toggles.channels.retain(|channel, _| !ChannelKind::PUSH.contains(channel)),
+            name => toggles.channels.retain(|channel, _| channel.name() != name),
+        };
+        let Some(category) = &self.category else { return remove(&mut settings.every) };
+        if let Some(toggles) = settings.categories.get_mut(category) {
+            remove(toggles);
+            if *toggles == ChannelToggles::default() {
+                settings.categories.remove(category);
+            }
+        }
+    }
+}
+
 fn map_schema(value: SchemaOrRef) -> SchemaOrRef {
     let name = ObjectBuilder::new().schema_type(Type::String);
     ObjectBuilder::new().additional_properties(Some(value)).property_names(Some(name)).into()
@@ -162,6 +194,7 @@ pub struct SettingsChange {
     categories: BTreeMap<String, ChannelToggles>,
     frequency: Option<BTreeMap<String, Option<Frequency>>>,
     quiet_hours: Option<Option<OwnQuietHours>>,
+    unset: Vec<SwitchName>,
 }
 
 impl SettingsChange {
@@ -178,6 +211,7 @@ impl SettingsChange {
 
     /// Applies the request, and keeps all other settings.
     pub fn merge_into(&self, settings: &mut Settings) {
+        self.unset.iter().for_each(|switch| switch.remove_from(settings));
         settings.every.merge(&self.every);
         for (name, toggles) in &self.categories {
             settings.categories.entry(name.clone()).or_default().merge(toggles);
@@ -216,7 +250,12 @@ impl PreferencesRequest {
     pub fn validate(mut self, catalog: &Catalog, problems: &mut Problems) -> SettingsChange {
         let quiet_hours =
             if self.quiet_hours.is_null() { Some(None) } else { self.quiet_hours.take(problems).map(Some) };
-        SettingsChange { quiet_hours, ..self.settings.validate(catalog, problems) }
+        for (index, switch) in self.unset.iter().enumerate() {
+            if let Some(name) = &switch.category {
+                problems.check(&format!("/unset/{index}/category"), catalog.class_of(name));
+            }
+        }
+        SettingsChange { quiet_hours, unset: self.unset, ..self.settings.validate(catalog, problems) }
     }
 }
 
@@ -247,6 +286,7 @@ impl DefaultSettings {
             categories,
             frequency: self.frequency,
             quiet_hours: None,
+            unset: Vec::new(),
         }
     }
 }
