@@ -33,7 +33,7 @@ export function MessageContent({ message, onClick, onMessageClick, onActionClick
   function renderAction(action: MessageAction, index: number) {
     const actionLink = safeLink(action.link);
     const isCompleted = message.completed_actions?.includes(action.id);
-    const isDisabled = isCompleted && !actionLink;
+    const isDisabled = Boolean(message.completed_actions?.length) && !actionLink;
     return (
       <LinkOrButton
         key={index}

@@ -110,11 +110,11 @@ export class InboxStore extends Store<InboxData> {
     return this.#edit([id], edit, "snooze", { ids: [id], until: new Date(0) });
   };
 
-  /** Records that one of a message's actions is done, and marks the message as read. */
+  /** Records that one of a message's actions is done, and marks the message as read. Fails if another one is. */
   readonly completeAction = (id: string, action: string): Promise<boolean> => {
     const edit: MessageEdit = ({ state, completed_actions = [] }) => ({
       state: state === "unread" ? "read" : state,
-      completed_actions: [...new Set([...completed_actions, action])],
+      completed_actions: completed_actions.length ? completed_actions : [action],
     });
     return this.#edit([id], edit, "complete", { id, action });
   };

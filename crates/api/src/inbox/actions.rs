@@ -16,7 +16,7 @@ use super::access::InboxAccess;
 use super::filters::{self, MAX_LIST_CHARS, MAX_NAME_CHARS};
 use super::{Unread, parse_message_id, record_inboxes};
 use crate::openapi::InboxProblems;
-use crate::problem::Problem;
+use crate::problem::{Code, Problem};
 use crate::request::auth::CanSend;
 use crate::state::SharedApi;
 
@@ -165,8 +165,8 @@ pub(crate) async fn snooze(
 
 /// Complete an action
 ///
-/// Records whether one of a message's action buttons is done. Completing it marks an unread message as read. Safe to
-/// repeat.
+/// Records whether one of a message's action buttons is done. Completing it marks an unread message as read. While one
+/// action is completed, completing another gets 409.
 #[utoipa::path(
     post,
     path = "/v1/inbox/{recipient}/complete",
@@ -194,5 +194,7 @@ pub(crate) async fn complete(
         return Err(invalid("/action", "is not the id of one of the message's actions"));
     }
     let update = inboxes.set_completed(&access.recipient_ref, id, &action, is_completed, &api.features.inbox);
-    Ok(Json(access.unread(&api, api.call_store("inbox", update).await?).await?.into()))
+    let excluded = || Problem::new(Code::InvalidState, "Another `action` of this message is already completed.");
+    let unread = api.call_store("inbox", update).await?.ok_or_else(excluded)?;
+    Ok(Json(access.unread(&api, unread).await?.into()))
 }

@@ -1,5 +1,7 @@
 //! Deliveries, and changes to messages that are named by id. Unknown ids are ignored.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::ListOrder;
 use belfry_core::records::{MAX_WRITE_ATTEMPTS, Result, contention_error};
@@ -130,7 +132,7 @@ impl RecordInboxes {
     }
 
     /// Sets whether one of a message's actions is completed, and returns the unread count. Completing it also marks an
-    /// unread message as read.
+    /// unread message as read. Returns `None` if another of its actions is completed, because they exclude each other.
     pub async fn set_completed(
         &self,
         recipient: &RecipientRef,
@@ -138,17 +140,22 @@ impl RecordInboxes {
         action: &str,
         is_completed: bool,
         seen: &dyn SeenRecorder,
-    ) -> Result<u32> {
+    ) -> Result<Option<u32>> {
         self.record_seen(recipient, &[id], seen).await?;
+        let is_excluded = AtomicBool::new(false);
         let update = |transaction: &mut Transaction<'_>, key| {
+            is_excluded.store(false, Ordering::Relaxed);
             transaction.edit(key, |message| {
                 if !is_completed {
                     message.completed_actions.remove(action);
+                } else if !message.completed_actions.is_empty() {
+                    is_excluded.store(!message.completed_actions.contains(action), Ordering::Relaxed);
                 } else if message.completed_actions.insert(action.to_owned()) && message.state == MessageState::Unread {
                     message.state = MessageState::Read;
                 }
             });
         };
-        self.update_by_id(recipient, &[id], update).await
+        let unread = self.update_by_id(recipient, &[id], update).await?;
+        Ok((!is_excluded.into_inner()).then_some(unread))
     }
 }
