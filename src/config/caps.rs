@@ -6,7 +6,7 @@ use belfry_core::ports::caps::MAX_CAPS_PER_CALL;
 use belfry_core::text::duration::ConfigDuration;
 use belfry_core::text::suggestions::closest_match;
 use belfry_domain::ChannelKind;
-use belfry_domain::caps::{Cap, CapDimension, OverCapAction};
+use belfry_domain::caps::{Cap, CapDimension, CapUnit, OverCapAction};
 use serde::{Deserialize, Serialize};
 
 use super::{ClassConfig, Config};
@@ -18,6 +18,9 @@ pub struct CapConfig {
     /// For `per = "prefix"`: how many leading digits of the phone number form the prefix.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digits: Option<u8>,
+    /// Defaults to `messages`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub count: Option<CapUnit>,
     pub limit: u32,
     pub window: ConfigDuration,
     pub on_limit: OverCapAction,
@@ -49,6 +52,7 @@ impl CapConfig {
         Cap {
             name: name.to_owned(),
             dimension: per,
+            count: self.count.unwrap_or(CapUnit::Messages),
             limit: self.limit,
             window: self.window.0,
             when_full: self.on_limit,

@@ -18,6 +18,9 @@
 //! - SQLite: rows of (cap key, reservation, latest time), unique on the first two columns and indexed on the first and
 //!   last. All reservations of a call are one transaction: if one cap is full, none is written.
 //!
+//! Calls that count as one, such as a notification's pushes, form a *group*. The ledger has one entry for the group, at
+//! the latest time of its reservations. Those are kept in a second ledger under the group's key while any is in flight.
+//!
 //! Times come from the store's clock, so nodes with different clocks share one count. Operations are idempotent, and a
 //! reservation key is never reused by another call, so a late *release* cannot free another call's reservation.
 
@@ -29,6 +32,7 @@ use crate::class::PolicyError;
 use crate::delivery::Delivery;
 use crate::key::{Key, KeyKind, derive_key};
 use crate::lane::named_enum;
+use crate::notification::Notification;
 use crate::outcome::Outcome;
 use crate::subject::CallSubject;
 use crate::time::UnixMs;
@@ -58,12 +62,22 @@ named_enum!(
     }
 );
 
+named_enum!(
+    /// What takes one slot of a per-recipient or per-scope cap.
+    CapUnit {
+        /// Each delivery, except that a notification's pushes take one together.
+        Messages = "messages",
+        Notifications = "notifications",
+    }
+);
+
 /// A limit of `limit` calls in any sliding `window`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cap {
     /// The cap's name in the configuration; reservations are stored under it.
     pub name: String,
     pub dimension: CapDimension,
+    pub count: CapUnit,
     pub limit: u32,
     pub window: Duration,
     pub when_full: OverCapAction,
@@ -103,7 +117,14 @@ impl Cap {
             }
             CapDimension::Prefix { .. } | CapDimension::Recipient | CapDimension::Address | CapDimension::Scope => {}
         }
+        if self.count == CapUnit::Notifications && !self.spans_addresses() {
+            add_error("count", "can be \"notifications\" only with per = \"recipient\" or \"scope\"".into());
+        }
         errors
+    }
+
+    const fn spans_addresses(&self) -> bool {
+        matches!(self.dimension, CapDimension::Recipient | CapDimension::Scope)
     }
 
     /// Returns the key of this cap's ledger for the call, or `None` if the cap does not apply. A full address is never
@@ -144,14 +165,38 @@ impl Cap {
 pub struct CapReservation<'a> {
     pub ledger_key: Key,
     pub cap: &'a Cap,
+    /// Calls with the same group take one slot together. The key is in the partition of `ledger_key`.
+    pub group: Option<Key>,
+}
+
+impl CapReservation<'_> {
+    /// Sets the group of the delivery's next call.
+    #[must_use]
+    pub fn for_call(self, delivery: &Delivery, notification: &Notification) -> Self {
+        let is_inbox = delivery.channel == ChannelKind::Inbox;
+        let channels: &[u8] = match self.cap.count {
+            // A resend may be a second copy, except in an inbox.
+            _ if delivery.this_send_may_have_arrived() && !is_inbox => return self,
+            CapUnit::Notifications => b"all",
+            CapUnit::Messages if is_inbox => b"inbox",
+            CapUnit::Messages if delivery.channel.is_push() && self.cap.spans_addresses() => b"push",
+            CapUnit::Messages => return self,
+        };
+        // Each address gets its own digest of the same items.
+        let intent = notification.digest_items.first().unwrap_or(&notification.id);
+        let parts = [self.ledger_key.as_bytes(), intent.0.as_bytes(), &delivery.send.to_be_bytes()[..], channels];
+        Self { group: Some(derive_key(KeyKind::Cap, &parts).in_partition_of(self.ledger_key)), ..self }
+    }
 }
 
 /// Returns the reservations a call needs, in acquisition order. The fixed order ensures that one of two competing calls
 /// gets all of them.
 #[must_use]
 pub fn required_reservations<'a>(caps: &'a [Cap], subject: &CallSubject) -> Vec<CapReservation<'a>> {
-    let mut reservations: Vec<_> =
-        caps.iter().filter_map(|cap| Some(CapReservation { ledger_key: cap.ledger_key(subject)?, cap })).collect();
+    let mut reservations: Vec<_> = caps
+        .iter()
+        .filter_map(|cap| Some(CapReservation { ledger_key: cap.ledger_key(subject)?, cap, group: None }))
+        .collect();
     reservations.sort_by_key(|reservation| reservation.ledger_key);
     reservations
 }
@@ -278,28 +323,58 @@ impl CapLedgers {
         max_duration: Duration,
     ) -> Result<(), (&'a Cap, CapFull)> {
         for (index, cap_reservation) in reservations.iter().enumerate() {
-            if let Err(cap_full) = self.0.entry(cap_reservation.ledger_key).or_default().reserve(
-                now,
-                cap_reservation.cap,
-                reservation_key,
-                max_duration,
-            ) {
-                self.release(&reservations[..index], reservation_key);
+            if let Err(cap_full) = self.reserve_one(now, cap_reservation, reservation_key, max_duration) {
+                self.release(now, &reservations[..index], reservation_key);
                 return Err((cap_reservation.cap, cap_full));
             }
         }
         Ok(())
     }
 
-    pub fn commit(&mut self, now: UnixMs, reservations: &[CapReservation], reservation_key: Key) {
-        for cap_reservation in reservations {
-            self.0.entry(cap_reservation.ledger_key).or_default().commit(now, reservation_key);
+    fn reserve_one(
+        &mut self,
+        now: UnixMs,
+        reservation: &CapReservation,
+        reservation_key: Key,
+        max_duration: Duration,
+    ) -> Result<(), CapFull> {
+        let ledger = self.0.entry(reservation.ledger_key).or_default();
+        let entry = reservation.group.unwrap_or(reservation_key);
+        let previous_time = ledger.effect_times.get(&entry).copied();
+        ledger.reserve(now, reservation.cap, entry, max_duration)?;
+        let Some(group) = reservation.group else { return Ok(()) };
+        let calls = &mut self.0.entry(group).or_default().effect_times;
+        if calls.is_empty() {
+            // Stands for the group's ended calls, so that releasing this one does not free their slot.
+            calls.extend(previous_time.map(|time| (group, time)));
         }
+        let deadline = now.plus(max_duration);
+        calls.entry(reservation_key).and_modify(|time| *time = deadline.max(*time)).or_insert(deadline);
+        Ok(())
     }
 
-    pub fn release(&mut self, reservations: &[CapReservation], reservation_key: Key) {
-        for cap_reservation in reservations {
-            self.0.entry(cap_reservation.ledger_key).or_default().release(reservation_key);
+    pub fn commit(&mut self, now: UnixMs, reservations: &[CapReservation], reservation_key: Key) {
+        self.end(now, reservations, |ledger| ledger.commit(now, reservation_key));
+    }
+
+    pub fn release(&mut self, now: UnixMs, reservations: &[CapReservation], reservation_key: Key) {
+        self.end(now, reservations, |ledger| ledger.release(reservation_key));
+    }
+
+    fn end(&mut self, now: UnixMs, reservations: &[CapReservation], end_call: impl Fn(&mut CapLedger)) {
+        for reservation in reservations {
+            let Some(calls) = self.0.get_mut(&reservation.group.unwrap_or(reservation.ledger_key)) else { continue };
+            end_call(calls);
+            let Some(group) = reservation.group else { continue };
+            let latest = calls.effect_times.values().max().copied();
+            if latest <= Some(now) {
+                self.0.remove(&group);
+            }
+            let ledger = self.0.entry(reservation.ledger_key).or_default();
+            match latest {
+                Some(latest) => ledger.commit(latest, group),
+                None => ledger.release(group),
+            }
         }
     }
 }

@@ -32,7 +32,8 @@ pub enum KeyKind {
     Template,
     /// Messages that replace each other on a device: tenant, environment, the caller's collapse key.
     Collapse,
-    /// A cap's ledger: tenant, environment, cap name, the kind of thing counted and its value.
+    /// A cap's ledger: tenant, environment, cap name, the kind of thing counted and its value. A group of calls in it:
+    /// ledger, notification, send number, channels.
     Cap,
     /// One call's reservation in cap ledgers: delivery, send number, fence.
     CapReservation,

@@ -89,7 +89,7 @@ impl CapLoops {
 /// The cap reservations of one call. Finalised on drop.
 pub(super) struct CapReservations<'a> {
     engine: &'a EngineState,
-    ledger_keys: Vec<Key>,
+    limits: Vec<CapLimit>,
     reservation_key: Key,
     /// Read before the store request, so that this node's deadline for the call is no later than the store's.
     requested_at: MonotonicTime,
@@ -101,7 +101,7 @@ impl Drop for CapReservations<'_> {
     fn drop(&mut self) {
         let Some(outcome) = self.outcome else { return };
         let request = EndReservationRequest {
-            ledger_keys: std::mem::take(&mut self.ledger_keys),
+            limits: std::mem::take(&mut self.limits),
             reservation_key: self.reservation_key,
             outcome,
         };
@@ -149,16 +149,16 @@ impl<'a> Attempt<'a> {
             return Ok(None);
         }
         let engine = self.engine;
-        let ledger_keys: Vec<Key> = applicable_caps.iter().map(|required| required.ledger_key).collect();
-        self.release_abandoned_reservations(delivery, &ledger_keys).await;
+        let calls = applicable_caps.iter().map(|required| required.for_call(delivery, &self.claim.notification));
+        let limits: Vec<CapLimit> = calls.map(|call| CapLimit::from_reservation(&call)).collect();
+        self.release_abandoned_reservations(delivery, &limits).await;
         let reservations = CapReservations {
             engine,
-            ledger_keys,
+            limits: limits.clone(),
             reservation_key: reservation_key(delivery, self.claim.token.fence),
             requested_at: engine.deps.clock.monotonic(),
             outcome: Some(ReservationOutcome::Released),
         };
-        let limits = applicable_caps.iter().map(CapLimit::from_reservation).collect();
         let request = ReserveRequest {
             limits,
             reservation_key: reservations.reservation_key,
@@ -190,10 +190,12 @@ impl<'a> Attempt<'a> {
 
     /// Releases the reservations of earlier claims that expired before their call. Runs before reserving, because those
     /// reservations may be what fills the cap.
-    async fn release_abandoned_reservations(&self, delivery: &Delivery, ledger_keys: &[Key]) {
+    async fn release_abandoned_reservations(&self, delivery: &Delivery, limits: &[CapLimit]) {
         for reservation in orphaned_reservations(delivery) {
+            // Version 0.3.0 reserves without a group.
+            let ungrouped = limits.iter().filter_map(|limit| limit.group.map(|_| CapLimit { group: None, ..*limit }));
             let request = EndReservationRequest {
-                ledger_keys: ledger_keys.to_vec(),
+                limits: limits.iter().copied().chain(ungrouped).collect(),
                 reservation_key: reservation,
                 outcome: ReservationOutcome::Released,
             };

@@ -42,9 +42,8 @@ pub async fn check_caps_full(
         let results = caps.reserve_caps(batch.iter().map(|(_, request)| request.clone()).collect()).await?;
         for ((index, request), result) in batch.iter().zip(results) {
             is_full_by_call[*index] = matches!(result, ReserveResult::Full { .. });
-            let ledger_keys = request.limits.iter().map(|limit| limit.ledger_key).collect();
             releases.extend((result == ReserveResult::Reserved).then_some(EndReservationRequest {
-                ledger_keys,
+                limits: request.limits.clone(),
                 reservation_key: request.reservation_key,
                 outcome: ReservationOutcome::Released,
             }));

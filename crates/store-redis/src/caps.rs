@@ -33,7 +33,7 @@ pub(super) fn millis_arg(duration: std::time::Duration) -> Vec<u8> {
 struct ReservationUpdate {
     /// Index of the request in the batch.
     batch_index: usize,
-    ledger: Key,
+    cap: CapLimit,
     reservation: Key,
     outcome: ReservationOutcome,
 }
@@ -70,14 +70,14 @@ impl CapStore for RedisStore {
         self.ensure_same_installation()?;
         let mut updates_by_group: BTreeMap<u16, Vec<ReservationUpdate>> = BTreeMap::new();
         for (batch_index, request) in batch.iter().enumerate() {
-            for ledger in &request.ledger_keys {
+            for cap in &request.limits {
                 let update = ReservationUpdate {
                     batch_index,
-                    ledger: *ledger,
+                    cap: *cap,
                     reservation: request.reservation_key,
                     outcome: request.outcome,
                 };
-                updates_by_group.entry(self.script_group(ledger)).or_default().push(update);
+                updates_by_group.entry(self.script_group(&cap.ledger_key)).or_default().push(update);
             }
         }
         let chunks = updates_by_group.values().flat_map(|updates| updates.chunks(MAX_LEDGERS_PER_CALL));
@@ -115,6 +115,11 @@ fn split_batch(batch: &[ReserveRequest]) -> Vec<&[ReserveRequest]> {
 }
 
 impl RedisStore {
+    /// Returns the keys of a cap's ledger and of the ledger that holds the call's own reservation.
+    fn ledger_keys(&self, cap: &CapLimit) -> [Vec<u8>; 2] {
+        [cap.ledger_key, cap.group.unwrap_or(cap.ledger_key)].map(|ledger| self.key_names.ledger(&ledger))
+    }
+
     /// Reserves in one script call. Each request gets all of its reservations or none.
     async fn reserve_in_one_script(&self, requests: &[ReserveRequest]) -> Result<Vec<ReserveResult>> {
         let mut args = vec![self.time_arg()];
@@ -131,7 +136,7 @@ impl RedisStore {
                     .iter()
                     .flat_map(|cap_limit| [decimal_arg(cap_limit.limit), millis_arg(cap_limit.window)]),
             );
-            keys.extend(request.limits.iter().map(|cap_limit| self.key_names.ledger(&cap_limit.ledger_key)));
+            keys.extend(request.limits.iter().flat_map(|cap_limit| self.ledger_keys(cap_limit)));
         }
         if keys.is_empty() {
             return Ok(vec![ReserveResult::Reserved; requests.len()]);
@@ -166,7 +171,7 @@ impl RedisStore {
     async fn release_earlier_reservations(&self, request: &ReserveRequest, full_index: usize) {
         let to_update = |cap_limit: &CapLimit| ReservationUpdate {
             batch_index: 0,
-            ledger: cap_limit.ledger_key,
+            cap: *cap_limit,
             reservation: request.reservation_key,
             outcome: ReservationOutcome::Released,
         };
@@ -176,7 +181,7 @@ impl RedisStore {
     }
 
     async fn finalize_reservations(&self, updates: &[ReservationUpdate]) -> Result<()> {
-        let keys = updates.iter().map(|update| self.key_names.ledger(&update.ledger)).collect();
+        let keys = updates.iter().flat_map(|update| self.ledger_keys(&update.cap)).collect();
         let mut args = vec![self.time_arg()];
         for update in updates {
             let outcome_arg = match update.outcome {

@@ -16,6 +16,7 @@ const TOMBSTONES: &str = include_str!("lua/tombstones.lua");
 const INSERT_RECORD: &str = include_str!("lua/insert_record.lua");
 const WRONG_TYPE: &str = include_str!("lua/wrong_type.lua");
 const LOG_CHANGE: &str = include_str!("lua/log_change.lua");
+const CAP_LEDGERS: &str = include_str!("lua/cap_ledgers.lua");
 const PUT: &str = include_str!("lua/put.lua");
 const DERIVED_KEYS: &str = include_str!("lua/derived_keys.lua");
 const WORKFLOW_KEYS: &str = include_str!("lua/workflow_keys.lua");
@@ -97,8 +98,8 @@ scripts! {
     change_log allow_oom: LOG_CHANGE;
     presence new: ;
     pace_shares allow_oom: ;
-    reserve_caps allow_oom: ;
-    finalize_reservations allow_oom: ;
+    reserve_caps allow_oom: CAP_LEDGERS;
+    finalize_reservations allow_oom: CAP_LEDGERS;
     cap_usage allow_oom: ;
     outbox new retry_flag 2: ;
     recipient new: LOG_CHANGE;

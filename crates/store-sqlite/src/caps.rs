@@ -37,7 +37,7 @@ impl SqliteCore {
         for (index, cap) in request.limits.iter().enumerate() {
             if let Err(cap_full) = self.reserve_cap(now, cap, request)? {
                 for reserved_cap in &request.limits[..index] {
-                    self.release_reservation(&reserved_cap.ledger_key, &request.reservation_key)?;
+                    self.end_reservation(now, reserved_cap, request.reservation_key, ReservationOutcome::Released)?;
                 }
                 return Ok(ReserveResult::Full { index, full: cap_full, now });
             }
@@ -46,24 +46,38 @@ impl SqliteCore {
     }
 
     fn reserve_cap(&self, now: UnixMs, cap: &CapLimit, request: &ReserveRequest) -> Result<Result<(), CapFull>> {
-        let (ledger, reservation) =
-            (cap.ledger_key.as_bytes().as_slice(), request.reservation_key.as_bytes().as_slice());
-        let (window_ms, window_start) = (duration_ms(cap.window), now.minus(cap.window).0);
-        let existing_send_time: Option<i64> = self
-            .conn
-            .prepare_cached(sql::RESERVATION)?
-            .query_row(params![ledger, reservation], |row| row.get(0))
-            .optional()?;
-        let send_time_in_window = existing_send_time.filter(|latest_send_time| *latest_send_time > window_start);
-        if send_time_in_window.is_none()
+        let entry = cap.group.unwrap_or(request.reservation_key);
+        let previous_time =
+            self.reservation_time(cap.ledger_key, entry)?.filter(|time| *time > now.minus(cap.window).0);
+        if previous_time.is_none()
             && let Some(cap_full) = self.check_cap_full(now, cap)?
         {
             return Ok(Err(cap_full));
         }
-        let latest_send_time = now.plus(request.max_duration).0.max(send_time_in_window.unwrap_or(i64::MIN));
-        let row = params![ledger, reservation, latest_send_time, latest_send_time.saturating_add(window_ms)];
-        self.conn.prepare_cached(sql::PUT_RESERVATION)?.execute(row)?;
+        let raise = |ledger: Key, reservation: Key, time: i64| -> Result<usize> {
+            let row = params![ledger.as_bytes(), reservation.as_bytes(), time, duration_ms(cap.window)];
+            Ok(self.conn.prepare_cached(sql::RAISE_RESERVATION)?.execute(row)?)
+        };
+        let deadline = now.plus(request.max_duration).0;
+        raise(cap.ledger_key, entry, deadline)?;
+        if let Some(group) = cap.group {
+            if let Some(time) = previous_time
+                && self.latest_reservation_time(group)?.is_none()
+            {
+                raise(group, group, time)?;
+            }
+            raise(group, request.reservation_key, deadline)?;
+        }
         Ok(Ok(()))
+    }
+
+    fn reservation_time(&self, ledger: Key, reservation: Key) -> Result<Option<i64>> {
+        let mut statement = self.conn.prepare_cached(sql::RESERVATION)?;
+        Ok(statement.query_row([ledger.as_bytes(), reservation.as_bytes()], |row| row.get(0)).optional()?)
+    }
+
+    fn latest_reservation_time(&self, ledger: Key) -> Result<Option<i64>> {
+        Ok(self.conn.prepare_cached(sql::LATEST_RESERVATION)?.query_row([ledger.as_bytes()], |row| row.get(0))?)
     }
 
     /// Returns when the cap has capacity again, or `None` if it is not full.
@@ -91,24 +105,44 @@ impl SqliteCore {
     /// As [`SqliteCore::reserve_caps`].
     pub fn end_reservations(&mut self, now: UnixMs, batch: &[EndReservationRequest]) -> Result<()> {
         for request in batch {
-            for ledger in &request.ledger_keys {
-                match request.outcome {
-                    ReservationOutcome::Committed => {
-                        let row =
-                            params![ledger.as_bytes().as_slice(), request.reservation_key.as_bytes().as_slice(), now.0];
-                        self.conn.prepare_cached(sql::CONFIRM_RESERVATION)?.execute(row)?;
-                    }
-                    ReservationOutcome::Released => self.release_reservation(ledger, &request.reservation_key)?,
-                }
+            for cap in &request.limits {
+                self.end_reservation(now, cap, request.reservation_key, request.outcome)?;
             }
         }
         Ok(())
     }
 
-    fn release_reservation(&self, ledger: &Key, reservation: &Key) -> Result<()> {
-        let args = params![ledger.as_bytes().as_slice(), reservation.as_bytes().as_slice()];
-        self.conn.prepare_cached(sql::DROP_RESERVATION)?.execute(args)?;
+    fn end_reservation(
+        &self,
+        now: UnixMs,
+        cap: &CapLimit,
+        reservation: Key,
+        outcome: ReservationOutcome,
+    ) -> Result<()> {
+        let time = (outcome == ReservationOutcome::Committed).then_some(now.0);
+        let is_changed = self.lower_reservation(cap.group.unwrap_or(cap.ledger_key), reservation, time)?;
+        let Some(group) = cap.group else { return Ok(()) };
+        let latest = self.latest_reservation_time(group)?;
+        if is_changed {
+            self.lower_reservation(cap.ledger_key, group, latest)?;
+        }
+        if latest.is_some_and(|latest| latest <= now.0) {
+            self.conn.prepare_cached(sql::DROP_LEDGER)?.execute([group.as_bytes()])?;
+        }
         Ok(())
+    }
+
+    /// Lowers a reservation's time, or without a time deletes it. Returns whether that changed it.
+    fn lower_reservation(&self, ledger: Key, reservation: Key, time: Option<i64>) -> Result<bool> {
+        let ledger = ledger.as_bytes();
+        let reservation = reservation.as_bytes();
+        let changed_count = match time {
+            Some(time) => {
+                self.conn.prepare_cached(sql::CONFIRM_RESERVATION)?.execute(params![ledger, reservation, time])?
+            }
+            None => self.conn.prepare_cached(sql::DROP_RESERVATION)?.execute([ledger, reservation])?,
+        };
+        Ok(changed_count > 0)
     }
 
     pub(super) fn delete_expired_reservations(&self, now: UnixMs, limit: u16) -> Result<()> {

@@ -397,8 +397,10 @@ statements! {
     NTH_LATEST_RESERVATION = "SELECT latest FROM cap_places WHERE ledger = ?1 AND latest > ?2 AND latest <= ?3
         ORDER BY latest DESC LIMIT 1 OFFSET ?4";
     FIRST_IN_FLIGHT_RESERVATION = "SELECT latest FROM cap_places WHERE ledger = ?1 AND latest > ?2 ORDER BY latest LIMIT 1";
-    PUT_RESERVATION = "INSERT INTO cap_places (ledger, reservation, latest, gone_at) VALUES (?1, ?2, ?3, ?4)
-        ON CONFLICT (ledger, reservation) DO UPDATE SET latest = excluded.latest, gone_at = excluded.gone_at";
+    LATEST_RESERVATION = "SELECT max(latest) FROM cap_places WHERE ledger = ?1";
+    RAISE_RESERVATION = "INSERT INTO cap_places (ledger, reservation, latest, gone_at) VALUES (?1, ?2, ?3, ?3 + ?4)
+        ON CONFLICT (ledger, reservation) DO UPDATE SET latest = max(latest, ?3), gone_at = max(latest, ?3) + ?4";
+    DROP_LEDGER = "DELETE FROM cap_places WHERE ledger = ?1";
     CONFIRM_RESERVATION = "UPDATE cap_places SET gone_at = gone_at - (latest - ?3), latest = ?3
         WHERE ledger = ?1 AND reservation = ?2 AND latest > ?3";
     COUNT_RESERVATIONS = "SELECT count(*) FROM cap_places WHERE ledger = ?1 AND latest > ?2";

@@ -165,7 +165,12 @@ async fn upgrade_from_layout_5_adds_caps() {
     drop(downgrade_to(&path, 5));
     let store = SqliteStore::open(&path, Arc::new(StoppedClock)).unwrap();
     assert_eq!(store.get_template("before").await.unwrap(), Some(template_files("files")));
-    let cap = CapLimit { ledger_key: derive_key(KeyKind::Cap, &[b"cap"]), limit: 1, window: Duration::from_secs(60) };
+    let cap = CapLimit {
+        ledger_key: derive_key(KeyKind::Cap, &[b"cap"]),
+        limit: 1,
+        window: Duration::from_secs(60),
+        group: None,
+    };
     let reserve_request = |call_name: &[u8]| {
         let reservation = derive_key(KeyKind::CapReservation, &[call_name]);
         vec![ReserveRequest { limits: vec![cap], reservation_key: reservation, max_duration: Duration::ZERO }]

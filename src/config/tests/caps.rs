@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use belfry_domain::ChannelKind;
-use belfry_domain::caps::{Cap, CapDimension, OverCapAction};
+use belfry_domain::caps::{Cap, CapDimension, CapUnit, OverCapAction};
 
 use super::{Config, ConfigDir, ConfigSources};
 
@@ -23,6 +23,7 @@ fn caps_are_linked_to_the_classes_that_reference_them() {
         dimension: CapDimension::Scope,
         limit: 3,
         window: Duration::from_secs(3_600),
+        count: CapUnit::Messages,
         when_full: OverCapAction::Suppress,
         classes: vec!["receipt".into()],
         channels: vec![ChannelKind::Email],
@@ -33,6 +34,7 @@ fn caps_are_linked_to_the_classes_that_reference_them() {
         dimension: CapDimension::Prefix { digits: 4 },
         limit: 100,
         window: Duration::from_secs(24 * 3_600),
+        count: CapUnit::Messages,
         when_full: OverCapAction::Defer,
         classes: vec!["code".into(), "receipt".into()],
         channels: vec![],

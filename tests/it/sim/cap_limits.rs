@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
-use belfry_domain::caps::{self, Cap, CapDimension, OverCapAction};
+use belfry_domain::caps::{self, Cap, CapDimension, CapUnit, OverCapAction};
 use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::{ChannelKind, State, UnixMs};
 use belfry_test_support::size::sized;
@@ -25,6 +25,7 @@ fn cap(name: &str, (limit, window_secs): (u32, u64), classes: &[&str], channels:
         dimension: CapDimension::Address,
         limit,
         window: Duration::from_secs(window_secs),
+        count: CapUnit::Messages,
         when_full: OverCapAction::Defer,
         classes: classes.iter().map(|class| (*class).to_owned()).collect(),
         channels: channels.to_vec(),
@@ -132,7 +133,12 @@ fn chaos_plan(seed: u64, bug: Option<Bug>) -> (RunPlan, Vec<Cap>) {
     let mut random_limit_and_window =
         |limit, window| (1 + u32::try_from(rng.below(limit)).unwrap(), 1 + rng.below(window));
     let caps = vec![
-        cap("both", random_limit_and_window(8, 10), &["marketing", "receipt"], &[]),
+        // Reserves through groups. The requests name no recipient, so it still counts each address.
+        Cap {
+            dimension: CapDimension::Recipient,
+            count: CapUnit::Notifications,
+            ..cap("both", random_limit_and_window(8, 10), &["marketing", "receipt"], &[])
+        },
         cap("mails", random_limit_and_window(6, 20), &["receipt"], &[ChannelKind::Email]),
         cap("nudges", random_limit_and_window(4, 5), &["marketing"], &[]),
     ];

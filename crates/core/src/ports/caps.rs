@@ -18,12 +18,19 @@ pub struct CapLimit {
     pub ledger_key: Key,
     pub limit: u32,
     pub window: Duration,
+    /// See [`CapReservation::group`].
+    pub group: Option<Key>,
 }
 
 impl CapLimit {
     #[must_use]
     pub const fn from_reservation(reservation: &CapReservation<'_>) -> Self {
-        Self { ledger_key: reservation.ledger_key, limit: reservation.cap.limit, window: reservation.cap.window }
+        Self {
+            ledger_key: reservation.ledger_key,
+            limit: reservation.cap.limit,
+            window: reservation.cap.window,
+            group: reservation.group,
+        }
     }
 }
 
@@ -56,8 +63,8 @@ pub enum ReserveResult {
 /// Commits or releases a call's reservations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndReservationRequest {
-    /// At most [`MAX_CAPS_PER_CALL`].
-    pub ledger_keys: Vec<Key>,
+    /// As in the [`ReserveRequest`].
+    pub limits: Vec<CapLimit>,
     pub reservation_key: Key,
     pub outcome: ReservationOutcome,
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use belfry_domain::admission::{
     AdmissionContext, AdmissionRules, AdmissionVerdict, check_admission, full_cap_verdict, max_expiry,
 };
-use belfry_domain::caps::{Cap, CapDimension, CapFull, OverCapAction};
+use belfry_domain::caps::{Cap, CapDimension, CapFull, CapUnit, OverCapAction};
 use belfry_domain::delivery::{DeferReason, State, StopRequest};
 use belfry_domain::pause::{Pause, PauseTarget};
 use belfry_domain::precedence::TenantDefaults;
@@ -414,6 +414,7 @@ fn a_full_cap_defers_instead_of_suppressing_if_calls_are_in_flight_or_the_delive
         dimension: CapDimension::Scope,
         limit: 3,
         window: seconds(3_600),
+        count: CapUnit::Messages,
         when_full,
         classes: vec![],
         channels: vec![],
@@ -461,6 +462,7 @@ fn waiting_for_in_flight_calls_is_limited_to_the_cap_window() {
         dimension: CapDimension::Address,
         limit: 1,
         window,
+        count: CapUnit::Messages,
         when_full: OverCapAction::Defer,
         classes: vec![],
         channels: vec![],

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use belfry_domain::caps::{
-    Cap, CapDimension, CapFull, CapLedger, CapLedgers, CapReservation, OverCapAction, ReservationOutcome,
+    Cap, CapDimension, CapFull, CapLedger, CapLedgers, CapReservation, CapUnit, OverCapAction, ReservationOutcome,
     orphaned_reservations, required_reservations, reservation_key,
 };
 use belfry_domain::key::KeyKind;
@@ -21,6 +21,7 @@ fn cap(name: &str, dimension: CapDimension, limit: u32, window: Duration) -> Cap
         dimension,
         limit,
         window,
+        count: CapUnit::Messages,
         when_full: OverCapAction::Defer,
         classes: vec![],
         channels: vec![],
@@ -237,8 +238,8 @@ fn when_one_cap_refuses_the_other_reservations_are_released() {
     let (wide_cap, narrow_cap) =
         (cap("wide", CapDimension::Scope, 2, MINUTE), cap("narrow", CapDimension::Scope, 1, MINUTE));
     let reservations = [
-        CapReservation { ledger_key: test_key(1), cap: &wide_cap },
-        CapReservation { ledger_key: test_key(2), cap: &narrow_cap },
+        CapReservation { ledger_key: test_key(1), cap: &wide_cap, group: None },
+        CapReservation { ledger_key: test_key(2), cap: &narrow_cap, group: None },
     ];
     let mut ledgers = CapLedgers::default();
     assert_eq!(ledgers.reserve(UnixMs(0), &reservations, test_key(10), Duration::ZERO), Ok(()));
@@ -305,7 +306,11 @@ impl CapModel {
     fn reservations_for(&self, cap_mask: u8) -> Vec<CapReservation<'_>> {
         let cap_indexes = (0..3u8).filter(|index| cap_mask & (1 << index) != 0);
         cap_indexes
-            .map(|index| CapReservation { ledger_key: test_key(u64::from(index)), cap: &self.caps[usize::from(index)] })
+            .map(|index| CapReservation {
+                ledger_key: test_key(u64::from(index)),
+                cap: &self.caps[usize::from(index)],
+                group: None,
+            })
             .collect()
     }
 
@@ -369,7 +374,8 @@ impl CapModel {
     fn assert_reports_earliest_capacity(&self, cap_index: usize, cap_full: CapFull, ledgers: &CapLedgers) {
         let earliest_capacity_at = (self.now..).find(|at| self.has_capacity(cap_index, *at)).unwrap();
         assert_eq!(cap_full.available_at, UnixMs(earliest_capacity_at));
-        let reservation = [CapReservation { ledger_key: test_key(cap_index as u64), cap: &self.caps[cap_index] }];
+        let reservation =
+            [CapReservation { ledger_key: test_key(cap_index as u64), cap: &self.caps[cap_index], group: None }];
         assert!(ledgers.clone().reserve(cap_full.available_at, &reservation, test_key(999), Duration::ZERO).is_ok());
         // A refusal is final only if finished calls alone fill the cap.
         let is_counted = |call: &&ModelCall| call.cap_mask & (1 << cap_index) != 0 && call.may_have_arrived;
@@ -409,7 +415,7 @@ impl CapModel {
         let mut ledgers = std::mem::take(&mut self.ledgers);
         match may_have_arrived {
             true => ledgers.commit(UnixMs(now), &self.reservations_for(cap_mask), reservation),
-            false => ledgers.release(&self.reservations_for(cap_mask), reservation),
+            false => ledgers.release(UnixMs(now), &self.reservations_for(cap_mask), reservation),
         }
         self.ledgers = ledgers;
     }
@@ -481,11 +487,11 @@ fn releasing_a_reservation_does_not_affect_other_ledgers() {
     let (mut ledgers, single_call_cap) = (CapLedgers::default(), cap("x", CapDimension::Scope, 1, MINUTE));
     let reservations: BTreeMap<_, _> = [1, 2]
         .map(|ledger_index| {
-            (ledger_index, [CapReservation { ledger_key: test_key(ledger_index), cap: &single_call_cap }])
+            (ledger_index, [CapReservation { ledger_key: test_key(ledger_index), cap: &single_call_cap, group: None }])
         })
         .into();
     assert_eq!(ledgers.reserve(UnixMs(0), &reservations[&1], test_key(10), Duration::ZERO), Ok(()));
     assert_eq!(ledgers.reserve(UnixMs(0), &reservations[&2], test_key(11), Duration::ZERO), Ok(()));
-    ledgers.release(&reservations[&2], test_key(10));
+    ledgers.release(UnixMs(0), &reservations[&2], test_key(10));
     assert!(ledgers.reserve(UnixMs(0), &reservations[&1], test_key(12), Duration::ZERO).is_err());
 }

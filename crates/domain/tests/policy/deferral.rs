@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use belfry_domain::admission::{AdmissionVerdict, IN_FLIGHT_RECHECK_DELAY, MAX_RECHECK_INTERVAL, full_cap_verdict};
-use belfry_domain::caps::{Cap, CapDimension, CapLedger, OverCapAction};
+use belfry_domain::caps::{Cap, CapDimension, CapLedger, CapUnit, OverCapAction};
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::key::KeyKind;
 use belfry_domain::outcome::OutcomeKind;
@@ -17,7 +17,17 @@ use crate::fixtures::{NOW, claim_ref, class, new_delivery, step_context};
 
 fn cap(limit: u32, window: Duration, when_full: OverCapAction) -> Cap {
     let (name, dimension) = ("x".into(), CapDimension::Scope);
-    Cap { name, dimension, limit, window, when_full, classes: vec![], channels: vec![], templates: vec![] }
+    Cap {
+        name,
+        dimension,
+        count: CapUnit::Messages,
+        limit,
+        window,
+        when_full,
+        classes: vec![],
+        channels: vec![],
+        templates: vec![],
+    }
 }
 
 fn test_key(index: u64) -> Key {

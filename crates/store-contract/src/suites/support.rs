@@ -110,7 +110,12 @@ async fn a_provider_ref_finds_its_deliveries_in_any_assignment_order(h: Harness)
 }
 
 async fn lifting_a_full_cap_allows_exactly_one_more_reservation(h: Harness) {
-    let cap = CapLimit { ledger_key: derive_key(KeyKind::Cap, &[b"cap"]), limit: 2, window: Duration::from_secs(60) };
+    let cap = CapLimit {
+        ledger_key: derive_key(KeyKind::Cap, &[b"cap"]),
+        limit: 2,
+        window: Duration::from_secs(60),
+        group: None,
+    };
     let try_reserve = async |reservation_index: u8| {
         h.clock.step(1_000);
         let reservation = derive_key(KeyKind::CapReservation, &[&[reservation_index]]);

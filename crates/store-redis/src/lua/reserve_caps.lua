@@ -1,15 +1,8 @@
 -- Reserves capacity in cap ledgers: for each provider call, in all of its ledgers or in none.
--- Mirrors `CapLedger::reserve` in the domain crate, which explains the algorithm.
--- KEYS: the ledgers, grouped by call. ARGV[1]: the time or -1. Then per call: its number of ledgers, its reservation,
--- its maximum duration, and each ledger's limit and window.
+-- After ARGV[1], per call: its number of caps, its reservation, its maximum duration, and each cap's limit and window.
 -- Returns the time, then per call either 1, or the index of the full ledger, until when it is full, and when the first
 -- call in flight that may free capacity ends.
-local call = redis.call
-local now = tonumber(ARGV[1])
-if now < 0 then
-  local time = call('TIME')
-  now = time[1] * 1000 + math.floor(time[2] / 1000)
-end
+
 -- Formats an integer. Cached, because the calls in a batch share most numbers.
 local digits = {}
 local function int(number)
@@ -55,21 +48,34 @@ local function reserve(key, reservation, limit, window, ends_by)
   return int(nth[2] + window), open
 end
 
+-- Like `reserve`, for a call that may be in a group.
+local function reserve_call(ledger, calls, reservation, limit, window, ends_by)
+  if calls == ledger then return reserve(ledger, reservation, limit, window, ends_by) end
+  local group = group_of(calls)
+  local previous = call('ZSCORE', ledger, group)
+  local until_, open = reserve(ledger, group, limit, window, ends_by)
+  if until_ then return until_, open end
+  local card = call('ZCARD', calls)
+  if previous and card == 0 then call('ZADD', calls, previous, group) end
+  call('ZADD', calls, 'GT', int(ends_by), reservation)
+  extend_expiry(calls, card + 1, ends_by, window)
+end
+
 local answers, key, at = { int(now) }, 1, 2
 while at <= #ARGV do
   local ledgers, reservation, ends_by = tonumber(ARGV[at]), ARGV[at + 1], now + ARGV[at + 2]
   local answer = 1
   for one = 0, ledgers - 1 do
     local limit_at = at + 3 + 2 * one
-    local until_, open = reserve(KEYS[key + one], reservation, tonumber(ARGV[limit_at]), tonumber(ARGV[limit_at + 1]),
-      ends_by)
+    local until_, open = reserve_call(KEYS[key + 2 * one], KEYS[key + 2 * one + 1], reservation,
+      tonumber(ARGV[limit_at]), tonumber(ARGV[limit_at + 1]), ends_by)
     if until_ then
-      for before = 0, one - 1 do call('ZREM', KEYS[key + before], reservation) end
+      for before = 0, one - 1 do end_reservation(KEYS[key + 2 * before], KEYS[key + 2 * before + 1], reservation) end
       answer = { one, until_, open }
       break
     end
   end
   answers[#answers + 1] = answer
-  key, at = key + ledgers, at + 3 + 2 * ledgers
+  key, at = key + 2 * ledgers, at + 3 + 2 * ledgers
 end
 return answers

@@ -34,7 +34,7 @@ fn node_with_clock_offset(server: &RedisServer, offset_ms: i64) -> Arc<RedisStor
 fn reserve_request(call_number: u32, (limit, window_secs): (u32, u64)) -> Vec<ReserveRequest> {
     let cap = |name: &[u8]| {
         let ledger = derive_key(KeyKind::Cap, &[name]);
-        CapLimit { ledger_key: ledger, limit, window: Duration::from_secs(window_secs) }
+        CapLimit { ledger_key: ledger, limit, window: Duration::from_secs(window_secs), group: None }
     };
     let mut caps = vec![cap(b"one"), cap(b"two")];
     caps.sort_by_key(|entry| entry.ledger_key);

@@ -162,7 +162,12 @@ async fn a_claim_made_at_accept_is_still_returned_when_its_reply_is_lost() {
 async fn a_cap_reservation_whose_reply_is_lost_is_made_once() {
     let server = RedisServer::start_default();
     let (harness, _, proxy) = store_behind_proxy(&server);
-    let cap = CapLimit { ledger_key: derive_key(KeyKind::Cap, &[b"cap"]), limit: 2, window: Duration::from_secs(60) };
+    let cap = CapLimit {
+        ledger_key: derive_key(KeyKind::Cap, &[b"cap"]),
+        limit: 2,
+        window: Duration::from_secs(60),
+        group: None,
+    };
     let reserve_request = |call_name: &[u8]| {
         let reservation = derive_key(KeyKind::CapReservation, &[call_name]);
         vec![ReserveRequest { limits: vec![cap], reservation_key: reservation, max_duration: Duration::ZERO }]
@@ -174,7 +179,7 @@ async fn a_cap_reservation_whose_reply_is_lost_is_made_once() {
     assert!(!proxy.drop_next_reply.load(Ordering::SeqCst), "the proxy must have dropped the reply");
     assert_ne!(harness.store.reserve_caps(reserve_request(b"three")).await.unwrap(), [ReserveResult::Reserved]);
     let release_request = EndReservationRequest {
-        ledger_keys: vec![cap.ledger_key],
+        limits: vec![cap],
         reservation_key: derive_key(KeyKind::CapReservation, &[b"two"]),
         outcome: ReservationOutcome::Released,
     };

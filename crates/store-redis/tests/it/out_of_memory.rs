@@ -43,7 +43,12 @@ async fn deliveries_in_progress_are_settled_and_purged_when_memory_is_full() {
     assert_eq!(claims.len(), 8);
     let accept_error = harness.store.accept(vec![intent(&harness, "new")]).await.unwrap_err().to_string();
     assert!(accept_error.contains("out of memory"), "{accept_error}");
-    let cap = CapLimit { ledger_key: derive_key(KeyKind::Cap, &[b"cap"]), limit: 1, window: Duration::from_secs(60) };
+    let cap = CapLimit {
+        ledger_key: derive_key(KeyKind::Cap, &[b"cap"]),
+        limit: 1,
+        window: Duration::from_secs(60),
+        group: None,
+    };
     let reservation = derive_key(KeyKind::CapReservation, &[b"call"]);
     let reserve_request =
         ReserveRequest { limits: vec![cap], reservation_key: reservation, max_duration: Duration::ZERO };

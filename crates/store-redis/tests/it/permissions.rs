@@ -191,11 +191,11 @@ async fn exercise_caps(harness: &Harness) {
         ledger_key: derive_key(KeyKind::Cap, &[name]),
         limit: 1,
         window: Duration::from_secs(9),
+        group: None,
     };
     let caps = vec![cap(b"one"), cap(b"two")];
     let reservation = derive_key(KeyKind::CapReservation, &[b"call"]);
     let other_reservation = derive_key(KeyKind::CapReservation, &[b"other"]);
-    let ledgers = caps.iter().map(|entry| entry.ledger_key).collect();
     let request = ReserveRequest { limits: caps, reservation_key: reservation, max_duration: Duration::from_secs(60) };
     assert_eq!(harness.store.reserve_caps(vec![request.clone()]).await.unwrap(), [ReserveResult::Reserved]);
     let results = harness
@@ -209,7 +209,7 @@ async fn exercise_caps(harness: &Harness) {
     harness
         .store
         .end_reservations(vec![EndReservationRequest {
-            ledger_keys: ledgers,
+            limits: request.limits.clone(),
             reservation_key: reservation,
             outcome: ReservationOutcome::Committed,
         }])

@@ -38,7 +38,12 @@ impl StepRunner {
 /// Builds the request for a throttle's reservation, which takes effect at once and so needs no commit.
 fn reserve_request(throttle: &ReserveThrottle) -> ReserveRequest {
     ReserveRequest {
-        limits: vec![CapLimit { ledger_key: throttle.ledger_key, limit: throttle.limit, window: throttle.window }],
+        limits: vec![CapLimit {
+            ledger_key: throttle.ledger_key,
+            limit: throttle.limit,
+            window: throttle.window,
+            group: None,
+        }],
         reservation_key: throttle.reservation_key,
         max_duration: Duration::ZERO,
     }

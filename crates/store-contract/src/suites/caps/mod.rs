@@ -26,6 +26,8 @@ on_every_store!(
     concurrent_reservations_succeed_exactly_up_to_the_limit,
     a_lowered_limit_waits_for_all_excess_reservations_to_expire,
     batch_results_are_in_request_order,
+    a_group_holds_one_slot_until_all_its_calls_are_released,
+    a_released_call_does_not_free_the_slot_that_its_group_has_used,
 );
 
 const WINDOW: Duration = Duration::from_secs(60);
@@ -37,7 +39,17 @@ fn reservation_key(call_number: u32) -> Key {
 }
 
 fn cap_limit(name: &str, limit: u32) -> CapLimit {
-    CapLimit { ledger_key: derive_key(KeyKind::Cap, &[name.as_bytes()]), limit, window: WINDOW }
+    CapLimit { ledger_key: derive_key(KeyKind::Cap, &[name.as_bytes()]), limit, window: WINDOW, group: None }
+}
+
+fn group_key(ledger: Key, number: u64) -> Key {
+    derive_key(KeyKind::Cap, &[ledger.as_bytes(), &number.to_be_bytes()]).in_partition_of(ledger)
+}
+
+/// A cap of one, for a call in the group with this number.
+fn in_group(number: u64) -> [CapLimit; 1] {
+    let cap = cap_limit("cap", 1);
+    [CapLimit { group: Some(group_key(cap.ledger_key, number)), ..cap }]
 }
 
 fn reserve_request(caps: &[CapLimit], call_number: u32) -> ReserveRequest {
@@ -59,11 +71,10 @@ impl Harness {
     }
 
     async fn end_reservation(&self, caps: &[CapLimit], call_number: u32, outcome: ReservationOutcome) {
-        let ledgers = caps.iter().map(|cap| cap.ledger_key).collect();
         let results = self
             .store
             .end_reservations(vec![EndReservationRequest {
-                ledger_keys: ledgers,
+                limits: caps.to_vec(),
                 reservation_key: reservation_key(call_number),
                 outcome,
             }])
@@ -239,7 +250,7 @@ async fn batch_results_are_in_request_order(h: Harness) {
     let expected: Vec<bool> = (0..128).map(|call_number| call_number % 2 == 1).collect();
     assert_eq!(results.iter().map(|result| *result == ReserveResult::Reserved).collect::<Vec<_>>(), expected);
     let release = |request: &ReserveRequest| EndReservationRequest {
-        ledger_keys: request.limits.iter().map(|ledger_limit| ledger_limit.ledger_key).collect(),
+        limits: request.limits.clone(),
         reservation_key: request.reservation_key,
         outcome: ReservationOutcome::Released,
     };
@@ -257,4 +268,32 @@ async fn batch_results_are_in_request_order(h: Harness) {
         (h.store.reserve_caps(vec![]).await.unwrap(), h.store.end_reservations(vec![]).await.unwrap()),
         (vec![], vec![])
     );
+}
+
+async fn a_group_holds_one_slot_until_all_its_calls_are_released(h: Harness) {
+    for call_number in 0..3 {
+        assert_eq!(h.reserve(&in_group(0), call_number).await, ReserveResult::Reserved);
+    }
+    assert_eq!(h.records().cap_usage(cap_limit("cap", 1)).await.unwrap().reservation_count, 1);
+    for call_number in [0, 1, 1, 2] {
+        assert_eq!(h.reserve(&in_group(1), 9).await, h.full_result(at_secs(70), Some(at_secs(10))));
+        h.end_reservation(&in_group(0), call_number, ReservationOutcome::Released).await;
+    }
+    assert_eq!(h.reserve(&in_group(1), 9).await, ReserveResult::Reserved);
+}
+
+async fn a_released_call_does_not_free_the_slot_that_its_group_has_used(h: Harness) {
+    use ReservationOutcome::{Committed, Released};
+    for (call_number, outcome, full_until) in [(0, Committed, 60), (1, Released, 60), (2, Committed, 62)] {
+        assert_eq!(h.reserve(&in_group(0), call_number).await, ReserveResult::Reserved);
+        for _ in 0..2 {
+            h.end_reservation(&in_group(0), call_number, outcome).await;
+            assert_eq!(h.reserve(&[cap_limit("cap", 1)], 9).await, h.full_result(at_secs(full_until), None));
+        }
+        h.clock.step(1_000);
+    }
+    // A call that comes after its group has left the window needs room again.
+    h.clock.step(59_000);
+    assert_eq!(h.reserve(&in_group(1), 9).await, ReserveResult::Reserved);
+    assert_eq!(h.reserve(&in_group(0), 3).await, h.full_result(at_secs(132), Some(at_secs(72))));
 }

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use belfry_core::ports::caps::{CapLimit, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
-use belfry_domain::caps::{Cap, CapDimension, CapLedgers, CapReservation, OverCapAction, ReservationOutcome};
+use belfry_domain::caps::{Cap, CapDimension, CapLedgers, CapReservation, CapUnit, OverCapAction, ReservationOutcome};
 use belfry_domain::{KeyKind, derive_key};
 use belfry_test_support::rng::SplitMix64;
 
-use super::reservation_key;
+use super::{group_key, reservation_key};
 use crate::harness::{Harness, in_a_cluster, in_a_file, in_memory, in_redis};
 
 fn sample_caps() -> Vec<Cap> {
@@ -17,6 +17,7 @@ fn sample_caps() -> Vec<Cap> {
             dimension: CapDimension::Scope,
             limit,
             window: Duration::from_secs(seconds),
+            count: CapUnit::Messages,
             when_full: OverCapAction::Defer,
             classes: Vec::new(),
             channels: Vec::new(),
@@ -41,7 +42,9 @@ impl ModelTest {
             if self.rng.chance(50) {
                 let subject = [u8::from(self.rng.chance(20))];
                 let ledger = derive_key(KeyKind::Cap, &[cap.name.as_bytes(), &subject]);
-                limits_with_index.push((CapLimit { ledger_key: ledger, limit: cap.limit, window: cap.window }, index));
+                let group = self.rng.chance(50).then(|| group_key(ledger, self.rng.below(3)));
+                limits_with_index
+                    .push((CapLimit { ledger_key: ledger, limit: cap.limit, window: cap.window, group }, index));
             }
         }
         limits_with_index.sort_by_key(|(limit, _)| limit.ledger_key);
@@ -70,7 +73,11 @@ impl ModelTest {
         let now = self.stores[0].now();
         let model_reservations: Vec<CapReservation> = limits_with_index
             .iter()
-            .map(|(limit, cap_index)| CapReservation { ledger_key: limit.ledger_key, cap: &self.caps[*cap_index] })
+            .map(|(limit, cap_index)| CapReservation {
+                ledger_key: limit.ledger_key,
+                cap: &self.caps[*cap_index],
+                group: limit.group,
+            })
             .collect();
         let expected = match self.model.reserve(now, &model_reservations, reservation, max_duration) {
             Ok(()) => ReserveResult::Reserved,
@@ -98,15 +105,19 @@ impl ModelTest {
         let now = self.stores[0].now();
         let model_reservations: Vec<CapReservation> = limits_with_index
             .iter()
-            .map(|(limit, cap_index)| CapReservation { ledger_key: limit.ledger_key, cap: &self.caps[*cap_index] })
+            .map(|(limit, cap_index)| CapReservation {
+                ledger_key: limit.ledger_key,
+                cap: &self.caps[*cap_index],
+                group: limit.group,
+            })
             .collect();
         match outcome {
             ReservationOutcome::Committed => self.model.commit(now, &model_reservations, reservation),
-            ReservationOutcome::Released => self.model.release(&model_reservations, reservation),
+            ReservationOutcome::Released => self.model.release(now, &model_reservations, reservation),
         }
-        let ledgers: Vec<_> = limits_with_index.iter().map(|(limit, _)| limit.ledger_key).collect();
+        let limits: Vec<_> = limits_with_index.iter().map(|(limit, _)| *limit).collect();
         for h in &self.stores {
-            let request = EndReservationRequest { ledger_keys: ledgers.clone(), reservation_key: reservation, outcome };
+            let request = EndReservationRequest { limits: limits.clone(), reservation_key: reservation, outcome };
             assert_eq!(h.store.end_reservations(vec![request]).await.unwrap(), [EndReservationResult::Done]);
         }
     }
