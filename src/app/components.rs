@@ -169,6 +169,14 @@ impl AppComponents {
     ) -> Result<Engine, StoreError> {
         self.register_sinks(config).await;
         self.start_inbox_workers(services);
+        if self.roles.has(Role::Scheduler) {
+            let api_keys = self.stores.api_keys.clone();
+            self.supervisor.spawn(
+                "duplicate devices",
+                services.directory.recipients.clone(),
+                move |recipients, context| recipients.remove_duplicate_devices(api_keys.clone(), context),
+            );
+        }
         let has_history = self.stores.history.is_some();
         self.supervisor.spawn("engagement", services.clone(), move |services, context| {
             services.engagement_queue.clone().run(services.deliveries(), has_history, context)

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::PoisonError;
 
 use async_trait::async_trait;
+use belfry_core::policy::Route;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::changes::Change;
 use belfry_core::ports::deliveries::Owner;
@@ -202,12 +203,12 @@ impl RecipientStore for RedisStore {
             for StampedDevice { stamp, device, .. } in stamped_devices {
                 let location = DeviceLocation { recipient_digest: digest, device_id: device.id.clone() };
                 args.extend([location.hash_field(), stamp.clone().into_bytes()]);
-                tokens_to_release.push((self.token_key(owner, &device), Registration { location, stamp }));
+                tokens_to_release.push((device, Registration { location, stamp }));
             }
             // Release the tokens before deleting the recipient. A crash in between then leaves devices that a retry
             // finds again, and never a token index entry of a deleted recipient.
             futures::future::try_join_all(
-                tokens_to_release.iter().map(|(key, registration)| self.release_token(key, registration)),
+                tokens_to_release.iter().map(|(device, registration)| self.unindex_device(owner, device, registration)),
             )
             .await?;
             if self.delete_stamped_devices(owner, &key, args, Some(&change)).await? {
@@ -235,7 +236,7 @@ impl RecipientStore for RedisStore {
                 let previous_token_key = self.token_key(owner, &previous.device);
                 if previous_token_key != token_key {
                     let registration = Registration { location: location.clone(), stamp: previous.stamp.clone() };
-                    self.release_token(&previous_token_key, &registration).await?;
+                    self.unindex_device(owner, &previous.device, &registration).await?;
                 }
             }
             let registration = Registration { location: location.clone(), stamp: self.new_registration_stamp() };
@@ -243,6 +244,9 @@ impl RecipientStore for RedisStore {
             match self.compare_and_set_device((owner, recipient), &location, previous.as_ref(), &encoded).await? {
                 DeviceWriteResult::Done => {}
                 DeviceWriteResult::Conflict => continue,
+                DeviceWriteResult::TooManyDevices if self.make_room(owner, location.recipient_digest).await? => {
+                    continue;
+                }
                 DeviceWriteResult::TooManyDevices => return Ok(RegisterDeviceResult::TooMany),
             }
             if self.transfer_token(owner, &token_key, &registration).await? {
@@ -250,6 +254,43 @@ impl RecipientStore for RedisStore {
             }
         }
         Err(contention_error())
+    }
+
+    async fn deduplicate_token(
+        &self,
+        owner: &Owner,
+        device_ref: &DeviceRef,
+        routes: &[Route],
+    ) -> Result<Option<UnixMs>> {
+        let location = DeviceLocation::new(owner, &device_ref.recipient, &device_ref.device);
+        let Some(StampedDevice { stamp, device, .. }) = self.read_stamped_device(&location).await? else {
+            return Ok(None);
+        };
+        let key = self.holders_key(owner, &device);
+        let mut holders = Vec::new();
+        for listed in self.join_holders(&key, &Registration { location: location.clone(), stamp }).await? {
+            match self.read_stamped_device(&listed.location).await? {
+                Some(stored) if self.holders_key(owner, &stored.device) == key => {
+                    holders.push((listed.location, stored))
+                }
+                _ => self.release_token(&key, &listed).await?,
+            }
+        }
+        let mut written_keys = vec![key];
+        let mut lost_at = None;
+        for (holder, stored) in &holders {
+            let taken_at =
+                devices::token_taken_at(&stored.device, holders.iter().map(|(_, other)| &other.device), routes);
+            if taken_at.is_some() {
+                self.evict_device(owner, holder.recipient_digest, stored).await?;
+                written_keys.push(self.key_names.recipient(&holder.recipient_digest));
+            }
+            if *holder == location {
+                lost_at = taken_at;
+            }
+        }
+        self.wait_until_keys_durable(written_keys).await?;
+        Ok(lost_at)
     }
 
     async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<bool> {
@@ -267,7 +308,7 @@ impl RecipientStore for RedisStore {
                 return Ok(false);
             };
             let registration = Registration { location: location.clone(), stamp };
-            self.release_token(&self.token_key(owner, &device), &registration).await?;
+            self.unindex_device(owner, &device, &registration).await?;
             let args = vec![b"0".to_vec(), location.hash_field(), registration.stamp.into_bytes()];
             if self.delete_stamped_devices(owner, &key, args, Some(&change)).await? {
                 self.wait_until_keys_durable(vec![key]).await?;
@@ -325,6 +366,33 @@ impl RedisStore {
     /// Generates a registration id that is unique across all nodes.
     fn new_registration_stamp(&self) -> String {
         format!("{:x}.{:x}", self.allocate_positions(1), self.instance_id)
+    }
+
+    /// Removes a dead device if the recipient is at the limit. Returns whether there may be room now.
+    async fn make_room(&self, owner: &Owner, recipient_digest: [u8; NAME_DIGEST_LEN]) -> Result<bool> {
+        let (_, stored) = self.read_recipient_hash(&recipient_digest).await?;
+        if stored.len() >= MAX_DEVICES {
+            let Some(index) = devices::longest_dead(stored.iter().map(|stored| &stored.device)) else {
+                return Ok(false);
+            };
+            self.evict_device(owner, recipient_digest, &stored[index]).await?;
+        }
+        Ok(true)
+    }
+
+    /// Removes a device unless it has registered again. The indexes follow, so that a retry still finds the device.
+    async fn evict_device(
+        &self,
+        owner: &Owner,
+        recipient_digest: [u8; NAME_DIGEST_LEN],
+        stored: &StampedDevice,
+    ) -> Result<()> {
+        let location = DeviceLocation { recipient_digest, device_id: stored.device.id.clone() };
+        let args = vec![b"0".to_vec(), location.hash_field(), stored.stamp.clone().into_bytes()];
+        self.delete_stamped_devices(owner, &self.key_names.recipient(&recipient_digest), args, None).await?;
+        let registration = Registration { location, stamp: stored.stamp.clone() };
+        self.release_token(&self.token_key(owner, &stored.device), &registration).await?;
+        self.release_token(&self.holders_key(owner, &stored.device), &registration).await
     }
 
     /// Assigns the token to a registration whose device is already written, and removes the token's previous devices.

@@ -3,6 +3,8 @@
 //! removal in the index. Each registration has a unique stamp and removes a device only if the device still has the
 //! stamp that was read. A device that was registered again meanwhile is not removed, since its own registration updates
 //! the index later.
+//!
+//! That index tells apart the spellings of a token and of its app. A second one lists the holders of all spellings.
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::Device;
@@ -68,6 +70,28 @@ impl RedisStore {
         ]))
     }
 
+    /// Returns the key of the list of devices with this device's kind and normalised token.
+    pub(super) fn holders_key(&self, owner: &Owner, device: &Device) -> Vec<u8> {
+        let token = device.normalized_token();
+        self.key_names.device_token(&hash_parts(&[&owner.tenant, &owner.environment, device.kind.name(), &token]))
+    }
+
+    /// Adds `registration` to a list of holders, and returns the list.
+    pub(super) async fn join_holders(&self, key: &[u8], registration: &Registration) -> Result<Vec<Registration>> {
+        Ok(self.list_devices("join", key, registration).await?.unwrap_or_default())
+    }
+
+    /// Removes a device from both indexes, before it is deleted or gets another token.
+    pub(super) async fn unindex_device(
+        &self,
+        owner: &Owner,
+        device: &Device,
+        registration: &Registration,
+    ) -> Result<()> {
+        self.run_token_script("forget", &self.holders_key(owner, device), registration).await?;
+        self.release_token(&self.token_key(owner, device), registration).await
+    }
+
     /// Assigns the token to `registration` and returns the previous holders. Returns `None` if a reply was lost and
     /// another registration may have taken the token since.
     pub(super) async fn take_token(
@@ -75,7 +99,16 @@ impl RedisStore {
         key: &[u8],
         registration: &Registration,
     ) -> Result<Option<Vec<Registration>>> {
-        let mut reply = match self.run_token_script("take", key, registration).await? {
+        self.list_devices("take", key, registration).await
+    }
+
+    async fn list_devices(
+        &self,
+        operation: &str,
+        key: &[u8],
+        registration: &Registration,
+    ) -> Result<Option<Vec<Registration>>> {
+        let mut reply = match self.run_token_script(operation, key, registration).await? {
             None | Some(Value::Nil | Value::Boolean(false)) => return Ok(None),
             Some(reply) => replies::into_list(reply)?.into_iter(),
         };

@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use belfry_core::policy::Route;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{
     DEAD_TOKEN_RETENTION_MS, DeadToken, DeadTokensPage, Device, DeviceRef, MAX_DEAD_TOKEN_PAGE_SIZE, MAX_DEVICES,
     MAX_RECIPIENT_PAGE_SIZE, NewDevice, Profile, ProfileSwap, Recipient, RecipientPage, RegisterDeviceResult,
 };
 use belfry_core::store_rules::devices::{self, TokenInvalidation};
-use belfry_domain::UnixMs;
+use belfry_domain::{ChannelKind, UnixMs};
 use rusqlite::{OptionalExtension, params};
 
 use crate::database::{Result, SqliteCore};
@@ -63,13 +64,35 @@ impl SqliteCore {
         let owner_id = self.intern_owner(owner)?;
         let existing = self.reads().load_device(owner_id, recipient, &new_device.id)?;
         if existing.is_none() && self.reads().count_devices(owner_id, recipient)? >= MAX_DEVICES {
-            return Ok(RegisterDeviceResult::TooMany);
+            let stored = self.reads().recipient(owner, recipient)?.unwrap_or_default().devices;
+            let Some(index) = devices::longest_dead(stored.iter()) else { return Ok(RegisterDeviceResult::TooMany) };
+            self.conn.prepare_cached(sql::DROP_DEVICE)?.execute(params![owner_id, recipient, stored[index].id])?;
         }
         let device = devices::apply_registration(existing.as_ref(), new_device, now);
         self.put_device(owner_id, recipient, &device)?;
         let args = params![owner_id, device.token.hash, device.kind.name(), device.app, recipient, device.id];
         self.conn.prepare_cached(sql::DROP_OTHER_TOKEN_HOLDERS)?.execute(args)?;
         Ok(RegisterDeviceResult::Stored(Box::new(device)))
+    }
+
+    pub(super) fn deduplicate_token(
+        &mut self,
+        owner: &Owner,
+        device_ref: &DeviceRef,
+        routes: &[Route],
+    ) -> Result<Option<UnixMs>> {
+        let holders = self.reads().token_holders(owner, device_ref)?;
+        let mut lost_at = None;
+        for (holder, device) in &holders {
+            let taken_at = devices::token_taken_at(device, holders.iter().map(|(_, other)| other), routes);
+            if taken_at.is_some() {
+                self.remove_device(owner, holder)?;
+            }
+            if holder == device_ref {
+                lost_at = taken_at;
+            }
+        }
+        Ok(lost_at)
     }
 
     fn put_device(&self, owner_id: i64, recipient: &str, device: &Device) -> Result<()> {
@@ -203,6 +226,25 @@ impl ReadQueries<'_> {
     pub fn device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<Option<Device>> {
         let Some(owner_id) = self.owner_id(owner)? else { return Ok(None) };
         self.load_device(owner_id, &device_ref.recipient, &device_ref.device)
+    }
+
+    /// Returns the devices with this device's kind and normalised token, including itself.
+    pub(super) fn token_holders(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<Vec<(DeviceRef, Device)>> {
+        let Some(device) = self.device(owner, device_ref)? else { return Ok(Vec::new()) };
+        let (query, token) = match device.kind {
+            ChannelKind::Apns => (sql::APNS_TOKEN_HOLDERS, device.normalized_token()),
+            _ => (sql::TOKEN_HOLDERS, device.token.hash),
+        };
+        let mut statement = self.conn.prepare_cached(query)?;
+        let mut rows = statement.query(params![self.owner_id(owner)?, token])?;
+        let mut holders = Vec::new();
+        while let Some(row) = rows.next()? {
+            let holder = parse_device(&row.get::<_, String>(1)?)?;
+            if holder.kind == device.kind {
+                holders.push((DeviceRef { recipient: row.get(0)?, device: holder.id.clone() }, holder));
+            }
+        }
+        Ok(holders)
     }
 
     fn load_device(&self, owner_id: i64, recipient: &str, id: &str) -> Result<Option<Device>> {

@@ -257,6 +257,9 @@ statements! {
             token = excluded.token, body = excluded.body";
     DROP_OTHER_TOKEN_HOLDERS = "DELETE FROM devices WHERE owner = ?1 AND token = ?2 AND kind = ?3 AND app IS ?4
         AND (recipient, id) <> (?5, ?6)";
+    TOKEN_HOLDERS = "SELECT recipient, body FROM devices WHERE owner = ?1 AND token = ?2";
+    APNS_TOKEN_HOLDERS = "SELECT recipient, body FROM devices INDEXED BY apns_tokens
+        WHERE owner = ?1 AND lower(json_extract(body, '$.token.token')) = ?2 AND kind = 'apns' AND json_valid(body)";
     DEVICE = "SELECT body FROM devices WHERE owner = ?1 AND recipient = ?2 AND id = ?3";
     DEVICES = "SELECT body FROM devices WHERE owner = ?1 AND recipient = ?2 ORDER BY id";
     COUNT_DEVICES = "SELECT count(*) FROM devices WHERE owner = ?1 AND recipient = ?2";

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
+use belfry_core::policy::Route;
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyPage, ApiKeyStore};
 use belfry_core::ports::caps::{CapStore, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
 use belfry_core::ports::changes::Change;
@@ -411,6 +412,26 @@ impl RecipientStore for SqliteStore {
     ) -> StoreResult<RegisterDeviceResult> {
         let (owner, recipient, device) = (owner.clone(), recipient.to_owned(), device.clone());
         self.executor.write(OnDisk, move |db, _| db.register_device(&owner, &recipient, &device, now)).await
+    }
+
+    async fn deduplicate_token(
+        &self,
+        owner: &Owner,
+        device_ref: &DeviceRef,
+        routes: &[Route],
+    ) -> StoreResult<Option<UnixMs>> {
+        let owner = owner.clone();
+        let device_ref = device_ref.clone();
+        let holders = self.executor.read({
+            let owner = owner.clone();
+            let device_ref = device_ref.clone();
+            move |reads, _| reads.token_holders(&owner, &device_ref)
+        });
+        if holders.await?.len() < 2 {
+            return Ok(None);
+        }
+        let routes = routes.to_vec();
+        self.executor.write(OnDisk, move |db, _| db.deduplicate_token(&owner, &device_ref, &routes)).await
     }
 
     async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> StoreResult<bool> {

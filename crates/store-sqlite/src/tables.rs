@@ -34,6 +34,8 @@ CREATE INDEX IF NOT EXISTS api_key_tenants ON api_keys (json_extract(body, '$.te
   WHERE json_valid(body);
 CREATE INDEX IF NOT EXISTS api_key_owners
   ON api_keys (json_extract(body, '$.tenant') || '/' || json_extract(body, '$.environment')) WHERE json_valid(body);
+CREATE INDEX IF NOT EXISTS apns_tokens ON devices (owner, lower(json_extract(body, '$.token.token')))
+  WHERE kind = 'apns' AND json_valid(body);
 ";
 
 /// A migration to layout version `to`.

@@ -107,7 +107,7 @@ impl Route {
         is_compatible(&self.app, &other.app) && is_compatible(&self.environment, &other.environment)
     }
 
-    fn serves_device(&self, device: DeviceScope<'_>) -> bool {
+    pub(crate) fn serves_device(&self, device: DeviceScope<'_>) -> bool {
         let is_match = |configured: &Option<String>, requested: Option<&str>| match (configured.as_deref(), requested) {
             (Some(configured), Some(requested)) => configured == requested,
             (None, _) | (_, None) => true,

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::StoreError;
 use super::deliveries::Owner;
 use crate::message::{Address, Mailbox};
+use crate::policy::{DeviceScope, Route};
 
 /// Maximum devices per recipient. All devices plus the recipient's other addresses must fit one notification, which has
 /// at most 50 deliveries.
@@ -109,6 +110,20 @@ pub struct Device {
     pub previous_tokens: Vec<DeviceToken>,
 }
 
+impl Device {
+    #[must_use]
+    pub fn scope(&self) -> DeviceScope<'_> {
+        DeviceScope { app: self.app.as_deref(), environment: self.environment.as_deref() }
+    }
+
+    /// Returns the token as it is compared. An APNs token is hexadecimal, so its case means nothing.
+    #[must_use]
+    pub fn normalized_token(&self) -> String {
+        let token = &self.token.token.0;
+        if self.kind == ChannelKind::Apns { token.to_ascii_lowercase() } else { token.clone() }
+    }
+}
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recipient {
     pub profile: Profile,
@@ -120,7 +135,7 @@ pub struct Recipient {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RegisterDeviceResult {
     Stored(Box<Device>),
-    /// The recipient already has [`MAX_DEVICES`] other devices.
+    /// The recipient already has [`MAX_DEVICES`] other devices, none of them dead.
     TooMany,
 }
 
@@ -208,7 +223,7 @@ pub trait RecipientStore: Send + Sync + 'static {
 
     /// Registers a device, making it live under this token whatever its previous status. Any other device of the same
     /// owner (tenant, environment), `kind` and `app` that has the token is removed. The device's previous token, if
-    /// different, becomes the newest of its previous tokens.
+    /// different, becomes the newest of its previous tokens. At [`MAX_DEVICES`], the device that died first makes room.
     ///
     /// Durable on return. A retry after an error completes the registration; a retry after a success only advances
     /// `registered_at`. Concurrent calls for one token are serialised, and the last one gets the token.
@@ -219,6 +234,17 @@ pub trait RecipientStore: Send + Sync + 'static {
         device: &NewDevice,
         now: UnixMs,
     ) -> Result<RegisterDeviceResult, StoreError>;
+
+    /// Leaves the device's token only with its latest registration for each provider of `routes`, however the
+    /// registrations spell the token and the app. It finds at least the devices for which it has been called before.
+    ///
+    /// If that removes this device, returns the time of the latest registration. Idempotent and durable on return.
+    async fn deduplicate_token(
+        &self,
+        owner: &Owner,
+        device_ref: &DeviceRef,
+        routes: &[Route],
+    ) -> Result<Option<UnixMs>, StoreError>;
 
     /// Removes a device and returns whether it existed. Durable on return.
     async fn remove_device(&self, owner: &Owner, device_ref: &DeviceRef) -> Result<bool, StoreError>;

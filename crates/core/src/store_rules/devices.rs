@@ -4,6 +4,7 @@
 use belfry_domain::device::{DeviceStatus, applies_to_registration};
 use belfry_domain::{UnixMs, hex, sha256_of_parts};
 
+use crate::policy::Route;
 use crate::ports::recipients::{DeadToken, DeadTokensPage, Device, DeviceToken, MAX_PREVIOUS_TOKENS, NewDevice};
 
 /// Width of the zero-padded timestamp that starts each sort key of the dead token list, so that keys sort
@@ -39,6 +40,34 @@ pub fn apply_registration(existing: Option<&Device>, registration: &NewDevice, n
         status: DeviceStatus::Live,
         previous_tokens: previous_tokens.into_iter().cloned().collect(),
     }
+}
+
+/// If one of the `holders` of a token has taken it from `device`, returns when. The order is total, so concurrent
+/// registrations never remove each other.
+pub fn token_taken_at<'a>(
+    device: &Device,
+    holders: impl Iterator<Item = &'a Device>,
+    routes: &[Route],
+) -> Option<UnixMs> {
+    let provider_of = |device: &Device| routes.iter().position(|route| route.serves_device(device.scope()));
+    let spelling = (&device.app, &device.token.hash);
+    let successors = holders.filter(|other| {
+        let other_spelling = (&other.app, &other.token.hash);
+        // Registration itself decides between equal spellings, by order of arrival.
+        other_spelling != spelling
+            && provider_of(other) == provider_of(device)
+            && (other.registered_at, other_spelling) > (device.registered_at, spelling)
+    });
+    successors.map(|other| other.registered_at).max()
+}
+
+/// Returns the index of the device that makes room for a new one. A quarantined device stays, because it may work.
+pub fn longest_dead<'a>(devices: impl Iterator<Item = &'a Device>) -> Option<usize> {
+    let dead = devices.enumerate().filter_map(|(index, device)| match device.status {
+        DeviceStatus::Dead { at } => Some((at, &device.id, index)),
+        DeviceStatus::Live | DeviceStatus::Quarantined { .. } => None,
+    });
+    dead.min().map(|(.., index)| index)
 }
 
 /// The effect of a dead token report on the device it names.

@@ -1,6 +1,7 @@
 //! Stored recipients. Their data is validated as in a notification request, and device tokens are stored under the same
 //! hash that deliveries to them use.
 
+mod duplicate_devices;
 mod erasure_marker;
 pub mod patch;
 pub mod preview;
@@ -16,6 +17,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{
     DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Recipient, RecipientStore, RegisterDeviceResult,
 };
+use belfry_core::records::{MAX_WRITE_ATTEMPTS, contention_error};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
 use belfry_request::fields::FieldProblem;
@@ -62,18 +64,27 @@ impl RecipientService {
     ) -> Result<Option<Upserted<Device>>, StoreError> {
         let existing_device = self.store.get_device(owner, device_ref).await?;
         let new_device = self.new_device(&device_ref.device, device);
-        Ok(
-            match self
-                .store
-                .register_device(owner, &device_ref.recipient, &new_device, self.platform.clock.now())
-                .await?
-            {
-                RegisterDeviceResult::Stored(stored) => {
-                    Some(Upserted { value: *stored, is_new: existing_device.is_none() })
-                }
-                RegisterDeviceResult::TooMany => None,
-            },
-        )
+        let mut now = self.platform.clock.now();
+        for _ in 0..MAX_WRITE_ATTEMPTS {
+            let result = self.store.register_device(owner, &device_ref.recipient, &new_device, now).await?;
+            let RegisterDeviceResult::Stored(stored) = result else { return Ok(None) };
+            match self.deduplicate_token(owner, device_ref, stored.kind).await? {
+                None => return Ok(Some(Upserted { value: *stored, is_new: existing_device.is_none() })),
+                // The previous owner registered in the same millisecond, or on a node whose clock is ahead.
+                Some(taken_at) => now = UnixMs(taken_at.0 + 1),
+            }
+        }
+        Err(contention_error())
+    }
+
+    async fn deduplicate_token(
+        &self,
+        owner: &Owner,
+        device_ref: &DeviceRef,
+        kind: ChannelKind,
+    ) -> Result<Option<UnixMs>, StoreError> {
+        let policy = (self.platform.policy)();
+        self.store.deduplicate_token(owner, device_ref, policy.routes.get(&kind).map_or(&[], Vec::as_slice)).await
     }
 
     fn new_device(&self, id: &str, device: inputs::Device) -> NewDevice {

@@ -94,6 +94,7 @@ impl Batch {
                 let location = DeviceLocation::new(&owner, &recipient, &device.id);
                 let key = self.list_recipient(names, &owner, &recipient);
                 self.hset(key, location.hash_field(), StampedDevice::encode(COPIED, &device)?);
+                self.hset(store.holders_key(&owner, &device), [b"-".as_slice(), &location.encode()].concat(), COPIED);
                 self.hset(
                     store.token_key(&owner, &device),
                     "now",

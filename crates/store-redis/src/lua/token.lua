@@ -1,10 +1,22 @@
 -- Tracks which device owns a push token, in one hash. "now" is "<stamp> <device>" of the latest registration, and
 -- "-<device>" is the stamp of a previous owner that has not been removed yet.
+-- A list of the holders of a normalised token has only the "-<device>" fields.
 -- ARGV[1]: the operation; ARGV[2]: 1 on a retry after a lost reply; ARGV[3]: the device's location; ARGV[4]: the stamp
 -- of its registration.
 local call = redis.call
 local device, stamp = ARGV[3], ARGV[4]
 local own = stamp .. ' ' .. device
+
+local function listed_devices()
+  local others, all = {}, call('HGETALL', KEYS[1])
+  for at = 1, #all, 2 do
+    if string.sub(all[at], 1, 1) == '-' then
+      others[#others + 1] = string.sub(all[at], 2)
+      others[#others + 1] = all[at + 1]
+    end
+  end
+  return others
+end
 
 -- Returns the devices to remove, with their stamps. Returns nil on a retry if another device may have taken the token
 -- since the first attempt: that registration may already have removed this device, so taking the token back could leave
@@ -20,14 +32,7 @@ local function take_over()
     call('HSET', KEYS[1], 'now', own)
     call('HDEL', KEYS[1], '-' .. device)
   end
-  local others, all = {}, call('HGETALL', KEYS[1])
-  for at = 1, #all, 2 do
-    if string.sub(all[at], 1, 1) == '-' then
-      others[#others + 1] = string.sub(all[at], 2)
-      others[#others + 1] = all[at + 1]
-    end
-  end
-  return others
+  return listed_devices()
 end
 
 local function leave()
@@ -36,5 +41,14 @@ local function leave()
   return 1
 end
 
-local verbs = { take = take_over, leave = leave }
+local function join()
+  call('HSET', KEYS[1], '-' .. device, stamp)
+  return listed_devices()
+end
+
+local function forget()
+  return call('HDEL', KEYS[1], '-' .. device)
+end
+
+local verbs = { take = take_over, leave = leave, join = join, forget = forget }
 return { verbs[ARGV[1]]() }

@@ -41,7 +41,11 @@ impl Model {
         let previous_device = self.devices.get(&key).cloned();
         let device_count = self.devices.keys().filter(|(device_recipient, _)| device_recipient == recipient).count();
         if previous_device.is_none() && device_count >= MAX_DEVICES {
-            return None;
+            let dead = self.devices.iter().filter_map(|(key, device)| match device.status {
+                DeviceStatus::Dead { at } if key.0 == recipient => Some((at, key.clone())),
+                _ => None,
+            });
+            self.devices.remove(&dead.min()?.1);
         }
         let has_same_token = |existing: &Device| {
             (existing.kind, &existing.app) == (new_device.kind, &new_device.app)
