@@ -286,6 +286,7 @@ impl AppComponents {
             digests: self.stores.digests.clone(),
             pauses: self.pauses.clone(),
             endpoints: Some(Arc::new(services.webhook_endpoints())),
+            secret: secret.clone(),
             create_seen_token: Arc::new(move |id| belfry_service::deliveries::seen::derive_seen_token(&secret, id)),
             clock: self.clock.clone(),
             rng: Arc::new(SystemRng),

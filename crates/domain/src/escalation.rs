@@ -131,6 +131,12 @@ impl Delivery {
         self.pending_stage().is_some_and(|stage| stage.started_at.is_none())
     }
 
+    /// Whether the delivery belongs to an earlier stage. A Cc or Bcc copy does not, because it goes to someone else.
+    #[must_use]
+    pub fn precedes_stage(&self, stage: EscalationStage) -> bool {
+        !self.is_cc_or_bcc() && self.escalation_stage.is_none_or(|own| own.number < stage.number)
+    }
+
     /// Whether this is a skipped escalation stage, which does not affect the notification's state.
     #[must_use]
     pub fn is_unneeded(&self) -> bool {
@@ -199,13 +205,7 @@ pub fn decide_escalation(
     now: UnixMs,
 ) -> Option<EscalationDecision> {
     let stage = delivery.pending_stage()?;
-    // Ignore Cc and Bcc copies, which went to someone other than the recipient.
-    let earlier_stages = || {
-        deliveries.iter().filter(|earlier| {
-            !earlier.is_cc_or_bcc()
-                && earlier.escalation_stage.is_none_or(|earlier_stage| earlier_stage.number < stage.number)
-        })
-    };
+    let earlier_stages = || deliveries.iter().filter(|earlier| earlier.precedes_stage(stage));
     let is_stopped = |earlier: &Delivery| earlier.stop_request.is_some() && !earlier.is_unneeded();
     if earlier_stages().any(|earlier| earlier.highest_condition_met() >= Some(stage.skip_if))
         || earlier_stages().all(is_stopped)

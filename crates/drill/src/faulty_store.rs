@@ -237,6 +237,10 @@ impl DeliveryStore for FaultyStore {
         self.call_while_running(self.inner.get_inputs(id)).await
     }
 
+    async fn newest_version(&self, groups: Vec<String>) -> Result<Option<i64>> {
+        self.call_while_running(self.inner.newest_version(groups)).await
+    }
+
     async fn get_attachments(
         &self,
         notification: NotificationId,

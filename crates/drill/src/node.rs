@@ -10,6 +10,7 @@ use belfry_accept::plan::Arrival;
 use belfry_accept::response::AcceptOutcome;
 use belfry_accept::stored_recipients::{RequestContext, StoredRecipients};
 use belfry_accept::templates::LoadedTemplates;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER, Policy, Route};
@@ -107,6 +108,7 @@ impl DrillNode {
         let engine_deps = EngineDeps {
             endpoints: None,
             wake_queue: Arc::default(),
+            secret: Secret::new(&[7; 32]),
             create_seen_token: Arc::new(|id| format!("seen {id}")),
             deliveries: store.clone(),
             paces: context.deps.paces.clone(),

@@ -248,7 +248,7 @@ impl<'a> Attempt<'a> {
         let slot = self.acquire_slot().await;
         let (claimed, event) = Box::pin(self.admit_and_call(claimed, &consents, (slot, rate_permit))).await?;
         if matches!(event, DeliveryEvent::TokenChanged { .. }) {
-            // A destination has a new URL. The next claim checks that URL's suppressions.
+            // The delivery has a new URL or device. The next claim checks that address's suppressions.
             return Some((Box::pin(self.record_address_change(claimed, event)).await?, DeliveryEvent::Released));
         }
         let event = self.failover_after_call(event, &claimed.delivery, &consents);
@@ -377,6 +377,7 @@ impl<'a> Attempt<'a> {
         match (blocking_event, delivery.pending_digest()) {
             (Some(event), _) => Some(event),
             (None, Some(membership)) => Some(Box::pin(self.rejoin_digest_slot(delivery, membership.slot)).await),
+            (None, None) if self.is_versioned_fallback(delivery) => Box::pin(self.check_fallback(delivery)).await.err(),
             (None, None) => None,
         }
     }

@@ -8,19 +8,26 @@ use belfry_core::policy::{DeviceScope, OUTBOX_PROVIDER};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::provider::UpstreamService;
 use belfry_core::ports::recipients::{DeadToken, Device, DeviceToken, PlannedDevice};
+use belfry_core::store_rules::collapse::device_group;
 use belfry_domain::breaker::CircuitChange;
-use belfry_domain::delivery::DeferReason;
 use belfry_domain::device::{TokenChoice, TokenRejection, UndeliverableReason, choose_token, ignore_stale_rejection};
 use belfry_domain::outcome::ThrottleScope;
 use belfry_domain::retry::MAX_RETRY_AFTER;
-use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Lane, Outcome, ReasonCode, UnixMs};
+use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Lane, Outcome, Reason, ReasonCode, UnixMs};
 
 use crate::EngineState;
 use crate::attempt::Attempt;
 use crate::settle::{ClaimedDelivery, DeliverySnapshot, SettleResult};
 
-/// Retry delay when a device cannot be read from the store.
-const DEVICE_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
+/// Whether the device has another platform, app or environment than the delivery was planned for.
+pub(super) fn has_moved(device: &Device, delivery: &Delivery, planned: &PlannedDevice) -> bool {
+    let has_changed = |current: &Option<String>, original: &Option<String>| {
+        current.is_some() && original.is_some() && current != original
+    };
+    device.kind != delivery.channel
+        || has_changed(&device.app, &planned.app)
+        || has_changed(&device.environment, &planned.environment)
+}
 
 /// The device token selected for a call.
 pub(super) struct ResolvedDevice {
@@ -45,22 +52,46 @@ impl<'a> Attempt<'a> {
         let planned_device =
             self.claim.inputs.as_deref().and_then(|inputs| deps.renderer.planned_device(inputs, &delivery.slot));
         let Some(planned_device) = planned_device else { return Ok(None) };
-        let device = match deps.recipients.get_device(&self.owner(), &planned_device.device).await {
-            Ok(device) => device,
-            Err(error) => {
-                let delay = self.engine.yield_if_newer(self.claim, &error).unwrap_or(DEVICE_RETRY_DELAY);
-                deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "device", error });
-                return Err(self.engine.defer_for(delay, DeferReason::Retry));
+        let stored = deps.recipients.get_device(&self.owner(), &planned_device.device).await;
+        let selection = match stored.map_err(|error| self.defer_for_unreadable("device", error))? {
+            Some(device) => self.select_token(delivery, planned_device.clone(), device),
+            None => Err(DeliveryEvent::Undeliverable(UndeliverableReason::Removed)),
+        };
+        match selection {
+            Err(event @ (DeliveryEvent::Undeliverable(_) | DeliveryEvent::ContentChanged)) => {
+                Box::pin(self.resolve_replacement(delivery, planned_device)).await?.ok_or(event).map(Some)
             }
+            selection => selection.map(Some),
+        }
+    }
+
+    /// Like [`Self::resolve_device`], for the device that replaces the planned one, if any does.
+    async fn resolve_replacement(
+        &self,
+        delivery: &Delivery,
+        mut planned_device: PlannedDevice,
+    ) -> Result<Option<ResolvedDevice>, DeliveryEvent> {
+        let replacement = self.find_replacement(delivery, &planned_device).await;
+        let Some(device) = replacement.map_err(|error| self.defer_for_unreadable("device", error))? else {
+            return Ok(None);
         };
-        let Some(device) = device else { return Err(DeliveryEvent::Undeliverable(UndeliverableReason::Removed)) };
-        let has_changed = |current: &Option<String>, original: &Option<String>| {
-            current.is_some() && original.is_some() && current != original
-        };
-        if device.kind != delivery.channel
-            || has_changed(&device.app, &planned_device.app)
-            || has_changed(&device.environment, &planned_device.environment)
-        {
+        let group = device_group(&self.claim.notification, &device, &self.engine.deps.secret);
+        self.check_versions(delivery, Vec::from_iter(group)).await?;
+        planned_device.device.device.clone_from(&device.id);
+        let resolved = self.select_token(delivery, planned_device, device)?;
+        if resolved.token.hash != delivery.address_hash {
+            return Err(DeliveryEvent::TokenChanged { hash: resolved.token.hash, mask: resolved.token.mask });
+        }
+        Ok(Some(resolved))
+    }
+
+    fn select_token(
+        &self,
+        delivery: &Delivery,
+        planned_device: PlannedDevice,
+        device: Device,
+    ) -> Result<ResolvedDevice, DeliveryEvent> {
+        if has_moved(&device, delivery, &planned_device) {
             return Err(DeliveryEvent::Undeliverable(UndeliverableReason::Moved));
         }
         let Device { token, previous_tokens, status, registered_at, .. } = device;
@@ -70,7 +101,7 @@ impl<'a> Attempt<'a> {
             TokenChoice::Use(token) => {
                 let is_current = token.hash == tokens[0].hash;
                 self.check_environment_route(delivery, &planned_device, token)?;
-                Ok(Some(ResolvedDevice { planned_device, token: token.clone(), registered_at, is_current }))
+                Ok(ResolvedDevice { planned_device, token: token.clone(), registered_at, is_current })
             }
             TokenChoice::Undeliverable(reason) => Err(DeliveryEvent::Undeliverable(reason)),
             TokenChoice::PreviousTokenLost => Err(DeliveryEvent::ContentChanged),
@@ -179,6 +210,14 @@ impl<'a> Attempt<'a> {
             .await
         {
             return Self::credential_failure(&outcome);
+        }
+        // After a reinstall, this call may be the first sign that the old device is gone. The retry goes to the new one.
+        if let Some(device) = device
+            && rejection == TokenRejection::Unregistered
+            && delivery.attempts + 1 < self.class.retry.max_attempts
+            && Box::pin(self.find_replacement(delivery, &device.planned_device)).await != Ok(None)
+        {
+            return Outcome::NotAccepted { retry_after: None, reason: Reason::new(ReasonCode::TokenNewer) };
         }
         outcome
     }

@@ -10,6 +10,7 @@ mod calls;
 mod caps;
 mod claim_durability;
 mod claimer;
+mod collapse;
 mod consent;
 mod destinations;
 mod devices;
@@ -24,6 +25,7 @@ mod permits;
 mod pre_send_check;
 mod provider_lookup;
 mod rate_limiter;
+mod readdress;
 mod receipt_polling;
 mod receipts;
 mod refusals;
@@ -48,6 +50,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use belfry_core::crypto::secret::Secret;
 use belfry_core::message::{Address, RenderedContent};
 use belfry_core::observe::TelemetrySink;
 use belfry_core::pause_cache::PauseCache;
@@ -143,6 +146,8 @@ pub struct EngineDeps {
     pub wake_queue: Arc<WakeQueue>,
     /// Creates the token that a device presents to report a delivery as seen.
     pub create_seen_token: Arc<dyn Fn(DeliveryId) -> String + Send + Sync>,
+    /// The installation's secret, from which collapse groups are derived.
+    pub secret: Secret,
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,
     pub tasks: Arc<dyn TaskSpawner>,

@@ -170,7 +170,7 @@ pub fn normalize(channel: ChannelKind, address: &str) -> Cow<'_, str> {
 /// force.
 #[must_use]
 pub fn hash(secret: &Secret, channel: ChannelKind, address: &str) -> String {
-    hex(&secret.hash(&[b"address", normalize(channel, address).as_bytes()])[..16])
+    secret.address_hash(&normalize(channel, address))
 }
 
 /// Returns every hash under which an address may be stored, starting with the one that new records use. Only a phone

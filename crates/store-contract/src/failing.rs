@@ -125,6 +125,10 @@ impl DeliveryStore for FailingStore {
     async fn get_inputs(&self, id: NotificationId) -> Result<Option<String>, StoreError> {
         self.inner_or_fail().await?.get_inputs(id).await
     }
+    async fn newest_version(&self, groups: Vec<String>) -> Result<Option<i64>, StoreError> {
+        self.inner_or_fail().await?.newest_version(groups).await
+    }
+
     async fn get_attachments(
         &self,
         notification: NotificationId,

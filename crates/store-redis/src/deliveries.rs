@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use belfry_core::message::attachments::AttachmentId;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::claim_at_accept::{AcceptedBatch, ClaimOffer};
 use belfry_core::ports::deliveries::{
     AcceptResult, ActiveClaim, ClaimBatch, ClaimRequest, ClaimToken, DeliveryStore, DueUrgency, MarkAttemptedRequest,
@@ -87,6 +88,14 @@ impl DeliveryStore for RedisStore {
 
     async fn get_inputs(&self, id: NotificationId) -> Result<Option<String>> {
         self.read_stored_inputs(id).await
+    }
+
+    async fn newest_version(&self, groups: Vec<String>) -> Result<Option<i64>> {
+        let versions = self.newest_collapse_versions(groups.clone()).await;
+        if !groups.iter().all(|group| versions.contains_key(group)) {
+            return Err(StoreError::Unavailable("the shard of a collapse group did not answer".into()));
+        }
+        Ok(versions.into_values().flatten().max())
     }
 
     async fn get_attachments(

@@ -24,6 +24,13 @@ pub struct ReadQueries<'a> {
 }
 
 impl<'a> ReadQueries<'a> {
+    pub(super) fn newest_version(&self, groups: &[String]) -> Result<Option<i64>> {
+        let mut statement = self.conn.prepare_cached(sql::NEWEST_VERSION)?;
+        groups
+            .iter()
+            .try_fold(None, |newest, group| Ok(statement.query_row([group], |row| row.get(0)).optional()?.max(newest)))
+    }
+
     pub(super) const fn new(conn: &'a Connection) -> Self {
         Self { conn }
     }

@@ -36,6 +36,7 @@ statements! {
         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)";
     ADD_INPUTS = "INSERT INTO inputs (seq, template, body)
         VALUES (?1, (SELECT id FROM templates WHERE version = ?2), ?3)";
+    NEWEST_VERSION = "SELECT newest FROM collapse_groups WHERE grp = ?1";
     UPSERT_COLLAPSE_GROUP = "INSERT INTO collapse_groups (grp, newest, kept_until) VALUES (?1, ?2, ?3)
         ON CONFLICT (grp) DO UPDATE SET newest = max(newest, excluded.newest),
             kept_until = max(kept_until, excluded.kept_until)

@@ -180,6 +180,10 @@ impl DeliveryStore for SqliteStore {
         self.executor.read(move |reads, _| reads.inputs(id)).await
     }
 
+    async fn newest_version(&self, groups: Vec<String>) -> StoreResult<Option<i64>> {
+        self.executor.read(move |reads, _| reads.newest_version(&groups)).await
+    }
+
     async fn get_attachments(
         &self,
         _notification_id: NotificationId,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use belfry_accept::address_slot::AddressSlot;
 use belfry_accept::content_check::{ContentCheck, InspectMessage};
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::{Address, OutgoingMessage, RenderedContent};
 use belfry_core::observe::NoopTelemetry;
@@ -242,6 +243,7 @@ fn start_node(
         digests: store.clone(),
         pauses: Arc::new(PauseCache::new(store.clone())),
         endpoints: None,
+        secret: Secret::new(&[7; 32]),
         create_seen_token: Arc::new(|id: DeliveryId| id.to_string()),
         clock: clock.clone(),
         rng: Arc::new(SystemRng),

@@ -334,6 +334,10 @@ impl DeliveryStore for FaultyStore {
         self.with_faults(self.inner.get_inputs(id)).await
     }
 
+    async fn newest_version(&self, groups: Vec<String>) -> Result<Option<i64>, StoreError> {
+        self.with_faults(self.inner.newest_version(groups)).await
+    }
+
     async fn get_attachments(
         &self,
         notification: NotificationId,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::Policy;
@@ -253,6 +254,7 @@ impl SimRun {
             pauses: Arc::new(PauseCache::new(faulty_store.clone())),
             renderer: Arc::new(SimRender { bug: self.plan.bug, render_count: std::sync::atomic::AtomicU64::new(0) }),
             endpoints: None,
+            secret: Secret::new(&[7; 32]),
             create_seen_token: Arc::new(|id| format!("seen {id}")),
             clock: runtime.clone(),
             rng: runtime.clone(),

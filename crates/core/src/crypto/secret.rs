@@ -18,6 +18,12 @@ impl Secret {
         Self(hmac::Key::new(hmac::HMAC_SHA256, secret))
     }
 
+    /// Returns the hash under which a normalised address is stored.
+    #[must_use]
+    pub fn address_hash(&self, address: &str) -> String {
+        belfry_domain::hex(&self.hash(&[b"address", address.as_bytes()])[..16])
+    }
+
     /// HMAC-SHA256 over length-prefixed parts, so that parts cannot run together.
     #[must_use]
     pub fn hash(&self, parts: &[&[u8]]) -> [u8; 32] {

@@ -365,6 +365,9 @@ pub trait DeliveryStore: Send + Sync + 'static {
         ids: Vec<AttachmentId>,
     ) -> Result<Vec<Option<Vec<u8>>>, StoreError>;
 
+    /// Returns the highest version accepted in any of these collapse groups.
+    async fn newest_version(&self, groups: Vec<String>) -> Result<Option<i64>, StoreError>;
+
     /// Returns one page. It may be empty and still have a next cursor.
     async fn search(&self, query: SearchQuery) -> Result<SearchPage, StoreError>;
 

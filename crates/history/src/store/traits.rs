@@ -139,6 +139,10 @@ impl DeliveryStore for CombinedStore {
         }
     }
 
+    async fn newest_version(&self, groups: Vec<String>) -> Result<Option<i64>> {
+        self.live.newest_version(groups).await
+    }
+
     async fn get_attachments(
         &self,
         notification: NotificationId,
