@@ -25,7 +25,7 @@ pub struct CapConfig {
     pub window: ConfigDuration,
     pub on_limit: OverCapAction,
     /// Only these channels are counted; empty means all. `templates` works the same way.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "super::channel_list::deserialize")]
     pub channels: Vec<ChannelKind>,
     #[serde(default)]
     pub templates: Vec<String>,

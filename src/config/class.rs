@@ -41,7 +41,7 @@ pub struct ClassConfig {
     pub receipt_window: ConfigDuration,
     #[serde(default = "defaults::content_retention")]
     pub content_retention: ConfigDuration,
-    #[serde(default = "defaults::channels")]
+    #[serde(default = "defaults::channels", deserialize_with = "super::channel_list::deserialize")]
     pub channels: Vec<ChannelKind>,
     #[serde(default)]
     pub required: bool,

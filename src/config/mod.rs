@@ -22,6 +22,7 @@ use reader::ConfigReader;
 mod alerts;
 mod aliases;
 mod caps;
+mod channel_list;
 mod check;
 mod class;
 mod escalation;

@@ -55,10 +55,14 @@ fn select_first_with_address(class: &Class, to: &Destinations, problems: &mut Pr
     let Some(&selected_channel) = channels_with_address(&class.channels, to, problems).first() else {
         return ChannelSelection::default();
     };
-    let skipped_channels = class.channels.iter().copied().take_while(|channel| *channel != selected_channel);
+    // A class's `push` is stored as the list of push channels, and selects every device.
+    let is_all_push = selected_channel.is_push()
+        && class.channels.windows(ChannelKind::PUSH.len()).any(|run| run == ChannelKind::PUSH);
+    let selected = if is_all_push { &ChannelKind::PUSH[..] } else { std::slice::from_ref(&selected_channel) };
+    let skipped_channels = class.channels.iter().copied().take_while(|channel| !selected.contains(channel));
     ChannelSelection {
-        channels: vec![selected_channel],
-        considered: skipped_channels.chain([selected_channel]).collect(),
+        channels: selected.iter().copied().filter(|channel| to.has_address(*channel)).collect(),
+        considered: skipped_channels.chain(selected.iter().copied()).collect(),
         ..ChannelSelection::default()
     }
 }

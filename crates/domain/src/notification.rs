@@ -265,14 +265,19 @@ impl NotificationRecord {
         )
     }
 
-    /// If [`Self::state`] is suppressed although another delivery was sent to the recipient, returns the state of the
-    /// most successful one.
+    /// If [`Self::state`] is due only to suppressions and dead devices, and another delivery was sent to the recipient,
+    /// returns the state of the most successful one.
     #[must_use]
-    pub fn state_despite_suppression(&self) -> Option<StateName> {
+    pub fn partial_success(&self) -> Option<StateName> {
         let deliveries = self.deliveries.iter().filter(|delivery| !delivery.is_cc_or_bcc());
         let best = deliveries.map(|delivery| delivery.state.name()).max_by_key(|state| progress_rank(*state))?;
-        (self.state() == StateName::Suppressed && matches!(best, StateName::Accepted | StateName::Delivered))
-            .then_some(best)
+        let is_harmless = |delivery: &Delivery| match delivery.state.name() {
+            StateName::Bounced => delivery.channel.is_push(),
+            state => progress_rank(state) >= progress_rank(StateName::Suppressed),
+        };
+        let is_misleading = matches!(self.state(), StateName::Suppressed | StateName::Bounced)
+            && self.deliveries.iter().all(is_harmless);
+        (is_misleading && matches!(best, StateName::Accepted | StateName::Delivered)).then_some(best)
     }
 
     #[must_use]

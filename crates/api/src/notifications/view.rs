@@ -35,7 +35,8 @@ pub struct NotificationView {
     #[schema(value_type = closed_sets::State)]
     pub state: String,
     /// `in_digest` if `state` is `cancelled` because the notification was merged into a digest; `accepted` or
-    /// `delivered` if `state` is `suppressed` but another delivery was sent. Show it to people instead of `state`.
+    /// `delivered` if `state` is `suppressed`, or `bounced` for a dead device, but another delivery was sent.
+    /// Show it to people instead of `state`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("in_digest"))]
     pub display_state: Option<String>,
@@ -380,7 +381,7 @@ impl NotificationView {
             class: notification.class.clone(),
             state: record.state().name().into(),
             display_state: display_state(record.state(), !digest_ids.is_empty())
-                .or_else(|| record.state_despite_suppression().map(|state| state.to_string())),
+                .or_else(|| record.partial_success().map(|state| state.to_string())),
             in_digests: digest_ids.iter().map(ToString::to_string).collect(),
             created_at: rfc3339(notification.created_at),
             remembered_until: rfc3339(notification.dedup_until),

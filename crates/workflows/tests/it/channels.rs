@@ -118,7 +118,7 @@ async fn a_suppressed_email_does_not_hide_that_the_inbox_was_reached() {
     record.deliveries[1].state = State::Suppressed;
     for (inbox_state, expected) in [(State::Delivered, Some(StateName::Delivered)), (State::Suppressed, None)] {
         record.deliveries[0].state = inbox_state;
-        assert_eq!(record.state_despite_suppression(), expected);
+        assert_eq!(record.partial_success(), expected);
     }
 }
 
