@@ -107,6 +107,13 @@ impl Inboxes {
         capacity: u32,
         may_commit: &(dyn Fn() -> bool + Sync),
     ) -> Result<AddResult> {
+        let without_collapse;
+        let new = if new.collapse.is_some() && !self.format.allows(StoreFormat::V0_4).await? {
+            without_collapse = NewMessage { collapse: None, ..new.clone() };
+            &without_collapse
+        } else {
+            new
+        };
         if self.try_use_records().await? {
             return self.records.add(recipient, new, capacity, may_commit).await;
         }

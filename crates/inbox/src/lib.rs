@@ -9,7 +9,7 @@ mod records;
 mod watch;
 
 pub use inboxes::{InboxDeps, Inboxes, SeenRecorder};
-pub use message::{AddResult, Counts, Folder, Group, Message, NewMessage};
+pub use message::{AddResult, Collapse, Counts, Folder, Group, Message, NewMessage};
 pub use query::{Changes, Event, Filter, Page, PageQuery, Removal, StreamPosition};
 pub use records::{MarkAllRequest, MarkAllResult, RecordInboxes, WithdrawalScope};
 pub use watch::Watch;

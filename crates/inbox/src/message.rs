@@ -92,6 +92,16 @@ pub struct NewMessage {
     pub sources: MessageSources,
     /// Until when the delivery may be repeated.
     pub retry_until: UnixMs,
+    pub collapse: Option<Collapse>,
+}
+
+/// Of one brand's messages with the same key, an inbox shows only the newest.
+#[derive(Clone, Copy, Debug)]
+pub struct Collapse {
+    pub key: Key,
+    pub version: Option<i64>,
+    /// Orders the messages that their versions do not.
+    pub due_at: UnixMs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +110,8 @@ pub enum AddResult {
     Added,
     /// Before it was ever shown.
     Withdrawn,
+    /// A higher version arrived first.
+    Superseded { by_version: i64 },
     /// The caller did not allow the commit.
     NotAllowed,
 }

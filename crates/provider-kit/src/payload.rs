@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use belfry_domain::DeliveryId;
+use belfry_domain::{DeliveryId, Key};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
@@ -38,6 +38,14 @@ pub fn append_metadata(payload: &str, id: DeliveryId, seen_token: Option<&str>) 
         serde_json::to_string(&DeliveryMetadata { id, seen: seen_token }).map_err(|_| PayloadError::NotAnObject)?;
     let comma = if fields.is_empty() { "" } else { "," };
     Ok(format!("{without_closing_brace}{comma}\"{METADATA_FIELD}\":{metadata}}}"))
+}
+
+/// Returns the result of [`append_metadata`] with a `tag` for the browser's `showNotification`, or `None` if it has one.
+#[must_use]
+pub fn append_tag(payload: &str, tag: Key) -> Option<String> {
+    let fields: BTreeMap<String, IgnoredAny> = serde_json::from_str(payload).ok()?;
+    let without_closing_brace = payload.strip_suffix('}')?;
+    (!fields.contains_key("tag")).then(|| format!(r#"{without_closing_brace},"tag":"{tag}"}}"#))
 }
 
 #[cfg(test)]

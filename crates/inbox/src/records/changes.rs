@@ -43,7 +43,7 @@ fn last_change(entry: Entry) -> Option<LastChange> {
             brand: removed.brand,
             event: Event::Removed { id: removed.id, reason: removed.reason },
         }),
-        Entry::Head(_) | Entry::MarkAll(_) | Entry::Withdrawal(_) => None,
+        Entry::Head(_) | Entry::MarkAll(_) | Entry::Withdrawal(_) | Entry::Newest(_) => None,
     }
 }
 

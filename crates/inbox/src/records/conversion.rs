@@ -84,7 +84,12 @@ fn merge(
             let sources =
                 MessageSources { keys: vec![withdrawal_key(owner, message.notification.0)], at: message.created_at };
             withdrawn.extend(transaction.is_withdrawn(&sources).then_some(key));
-            transaction.push(NewMessage { message: message.clone(), sources, retry_until: message.expires_at });
+            transaction.push(NewMessage {
+                message: message.clone(),
+                sources,
+                retry_until: message.expires_at,
+                collapse: None,
+            });
         }
     }
     if is_empty {

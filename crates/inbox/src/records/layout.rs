@@ -10,6 +10,7 @@ use belfry_domain::inbox::MessageSources;
 use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
 
+use super::collapse::Newest;
 use super::mark_all::MarkAll;
 use super::stored_item::StoredItem;
 use super::withdrawal::Withdrawal;
@@ -28,6 +29,9 @@ pub(super) enum Entry {
     Tombstone(Tombstone),
     MarkAll(MarkAll),
     Withdrawal(Withdrawal),
+    /// Needs store format 0.4.
+    #[serde(rename = "n")]
+    Newest(Newest),
 }
 
 impl JsonRecord for Entry {}
@@ -136,7 +140,7 @@ impl Entry {
                 item.edit
             }
             Self::Tombstone(tombstone) => tombstone.removed.as_ref().map(|removed| removed.edit),
-            Self::Head(_) | Self::MarkAll(_) | Self::Withdrawal(_) => None,
+            Self::Head(_) | Self::MarkAll(_) | Self::Withdrawal(_) | Self::Newest(_) => None,
         };
         lists.extend(edit.map(|Edit { list, position }| ListMembership { list, position }));
         Index { lists, ..Index::default() }
@@ -147,6 +151,7 @@ impl Entry {
             Self::Head(_) => return None,
             Self::Item(item) => item.message.snoozed_until.into_iter().fold(item.message.expires_at, UnixMs::min),
             Self::Tombstone(tombstone) => tombstone.until,
+            Self::Newest(newest) => newest.until,
             Self::MarkAll(_) => now,
             Self::Withdrawal(withdrawal) => withdrawal.due_at(now),
         };

@@ -1,6 +1,7 @@
 //! Inboxes in the record store: a head record that every transaction compares and sets, and one record per message.
 
 mod changes;
+mod collapse;
 mod conversion;
 mod layout;
 mod mark_all;

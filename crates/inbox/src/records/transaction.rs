@@ -133,7 +133,7 @@ impl Transaction<'_> {
         entries.any(|entry| matches!(entry, Entry::Withdrawal(withdrawal) if withdrawal.covers(sources)))
     }
 
-    fn set(&mut self, key: Key, value: Entry) {
+    pub fn set(&mut self, key: Key, value: Entry) {
         let previous = self.loaded.remove(&key);
         if let Some(item) = previous.as_ref().and_then(|record| record.value.item()) {
             self.head.counts.adjust(&item.message, -1);
@@ -163,7 +163,7 @@ impl Transaction<'_> {
     }
 
     /// Puts a message at the top of the inbox, unread.
-    pub fn push(&mut self, NewMessage { message, sources, retry_until }: NewMessage) {
+    pub fn push(&mut self, NewMessage { message, sources, retry_until, .. }: NewMessage) {
         let mut message =
             Message { state: MessageState::Unread, snoozed_until: None, version: self.version, ..message };
         let groups = &self.head.counts.0;
@@ -193,7 +193,12 @@ impl Transaction<'_> {
     /// Brings a snoozed message back as if it had just arrived.
     pub fn end_snooze(&mut self, key: Key) {
         if let Some(item) = self.item(key).filter(|item| item.message.snoozed_until.is_some()).cloned() {
-            self.push(NewMessage { message: item.message, sources: item.sources, retry_until: item.retry_until });
+            self.push(NewMessage {
+                message: item.message,
+                sources: item.sources,
+                retry_until: item.retry_until,
+                collapse: None,
+            });
         }
     }
 

@@ -121,7 +121,7 @@ impl RecordInboxes {
         let next = match record.value.clone() {
             Entry::MarkAll(job) => self.mark_page(job, seen).await?.1.map(Entry::MarkAll),
             Entry::Withdrawal(withdrawal) => self.withdraw_page(record.key, withdrawal).await?.map(Entry::Withdrawal),
-            Entry::Tombstone(_) => None,
+            Entry::Tombstone(_) | Entry::Newest(_) => None,
             Entry::Head(_) | Entry::Item(_) => return Ok(()),
         };
         self.replace(record, next).await.map(drop)

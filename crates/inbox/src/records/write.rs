@@ -42,6 +42,9 @@ impl RecordInboxes {
                 transaction.remove(key, Removal::Withdrawn);
                 transaction.block(key, new.retry_until);
             } else if transaction.get(key).is_none() {
+                if let Some(result) = transaction.collapse(&new).await? {
+                    return Ok(result);
+                }
                 if !self.evict(&mut transaction, capacity).await? {
                     self.repair(inbox, Err).await?;
                     continue;

@@ -118,6 +118,7 @@ impl Harness {
             message,
             sources: MessageSources { keys: vec![id(number)], at: now },
             retry_until: now.plus(4 * HOUR),
+            collapse: None,
         }
     }
 

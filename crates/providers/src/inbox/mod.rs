@@ -22,7 +22,7 @@ use belfry_domain::delivery::StopRequest;
 use belfry_domain::inbox::{MessageSources, MessageState};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::{Notification, Outcome, Reason, ReasonCode};
-use belfry_inbox::{AddResult, Group, Inboxes, MAX_CAPACITY, Message, NewMessage};
+use belfry_inbox::{AddResult, Collapse, Group, Inboxes, MAX_CAPACITY, Message, NewMessage};
 use belfry_provider_kit::setting::{ConfigError, config_error};
 use serde::{Deserialize, Serialize};
 
@@ -98,7 +98,13 @@ impl InboxProvider {
             .unwrap_or_else(|| MessageSources { keys: vec![notification.id.0], at: notification.created_at });
         // A redrive can repeat the delivery after its expiry.
         let retry_until = outgoing.expires_at.plus(notification.dedup_until.since(notification.created_at));
-        NewMessage { message, sources, retry_until }
+        let first_due_at = notification.send_at.into_iter().fold(notification.created_at, Ord::max);
+        let collapse = notification.collapse.as_ref().map(|collapse| Collapse {
+            key: outgoing.collapse_id(),
+            version: collapse.version,
+            due_at: if outgoing.send == 1 { first_due_at } else { now },
+        });
+        NewMessage { message, sources, retry_until, collapse }
     }
 }
 
@@ -140,6 +146,10 @@ impl Provider for InboxProvider {
             Ok(AddResult::Withdrawn) => {
                 call.stop_request
                     .get_or_init(|| StopRequest::Cancel { cancelled_by: "sender".into(), reason: "withdrawn".into() });
+                not_accepted(ReasonCode::Ok)
+            }
+            Ok(AddResult::Superseded { by_version }) => {
+                call.stop_request.get_or_init(|| StopRequest::Supersede { by_version });
                 not_accepted(ReasonCode::Ok)
             }
             Ok(AddResult::NotAllowed) => not_accepted(ReasonCode::LeaseLost),

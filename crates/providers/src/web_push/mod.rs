@@ -23,7 +23,7 @@ use belfry_core::ports::provider::{self, CallContext, Provider};
 use belfry_domain::UnixMs;
 use belfry_domain::outcome::{DuplicateProtection, Outcome, Reason, ReasonCode};
 use belfry_provider_kit::https::{HttpsClient, HttpsError, is_internal_host};
-use belfry_provider_kit::payload::append_metadata;
+use belfry_provider_kit::payload::{append_metadata, append_tag};
 use belfry_provider_kit::setting::ConfigError;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
@@ -107,6 +107,9 @@ impl WebPushProvider {
         }
         let plaintext = append_metadata(payload, outgoing.delivery, outgoing.seen_token.as_deref())
             .map_err(|problem| Reason::with_detail(ReasonCode::RenderFailed, problem.to_string()))?;
+        // `Topic` only replaces a message that has not reached the browser yet, so a displayed one also needs a tag.
+        let tagged = outgoing.collapse_key.as_ref().and_then(|_| append_tag(&plaintext, outgoing.collapse_id()));
+        let plaintext = tagged.filter(|tagged| tagged.len() <= MAX_PLAINTEXT_BYTES).unwrap_or(plaintext);
         if plaintext.len() > MAX_PLAINTEXT_BYTES {
             let size_message = format!("{} bytes exceeds the limit of {MAX_PLAINTEXT_BYTES}", plaintext.len());
             return Err(Reason::with_detail(ReasonCode::TooLarge, size_message));
