@@ -20,7 +20,9 @@ use belfry_domain::caps::Cap;
 use belfry_domain::delivery::{DeferReason, ParkReason};
 use belfry_domain::outcome::ThrottleScope;
 use belfry_domain::timeline::ClaimRef;
-use belfry_domain::{ChannelKind, Class, Delivery, DeliveryEvent, Lane, Outcome, Priority, Reason, ReasonCode, UnixMs};
+use belfry_domain::{
+    ChannelKind, Class, Delivery, DeliveryEvent, Lane, Outcome, Priority, Reason, ReasonCode, SendOrder, UnixMs,
+};
 use futures::FutureExt;
 
 use crate::calls::CallSlot;
@@ -122,8 +124,9 @@ async fn run(
     drop((lease_guard, settle_guard));
 }
 
-/// Overrides the class's settings for a provider that has its own retry schedule or is polled for receipts.
-fn class_for_provider<'a>(class: Cow<'a, Class>, provider: Option<&ConfiguredProvider>) -> Cow<'a, Class> {
+/// Overrides the class's settings for a provider that has its own retry schedule, is polled for receipts, or cannot
+/// make a second copy.
+pub(super) fn class_for_provider<'a>(class: Cow<'a, Class>, provider: Option<&ConfiguredProvider>) -> Cow<'a, Class> {
     let Some(ConfiguredProvider { adapter, .. }) = provider else { return class };
     match (adapter.endpoint_rules(), adapter.receipt_poller()) {
         (Some(rules), _) => Cow::Owned(rules.webhook_class(class.into_owned())),
@@ -131,6 +134,9 @@ fn class_for_provider<'a>(class: Cow<'a, Class>, provider: Option<&ConfiguredPro
         (None, Some(poller)) => {
             let receipt_window = class.receipt_window.min(poller.delay());
             Cow::Owned(Class { receipt_window, ..class.into_owned() })
+        }
+        (None, None) if class.is_at_most_once() && adapter.deduplicates_atomically() => {
+            Cow::Owned(Class { send_order: SendOrder::SendThenRecord, ..class.into_owned() })
         }
         (None, None) => class,
     }

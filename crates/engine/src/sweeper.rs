@@ -5,6 +5,7 @@
 //! unrenewed for a full lease duration on the local monotonic clock while the store was reachable. A store pause or a
 //! clock jump must not expire every claim at once.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, Lane, UnixMs, step};
 
+use crate::attempt::class_for_provider;
 use crate::settle::SharedState;
 use crate::{EngineState, receipt_polling};
 
@@ -81,11 +83,12 @@ async fn reclaim_expired_claims(engine: &EngineState, watched_claims: &mut Watch
             let Some(delivery) = deliveries_by_id.get(&active_claim.id) else { continue };
             let claim = ClaimRef { worker: active_claim.worker.clone(), fence: active_claim.token.fence };
             let event = DeliveryEvent::LeaseExpired { claim, was_alone: active_claim.ran_alone };
-            let class = engine.class_of(delivery);
-
+            let policy = engine.policy();
+            let provider = policy.providers.get(&delivery.lane.provider);
+            let class = class_for_provider(Cow::Owned(engine.class_of(delivery)), provider);
             // Pass the provider's settings: an early receipt may move the delivery to `accepted`, and they decide
             // whether more receipts are expected.
-            let context = engine.step_context(engine.policy().providers.get(&delivery.lane.provider));
+            let context = engine.step_context(provider);
             // An error means that the attempt's outcome was recorded after the claim was listed.
             let Ok(transition) = step(delivery, &class, event, context) else { continue };
             writes.push(ReclaimRequest { next: transition.next.clone(), observed: active_claim.clone() });

@@ -187,6 +187,12 @@ pub trait Provider: Send + Sync + 'static {
     /// Returns how the provider protects against duplicates when a call is repeated.
     fn duplicate_protection(&self) -> DuplicateProtection;
 
+    /// Whether a call checks for its message and adds it in one transaction of Belfry's own store. Repeating the call
+    /// then resolves an unknown outcome without a second copy, so at-most-once classes do that too.
+    fn deduplicates_atomically(&self) -> bool {
+        false
+    }
+
     /// Whether the provider ever sends receipts.
     fn sends_receipts(&self) -> bool;
 

@@ -114,6 +114,10 @@ impl Provider for InboxProvider {
         DuplicateProtection::IdempotencyKey(self.retention)
     }
 
+    fn deduplicates_atomically(&self) -> bool {
+        true
+    }
+
     fn sends_receipts(&self) -> bool {
         false
     }
