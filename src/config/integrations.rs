@@ -6,9 +6,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use belfry_core::policy::integrations::{
-    IntegrationSettings, IntegrationTarget, MAX_DESTINATIONS, SmtpRules, TaggedDestination,
+    Destination, IntegrationSettings, IntegrationTarget, MAX_DESTINATIONS, SmtpRules, TaggedDestination,
 };
 use belfry_core::text::duration::ConfigDuration;
+use belfry_domain::ChannelKind;
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -16,10 +17,14 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde::{Deserialize, Serialize};
 
 use super::Config;
+use super::caps::{CapConfig, CapDimensionConfig};
+use super::warnings::ConfigWarning;
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct IntegrationsConfig {
+    /// The class of the targets that name none.
+    pub target_class: String,
     pub smtp: SmtpIntegrationConfig,
     pub apprise: AppriseConfig,
     pub alerts: AlertsIntegrationConfig,
@@ -63,6 +68,7 @@ pub struct AlertsIntegrationConfig {
 #[serde(default, deny_unknown_fields)]
 pub struct TargetConfig {
     pub tenant: String,
+    /// If omitted, empty until [`IntegrationsConfig::with_target_classes`].
     pub class: String,
     pub to: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -74,17 +80,29 @@ pub struct TargetConfig {
 
 impl Default for TargetConfig {
     fn default() -> Self {
-        Self {
-            tenant: "default".into(),
-            class: "transactional".into(),
-            to: Vec::new(),
-            to_file: None,
-            to_file_contents: None,
-        }
+        Self { tenant: "default".into(), class: String::new(), to: Vec::new(), to_file: None, to_file_contents: None }
     }
 }
 
 impl TargetConfig {
+    /// Whether `cap` counts some of the target's messages, which have neither a scope nor a template.
+    fn is_counted_by(&self, cap: &CapConfig) -> bool {
+        let counts = |channel: ChannelKind| {
+            (cap.channels.is_empty() || cap.channels.contains(&channel))
+                && (cap.per != CapDimensionConfig::Prefix || channel.uses_phone())
+        };
+        let is_counted = |entry: &TaggedDestination| match entry.destination {
+            Destination::Email(_) => counts(ChannelKind::Email),
+            Destination::Phone(_) => counts(ChannelKind::Sms),
+            Destination::Chat(_) => counts(ChannelKind::Chat),
+            Destination::Webhook(_) => counts(ChannelKind::Webhook),
+            Destination::Recipient(_) => true,
+        };
+        cap.per != CapDimensionConfig::Scope
+            && cap.templates.is_empty()
+            && self.parse_destinations().unwrap_or_default().iter().any(is_counted)
+    }
+
     /// Parses the destinations in `to` and `to_file`. On failure, returns the invalid key and a message.
     fn parse_destinations(&self) -> Result<Vec<TaggedDestination>, (&'static str, String)> {
         let mut destinations = Vec::new();
@@ -136,10 +154,17 @@ impl SmtpIntegrationConfig {
 }
 
 impl IntegrationsConfig {
+    pub(super) fn with_target_classes(mut self) -> Self {
+        for target in self.targets.values_mut().filter(|target| target.class.is_empty()) {
+            target.class.clone_from(&self.target_class);
+        }
+        self
+    }
+
     /// Converts to the runtime rules. Invalid settings were already rejected when the configuration was loaded.
     #[must_use]
     pub fn to_settings(&self, legacy_email_format: bool) -> IntegrationSettings {
-        let Self { smtp, apprise, alerts, targets } = self;
+        let Self { smtp, apprise, alerts, targets, .. } = self;
         let to_target = |config: &TargetConfig| IntegrationTarget {
             tenant: config.tenant.clone(),
             class: config.class.clone(),
@@ -162,9 +187,28 @@ impl IntegrationsConfig {
     }
 }
 
+impl Config {
+    /// Warns about targets whose alerts a cap would delay or drop during an incident.
+    pub(super) fn capped_target_warnings(&self) -> impl Iterator<Item = ConfigWarning> {
+        self.integrations.targets.iter().filter_map(|(name, target)| {
+            let mut caps = self.classes.get(&target.class)?.caps.iter().filter_map(|cap| self.caps.get_key_value(cap));
+            let (cap_name, cap) = caps.find(|(_, cap)| target.is_counted_by(cap))?;
+            let message = format!(
+                "is \"{}\", whose cap \"{cap_name}\" holds back alerts after {} in {}; use a class without caps",
+                target.class, cap.limit, cap.window
+            );
+            Some(ConfigWarning {
+                key: format!("integrations.targets.{name}.class"),
+                message,
+                affects_recipients: false,
+            })
+        })
+    }
+}
+
 /// Validates `[integrations]` and returns a (key, error message) pair for each invalid setting.
 pub(super) fn validate(config: &Config) -> Vec<(String, String)> {
-    let IntegrationsConfig { smtp, apprise, alerts, targets } = &config.integrations;
+    let IntegrationsConfig { smtp, apprise, alerts, targets, target_class } = &config.integrations;
     let mut problems: Vec<(String, String)> = Vec::new();
     let mut report = |key: &str, message: &str| problems.push((format!("integrations.{key}"), message.to_owned()));
     match (&smtp.certificate_file, &smtp.key_file) {
@@ -191,14 +235,16 @@ pub(super) fn validate(config: &Config) -> Vec<(String, String)> {
             report(key, &format!("must be from {min_secs}s to 1d"));
         }
     }
-    let integration_classes = [("smtp".to_owned(), &smtp.class), ("apprise".to_owned(), &apprise.class)];
+    let integration_classes =
+        [("smtp.class", &smtp.class), ("apprise.class", &apprise.class), ("target_class", target_class)]
+            .map(|(key, class)| (key.to_owned(), class));
     // Skip the default class: it exists unless its own section is invalid, which is reported separately.
     let integration_classes = integration_classes.into_iter().filter(|(_, class)| *class != "transactional");
-    for (section, class) in
-        integration_classes.chain(targets.iter().map(|(name, target)| (format!("targets.{name}"), &target.class)))
+    for (key, class) in
+        integration_classes.chain(targets.iter().map(|(name, target)| (format!("targets.{name}.class"), &target.class)))
     {
         if !config.classes.contains_key(class) {
-            report(&format!("{section}.class"), &format!("unknown class \"{class}\"; it must be defined in [classes]"));
+            report(&key, &format!("unknown class \"{class}\"; it must be defined in [classes]"));
         }
     }
     for (name, target) in targets {

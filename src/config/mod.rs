@@ -239,7 +239,7 @@ impl Config {
             read_named_sections(reader, "providers", |reader, key| provider::read_provider(reader, key, registry));
         let senders = read_named_sections(reader, "senders", |reader, key| reader.read_section(key));
         let environments = read_named_sections(reader, "environments", |reader, key| reader.read_section(key));
-        let integrations = reader.read_section("integrations");
+        let integrations = reader.read_section("integrations").map(IntegrationsConfig::with_target_classes);
         let region = reader.read_section("region");
         let classes = read_named_sections(reader, "classes", |reader, key| reader.read_section(key));
         let caps = read_named_sections(reader, "caps", |reader, key| reader.read_section(key));

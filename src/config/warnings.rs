@@ -27,6 +27,7 @@ impl Config {
             .chain(self.duplicate_title_warnings())
             .chain(self.unused_provider_warnings())
             .chain(self.provider_warnings())
+            .chain(self.capped_target_warnings())
             .chain(self.aws_profile_warnings())
             .chain(self.single_alert_provider_warning())
             .collect()

@@ -132,3 +132,30 @@ fn invalid_cap_references_and_unused_caps_are_rejected() {
         assert!(errors.to_string().contains(expected), "{text}\ngave\n{errors}");
     }
 }
+
+#[test]
+fn only_caps_that_span_addresses_count_notifications() {
+    let text = format!("{RECEIPTS_CAP_TOML}count = 'notifications'\n[classes.receipt]\ncaps = ['receipts_per_order']");
+    assert_eq!(ConfigDir::new().load(&text).unwrap().policy_parts().caps["receipt"][0].count, CapUnit::Notifications);
+    let error = ConfigDir::new().load(&text.replace("scope", "address")).unwrap_err().to_string();
+    assert!(error.contains("caps.receipts_per_order.count: can be"), "{error}");
+}
+
+#[test]
+fn the_starter_cap_spares_alerts_and_a_capped_target_gets_a_warning() {
+    let starter = include_str!("../../../config/starter.toml.in").replace("{provider}", "");
+    for (target, class, has_warning) in [
+        ("to = ['mailto:ops@example.com']", "alert", false),
+        ("to = ['mailto:ops@example.com']\nclass = 'transactional'", "transactional", true),
+        ("to = ['webhook:endpoint:pager']\nclass = 'transactional'", "transactional", false),
+    ] {
+        let config = ConfigDir::new().load(&format!("{starter}[integrations.targets.ops]\n{target}")).unwrap();
+        assert_eq!(config.integrations.targets["ops"].class, class);
+        assert_eq!(config.policy_parts().caps.contains_key(class), class != "alert");
+        assert_eq!(
+            config.warnings().iter().any(|warning| warning.key == "integrations.targets.ops.class"),
+            has_warning,
+            "{target}"
+        );
+    }
+}
