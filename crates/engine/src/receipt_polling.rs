@@ -15,7 +15,7 @@ use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::provider::ReceiptPoller;
-use belfry_core::ports::recipients::{DeadToken, DeviceRef};
+use belfry_core::ports::recipients::DeadToken;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::device::TokenRejection;
 use belfry_domain::report::{DeliveryReport, PollResult};
@@ -163,11 +163,11 @@ impl EngineState {
     /// then stays live.
     async fn invalidate_reported_token(&self, delivery: &Delivery) -> Result<(), StoreError> {
         let Some((owner, recipient)) = self.find_owner_and_recipient(delivery).await? else { return Ok(()) };
-        let stored_device = recipient.zip(delivery.stored_device_id());
-        let stored_device = stored_device.map(|(recipient, device)| DeviceRef { recipient, device: device.to_owned() });
-        let Some(token) = self.find_token(&owner, stored_device.as_ref(), delivery).await? else { return Ok(()) };
+        let recipient = recipient.filter(|_| delivery.stored_device_id().is_some());
+        let Some((token, device)) = self.find_token(&owner, recipient.as_deref(), delivery).await? else {
+            return Ok(());
+        };
         let (rejection, app) = (TokenRejection::Unregistered, delivery.device.as_ref());
-        let (recipient, device) = stored_device.map(|device| (device.recipient, device.device)).unzip();
         let dead_token = DeadToken {
             kind: delivery.channel,
             app: app.and_then(|app| app.app.clone()),
@@ -203,21 +203,25 @@ impl EngineState {
         Ok(None)
     }
 
-    /// Returns the token that the call was sent to, unless its device or the request's content has been deleted.
+    /// Returns the call's token and the id of its stored device, unless that or the request's content has been deleted.
     async fn find_token(
         &self,
         owner: &Owner,
-        stored_device: Option<&DeviceRef>,
+        recipient: Option<&str>,
         delivery: &Delivery,
-    ) -> Result<Option<Address>, StoreError> {
-        if let Some(device_ref) = stored_device {
-            let Some(device) = self.deps.recipients.get_device(owner, device_ref).await? else { return Ok(None) };
-            let mut tokens = std::iter::once(device.token).chain(device.previous_tokens);
-            return Ok(tokens.find(|token| token.hash == delivery.address_hash).map(|token| token.token));
+    ) -> Result<Option<(Address, Option<String>)>, StoreError> {
+        if let Some(recipient) = recipient {
+            let mut devices = self.deps.recipients.get_recipient(owner, recipient).await?.unwrap_or_default().devices;
+            // A readdressed delivery went to another device than its slot names.
+            devices.sort_by_key(|device| delivery.stored_device_id() != Some(&device.id));
+            return Ok(devices.into_iter().find_map(|device| {
+                let mut tokens = std::iter::once(device.token).chain(device.previous_tokens);
+                Some((tokens.find(|token| token.hash == delivery.address_hash)?.token, Some(device.id)))
+            }));
         }
         let Some(inputs) = self.deps.deliveries.get_inputs(delivery.notification).await? else { return Ok(None) };
         match self.deps.renderer.render(delivery, &inputs).await {
-            Ok(rendered) => Ok(Some(rendered.address)),
+            Ok(rendered) => Ok(Some((rendered.address, None))),
             Err(crate::MessageRenderError::Permanent(_)) => Ok(None),
             Err(crate::MessageRenderError::Store(error)) => Err(error),
             Err(crate::MessageRenderError::Busy { .. }) => Err(StoreError::Unavailable("the renderer is busy".into())),

@@ -194,6 +194,8 @@ async fn wait_for_outcome(client: &Client, id: &str, timeout_secs: u32) -> Resul
         let exit = match response.body["state"].as_str().unwrap_or_default() {
             _ if is_in_progress => None,
             "scheduled" | "deferred" | "accepted" | "delivered" => Some(Exit::Ok),
+            // Only a dead device bounced, and the recipient was reached.
+            "bounced" if response.body["display_state"].is_string() => Some(Exit::Ok),
             _ => Some(Exit::Failed),
         };
         match exit {
