@@ -220,3 +220,15 @@ fn the_inbox_bell_widget_works_in_chromium() {
     let server = LiveServer::start(Runtime::new().unwrap(), &CONFIG.replace("https://app.example.com", "*"), &[]);
     stdout_of(node(include_str!("bell.cjs")).args([&server.url(), crate::server::KEY]));
 }
+
+#[test]
+fn a_message_replaces_the_one_with_its_collapse_key() {
+    on_both_stores(CONFIG, |server| {
+        for (title, collapse) in [("a", "order"), ("b", "build"), ("c", "order")] {
+            let mut request = inbox_request(title);
+            request["collapse"] = json!(collapse);
+            server.wait_until_terminal(&server.send(title, &request));
+        }
+        assert_eq!(concatenated_titles(&server.get(INBOX_PATH)), "cb");
+    });
+}

@@ -51,6 +51,11 @@ impl Client {
         self.send(&format!("GET {path} HTTP/1.1\r\nHost: kill\r\nAuthorization: Bearer {api_key}\r\n\r\n"))
     }
 
+    pub(crate) fn delete(&mut self, path: &str) -> io::Result<RawResponse> {
+        let api_key = &self.api_key;
+        self.send(&format!("DELETE {path} HTTP/1.1\r\nHost: kill\r\nAuthorization: Bearer {api_key}\r\n\r\n"))
+    }
+
     pub(crate) fn post(&mut self, path: &str, idempotency_key: &str, body: &Value) -> io::Result<RawResponse> {
         let (body, api_key) = (body.to_string(), &self.api_key);
         self.send(&format!(

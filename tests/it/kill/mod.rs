@@ -6,6 +6,7 @@ mod broadcast;
 mod deferral;
 mod graceful_shutdown;
 pub(crate) mod http;
+mod inbox;
 pub(crate) mod load;
 pub(crate) mod reconcile;
 pub(crate) mod server;

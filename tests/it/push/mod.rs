@@ -3,6 +3,7 @@
 mod devices;
 mod expo;
 mod fixture;
+mod one_person;
 mod refusal_streaks;
 mod rejections;
 mod services;

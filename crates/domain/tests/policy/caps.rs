@@ -495,3 +495,33 @@ fn releasing_a_reservation_does_not_affect_other_ledgers() {
     ledgers.release(UnixMs(0), &reservations[&2], test_key(10));
     assert!(ledgers.reserve(UnixMs(0), &reservations[&1], test_key(12), Duration::ZERO).is_err());
 }
+
+#[test]
+fn calls_share_a_slot_unless_one_may_be_a_second_copy() {
+    use CapUnit::{Messages, Notifications};
+    use ChannelKind::{Apns, Email, Fcm, Inbox};
+    let class = class(SendOrder::SendThenRecord);
+    let on = |channel| Delivery { channel, ..new_delivery(&class) };
+    let resend = |channel| Delivery { maybe_sent: true, ..on(channel) };
+    for (count, first, second, is_shared) in [
+        (Messages, on(Apns), on(Fcm), true),
+        (Messages, on(Apns), on(Email), false),
+        (Messages, on(Apns), on(Inbox), false),
+        (Messages, on(Apns), resend(Apns), false),
+        (Messages, on(Inbox), resend(Inbox), true),
+        (Notifications, on(Apns), on(Email), true),
+        (Notifications, resend(Email), resend(Email), false),
+        (Notifications, on(Email), Delivery { send: 2, ..on(Email) }, false),
+    ] {
+        let cap = Cap { count, ..hourly_cap(CapDimension::Scope) };
+        let reservation = CapReservation { ledger_key: test_key(1), cap: &cap, group: None };
+        let groups = [&first, &second].map(|delivery| reservation.for_call(delivery, &notification(&class)).group);
+        assert_eq!(
+            groups[0].is_some() && groups[0] == groups[1],
+            is_shared,
+            "{count} {} {}",
+            first.channel,
+            second.channel
+        );
+    }
+}

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod announcements;
+mod collapse;
 mod format;
 mod harness;
 mod large;

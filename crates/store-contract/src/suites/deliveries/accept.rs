@@ -147,6 +147,10 @@ async fn newest_collapse_version_only_increases(h: Harness) {
     };
     assert_eq!(["three", "five", "four"].map(newest_version_of), [Some(Some(5)); 3]);
     assert_eq!(["else", "none"].map(newest_version_of), [Some(Some(-7)), Some(None)]);
+    for (groups, expected) in [(["other group", "g"], Some(5)), (["other group", "new"], Some(-7)), (["new"; 2], None)]
+    {
+        assert_eq!(h.records().newest_version(groups.map(String::from).into()).await, Ok(expected));
+    }
     // A duplicate of an accepted intent does not raise the version either.
     h.accept(in_collapse_group(intent(&h, "three"), "g", 9)).await;
     h.clock.step(1);

@@ -2,16 +2,18 @@
 
 use std::iter::zip;
 
+use belfry_core::policy::Route;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{
     Device, DeviceToken, MAX_DEVICES, MAX_PREVIOUS_TOKENS, NewDevice, RecipientStore, RegisterDeviceResult,
 };
-use belfry_domain::device::DeviceStatus;
+use belfry_domain::device::{DeviceStatus, TokenRejection};
 use belfry_domain::{ChannelKind, UnixMs};
 
 use super::{device, device_ref, device_token, other_owner};
 use crate::fixture::acme;
 use crate::harness::{Harness, START};
+use crate::samples::token_report;
 use crate::suites::on_every_store;
 
 on_every_store!(
@@ -26,6 +28,8 @@ on_every_store!(
     a_previous_token_can_be_registered_by_another_device,
     removing_a_device_releases_its_token,
     concurrent_registrations_of_one_token_leave_one_device,
+    a_token_has_one_owner_per_provider_however_it_is_spelled,
+    the_longest_dead_device_makes_room_but_no_quarantined_one,
 );
 
 fn hashes(tokens: &[DeviceToken]) -> Vec<&str> {
@@ -213,4 +217,50 @@ async fn concurrent_registrations_of_one_token_leave_one_device(h: Harness) {
         let devices: Vec<_> = recipients.iter().map(|name| (name.as_str(), "phone")).collect();
         assert_eq!(devices_with_token(&h, &devices, "hash a").await.len(), 1);
     }
+}
+
+async fn a_token_has_one_owner_per_provider_however_it_is_spelled(h: Harness) {
+    let owner = acme();
+    let routes = ["shop", "driver"].map(|app| Route { app: Some(app.into()), ..Route::unrestricted(app) });
+    let spellings =
+        [("ann", Some("shop"), "ab"), ("bob", Some("driver"), "ab"), ("cem", None, "ab"), ("dan", Some("shop"), "aB")];
+    let phones = spellings.map(|(recipient, ..)| device_ref(recipient, "phone"));
+    for (recipient, app, token) in spellings {
+        h.clock.step(1);
+        h.register(recipient, NewDevice { app: app.map(String::from), ..device("phone", token) }).await;
+    }
+    let owners = async || {
+        let devices = futures::future::join_all(phones.iter().map(|phone| h.device(&phone.recipient, "phone"))).await;
+        Vec::from_iter(devices.iter().map(Option::is_some))
+    };
+    let checks = phones.iter().map(|phone| h.store.deduplicate_token(&owner, phone, &routes));
+    futures::future::try_join_all(checks).await.unwrap();
+    assert_eq!(owners().await, [false, true, false, true]);
+
+    // A registration that is dated earlier loses, and learns which time to beat.
+    h.store.register_device(&owner, "cem", &NewDevice { app: None, ..device("phone", "AB") }, START).await.unwrap();
+    assert_eq!(h.store.deduplicate_token(&owner, &phones[2], &routes).await, Ok(Some(h.now())));
+    assert_eq!(h.store.deduplicate_token(&owner, &phones[3], &[Route::unrestricted("all")]).await, Ok(None));
+    assert_eq!(owners().await, [false, false, false, true]);
+}
+
+async fn the_longest_dead_device_makes_room_but_no_quarantined_one(h: Harness) {
+    for id in (0..MAX_DEVICES).map(|index| index.to_string()) {
+        h.register("ann", device(&id, &id)).await;
+    }
+    for (id, rejection) in
+        [("1", TokenRejection::BadToken), ("7", TokenRejection::Unregistered), ("3", TokenRejection::Unregistered)]
+    {
+        h.clock.step(1);
+        h.store.invalidate_token(&acme(), &token_report(&device_ref("ann", id), id, rejection, h.now())).await.unwrap();
+    }
+    for (new, evicted) in [("a", "7"), ("b", "3")] {
+        h.register("ann", device(new, new)).await;
+        assert_eq!(h.device("ann", evicted).await, None);
+        assert_eq!(h.recipient("ann").await.unwrap().devices.len(), MAX_DEVICES);
+    }
+    assert_eq!(
+        h.store.register_device(&acme(), "ann", &device("c", "c"), h.now()).await,
+        Ok(RegisterDeviceResult::TooMany)
+    );
 }
