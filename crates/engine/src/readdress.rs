@@ -9,12 +9,12 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::{CapLimit, ReserveRequest, ReserveResult};
 use belfry_core::ports::recipients::{Device, PlannedDevice};
 use belfry_domain::device::DeviceStatus;
-use belfry_domain::{Delivery, KeyKind, derive_key};
+use belfry_domain::{Delivery, KeyKind, NotificationId, derive_key};
 
 use crate::attempt::Attempt;
 use crate::devices::has_moved;
 
-/// How long a device stays reserved for a delivery. Once that has recorded the token, the record keeps others out.
+/// How long a device stays reserved after its delivery's expiry. From then on, the recorded token keeps others out.
 const RESERVATION_WINDOW: Duration = Duration::from_secs(24 * 3_600);
 
 fn has_token_of(device: &Device, delivery: &Delivery) -> bool {
@@ -33,44 +33,59 @@ impl Attempt<'_> {
         let mut devices =
             deps.recipients.get_recipient(&owner, &planned.device.recipient).await?.unwrap_or_default().devices;
         devices.retain(|device| self.can_replace(device, delivery, planned));
-        if devices.is_empty() {
-            return Ok(None);
-        }
-        let Some(record) = deps.deliveries.without_history().read(&owner, delivery.notification).await? else {
-            return Ok(None);
-        };
         devices.sort_by_key(|device| Reverse((has_token_of(device, delivery), device.registered_at)));
         for device in devices {
-            let is_taken = record.deliveries.iter().any(|other| {
-                other.id != delivery.id
-                    && (other.stored_device_id() == Some(&device.id) || has_token_of(&device, other))
-            });
-            if !is_taken && self.reserve_device(delivery, &device).await? {
+            if self.take_device(delivery, &device).await? {
                 return Ok(Some(device));
             }
         }
         Ok(None)
     }
 
+    /// Reserves the device if it is new to the notification. Every device gets its own digest, so for a digest it must be
+    /// new to each item.
+    async fn take_device(&self, delivery: &Delivery, device: &Device) -> Result<bool, StoreError> {
+        let items = &self.claim.notification.digest_items;
+        let intents = if items.is_empty() { std::slice::from_ref(&delivery.notification) } else { items };
+        let has_own_token = has_token_of(device, delivery);
+        let is_rival = |other: &Delivery| {
+            other.slot != delivery.slot && (other.stored_device_id() == Some(&device.id) || has_token_of(device, other))
+        };
+        for &intent in intents {
+            let record = self.engine.deps.deliveries.without_history().read(&self.owner(), intent).await?;
+            let is_free = record.map_or(has_own_token, |record| {
+                (has_own_token || device.registered_at >= record.notification.created_at)
+                    && !record.deliveries.iter().any(is_rival)
+            });
+            if !is_free || !self.reserve_device(delivery, intent, device).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     fn can_replace(&self, device: &Device, delivery: &Delivery, planned: &PlannedDevice) -> bool {
         let policy = self.engine.policy();
         let planned_scope = DeviceScope { app: planned.app.as_deref(), environment: planned.environment.as_deref() };
-        // Every device gets its own digest, so another one may have the same items.
-        let may_move = !delivery.this_send_may_have_arrived() && self.claim.notification.digest_items.is_empty();
         device.status == DeviceStatus::Live
             && device.id != planned.device.device
             && !has_moved(device, delivery, planned)
             && policy.reroute(device.kind, device.scope()) == policy.reroute(device.kind, planned_scope)
-            && (has_token_of(device, delivery) || may_move && device.registered_at >= delivery.created_at)
+            && (has_token_of(device, delivery) || !delivery.this_send_may_have_arrived())
     }
 
     /// Decides between deliveries that want the same device at once, with a cap of one per notification and device.
-    async fn reserve_device(&self, delivery: &Delivery, device: &Device) -> Result<bool, StoreError> {
-        let ledger_key = derive_key(KeyKind::Cap, &[delivery.notification.0.as_bytes(), device.id.as_bytes()]);
+    async fn reserve_device(
+        &self,
+        delivery: &Delivery,
+        intent: NotificationId,
+        device: &Device,
+    ) -> Result<bool, StoreError> {
+        let ledger_key = derive_key(KeyKind::Cap, &[intent.0.as_bytes(), device.id.as_bytes()]);
         let request = ReserveRequest {
             limits: vec![CapLimit { ledger_key, limit: 1, window: RESERVATION_WINDOW, group: None }],
             reservation_key: delivery.id.0,
-            max_duration: Duration::ZERO,
+            max_duration: delivery.expires_at.since(self.engine.deps.clock.now()),
         };
         match self.engine.deps.caps.reserve_caps(vec![request]).await?.pop() {
             Some(ReserveResult::Reserved) => Ok(true),
