@@ -87,6 +87,9 @@ impl CombinedStore {
         if !is_finished(&record) || RecordVersion::from_record(&record) != version {
             return Ok(false);
         }
+        if self.moved_entry(version.id).await?.is_some_and(|entry| entry.content.is_none()) {
+            return Ok(true);
+        }
         // The second revision stops a mover that has read the content. If the mover was faster, it restores the content.
         let is_deleted = self.write_next_revision(&mut record).await?
             && self.live.delete_content(RecordVersion::from_record(&record)).await?

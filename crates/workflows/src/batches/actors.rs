@@ -134,8 +134,10 @@ impl ActorErasure {
         let member = format!(r#""actor":{}"#, json!(actor));
         for notification in self.notifications_with_items(&recipient.owner, workflow, id).await? {
             let inputs = self.deliveries.get_inputs(notification).await?;
-            if inputs.is_some_and(|inputs| inputs.contains(&member))
+            // Content that seems gone may still be in the history store, or on its way there, after an interrupted erasure.
+            if inputs.as_ref().is_none_or(|inputs| inputs.contains(&member))
                 && !self.delete_sent_content(&recipient.owner, notification, retention).await?
+                && inputs.is_some()
             {
                 retained_ids.push(notification.to_string());
             }

@@ -97,8 +97,12 @@ fn an_erased_actor_is_gone_from_postgres_and_from_other_peoples_exports() {
     app.wait_until_all_moved();
     assert_stored(&app, [false, true], "1");
 
-    // Without a move, the erasure itself removes it.
+    // Without a move, the erasure itself removes it, even if it was interrupted between the two stores.
     app.server.restart(&format!("[history]\nurl = '{}'\nmove_after = '1h'\n", app.postgres.url()));
+    app.postgres.sql("ALTER TABLE belfry_records ADD CONSTRAINT interrupt CHECK (false) NOT VALID");
+    let erase_step = || app.server.call("POST", "/v1/erasures", None, Some(&json!({"recipient": "cecilia"}))).0;
+    wait_until("the erasure fails", TIMEOUT, || (erase_step() != 200).then_some(()));
+    app.postgres.sql("ALTER TABLE belfry_records DROP CONSTRAINT interrupt");
     assert_eq!(app.erase("cecilia").1["left"], json!([]));
     assert_stored(&app, [false, false], "0");
 }
