@@ -19,7 +19,12 @@ fn a_topic_import_subscribes_only_the_ids_that_the_file_means() {
         ("user_id,n\nann,5\nuser_id,n\nTotal,5", 0, "ann", "line 4: looks like a row of totals"),
         ("user_id\nann\nNULL", 3, "ann", "line 3: has no recipient"),
         ("user_id\n1007.0\n'2.0", 0, "1007 2.0", "line 2: recipient was read as a whole number"),
-        ("user_id,status\nbob,unsubscribed", 0, "bob", "line 2: status says that the recipient has opted out"),
+        (
+            "user_id,status\nbob,unsubscribed\nann,subscribed",
+            0,
+            "ann",
+            "line 2: status says that the recipient has opted out",
+        ),
         ("Record ID\n'00123\n=\"00124\"", 0, "00123 00124", "2 added"),
         ("ann\nbob", 2, "", "add a first line `recipient`"),
         (r#"["ann","bob"]"#, 0, "ann bob", "2 added"),

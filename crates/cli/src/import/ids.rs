@@ -22,7 +22,7 @@ pub const RECIPIENT: Field = Field {
 };
 
 const CHOOSE_COLUMN_HINT: &str = "choose the column with --map COLUMN=recipient";
-const OPTED_OUT_WARNING: &str = "says that the recipient has opted out, but the column does not stop the row";
+const OPTED_OUT_WARNING: &str = "says that the recipient has opted out";
 const ROUNDED_ID_MESSAGE: &str = "is in scientific notation, so Excel has rounded it; export the column as text";
 
 /// Parses the rows below one header.
@@ -71,14 +71,14 @@ impl IdParser {
         Ok(())
     }
 
-    /// Returns the row's recipient, or `None` if the row is not data.
+    /// Returns the row's recipient, or `None` if the row is skipped.
     ///
     /// # Errors
     /// The row has no valid id.
     pub fn parse<'r>(
         &self,
         row: &'r Row,
-        opt_out_hint: &str,
+        opt_out_hint: Option<&str>,
         mut warn: impl FnMut(String),
     ) -> Result<Option<&'r str>, String> {
         let cell = row.cell(self.id_column);
@@ -104,7 +104,12 @@ impl IdParser {
             warn("looks like a header; if it is one, remove the lines above it".into());
         }
         for column in self.opt_out_columns.iter().filter(|column| column.has_opted_out(row) == Some(true)) {
-            warn(format!("{} {OPTED_OUT_WARNING}; {opt_out_hint}", self.column_name(column.index)));
+            let name = self.column_name(column.index);
+            let Some(hint) = opt_out_hint else {
+                warn(format!("{name} {OPTED_OUT_WARNING}, so the row was skipped"));
+                return Ok(None);
+            };
+            warn(format!("{name} {OPTED_OUT_WARNING}, but the column does not stop the row; {hint}"));
         }
         Ok(Some(recipient))
     }

@@ -37,7 +37,8 @@ pub trait Target {
     /// The counts in the response. One more, which it need not have, takes the remaining rows.
     const COUNTS: &'static [&'static str];
     const REMAINDER: &'static str;
-    const OPT_OUT_HINT: &'static str;
+    /// What to do about a row that has opted out and is imported anyway. With `None`, such a row is skipped.
+    const OPT_OUT_HINT: Option<&'static str>;
     /// Whether to refuse a row that repeats an id with other values, which would mix two people.
     const REFUSES_CONFLICTS: bool = false;
 

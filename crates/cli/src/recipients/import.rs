@@ -81,7 +81,7 @@ impl Target for Profiles<'_> {
     const LIST_FIELD: &'static str = "recipients";
     const COUNTS: &'static [&'static str] = &["created", "updated"];
     const REMAINDER: &'static str = "unchanged";
-    const OPT_OUT_HINT: &'static str = "import opt-outs with `belfry suppressions import`";
+    const OPT_OUT_HINT: Option<&'static str> = Some("import opt-outs with `belfry suppressions import`");
     const REFUSES_CONFLICTS: bool = true;
 
     fn json_paths(&self) -> Vec<String> {

@@ -27,7 +27,7 @@ impl Target for TopicArgs {
     const LIST_FIELD: &'static str = "add";
     const COUNTS: &'static [&'static str] = &["added"];
     const REMAINDER: &'static str = "already_subscribed";
-    const OPT_OUT_HINT: &'static str = "undo it with `belfry topics remove`";
+    const OPT_OUT_HINT: Option<&'static str> = None;
 
     fn path(&self) -> String {
         self.subscribers_path()
