@@ -13,7 +13,7 @@ use belfry_maintenance::reconcile::logs::ProviderLogs;
 use belfry_maintenance::reconcile::runs::Reconciler;
 use belfry_maintenance::reconcile::store::ReconcileStore;
 use belfry_service::Services;
-use belfry_service::privacy::PrivacyService;
+use belfry_service::privacy::{PrivacyService, PrivacyStores};
 
 use super::components::AppComponents;
 use crate::config::Config;
@@ -24,9 +24,14 @@ impl AppComponents {
         services: &Arc<Services>,
         run_eraser: Arc<dyn RunEraser>,
     ) -> Arc<PrivacyService> {
-        let stores = &self.stores;
-        let (retention, outbox) = (stores.retention.clone(), stores.outbox.clone());
-        Arc::new(services.privacy(retention, outbox, stores.schedules.clone(), stores.topics.clone(), Some(run_eraser)))
+        let stores = PrivacyStores {
+            retention: self.stores.retention.clone(),
+            outbox: self.stores.outbox.clone(),
+            schedules: self.stores.schedules.clone(),
+            topics: self.stores.topics.clone(),
+            broadcasts: self.stores.broadcasts.clone(),
+        };
+        Arc::new(services.privacy(stores, Some(run_eraser)))
     }
 
     pub(super) fn start_maintenance(&self, config: &Config) {

@@ -34,7 +34,7 @@ impl IntakeService {
         self.bind_endpoints(caller, &mut candidates).await?;
         self.require_slack_connections(&mut candidates).await?;
         // A batch is small enough to be searched linearly. If an id occurs more than once, its first entry is used.
-        let mut stored_intents = self.store_planned(&mut candidates).await?;
+        let mut stored_intents = self.store_planned(caller, &mut candidates).await?;
         let position_of = |entries: &[BatchEntry], id| entries.iter().position(|entry| entry.id == id);
         let mut outcomes = Vec::with_capacity(candidates.len());
         let mut candidates = candidates.into_iter();
@@ -83,13 +83,22 @@ impl IntakeService {
     }
 
     /// Passes the planned notifications to the store, which counts duplicates. Returns its result for each of them.
-    async fn store_planned(&self, candidates: &mut [Candidate]) -> Result<Vec<BatchEntry>, StoreError> {
+    async fn store_planned(
+        &self,
+        caller: &Caller,
+        candidates: &mut [Candidate],
+    ) -> Result<Vec<BatchEntry>, StoreError> {
         let take_planned = |candidate: &mut Candidate| {
             Some(NewNotification { entry_point: candidate.entry_point, ..*candidate.plan.as_mut().ok()?.take()? })
         };
         let mut batch: Vec<NewNotification> = candidates.iter_mut().filter_map(take_planned).collect();
         if batch.is_empty() {
             return Ok(Vec::new());
+        }
+        let usage = &self.directory.preferences.usage;
+        let due_entries = usage.take_due(&batch);
+        if !due_entries.is_empty() {
+            Box::pin(usage.record(&caller.owner(), &due_entries)).await;
         }
         let events = self.apply_suppressions(&mut batch).await;
         self.assign_digest_slots(&mut batch).await?;

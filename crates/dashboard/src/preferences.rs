@@ -34,7 +34,7 @@ pub(crate) async fn update(
 ) -> Result<Json<PreferencesView>, Problem> {
     let body = api.optional_json_body(request, MAX_SMALL_BODY_BYTES).await?;
     let access = parse_access(auth, &body.json()?)?;
-    access.save(&api, &body.json()?, Target::field_names(), SaveMode::Merge).await?;
+    access.save(&api, &body.json()?, Target::field_names(), SaveMode::Switch).await?;
     access.view(&api).await.map(Json)
 }
 

@@ -27,6 +27,7 @@ use belfry_core::slack::connections::Connections;
 
 use crate::destinations::DestinationService;
 use crate::endpoints::EndpointRegistry;
+use crate::preferences::usage::UsageStore;
 use crate::preferences::{PreferenceService, UnsubscribeListener};
 use crate::recipients::RecipientService;
 use crate::recipients::tokens::RecipientTokens;
@@ -79,6 +80,7 @@ impl Directory {
                 suppressions: suppressions.clone(),
                 defaults: defaults.clone(),
                 reset_index: reset_index.clone(),
+                usage: Arc::new(UsageStore::new(platform.clone())),
                 workflows: None,
             },
             destinations: Arc::new(DestinationService {
@@ -107,6 +109,11 @@ impl Directory {
 
     /// Reads the suppressions, preferences and defaults for each query.
     pub fn load_consent(&self, queries: Vec<ConsentQuery>) -> impl Future<Output = Vec<Result<Consent>>> {
-        consent::load_consent((&*self.suppressions.store, &*self.preferences.store), Some(&self.defaults), queries)
+        consent::load_consent(
+            (&*self.suppressions.store, &*self.preferences.store),
+            Some(&self.defaults),
+            &self.platform.secret,
+            queries,
+        )
     }
 }

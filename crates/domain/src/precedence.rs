@@ -1,6 +1,6 @@
 //! Decides which setting applies to a message. The first of these that says something decides: a required class; the
 //! recipient's setting in the workspace; their general setting; the workspace's default; the category's; the class's.
-//! Within a level, a category's setting beats its class's, which beats the one for all categories.
+//! Within a level, an override comes first, then the category's setting, its class's, and the one for all categories.
 
 use crate::channel::ChannelKind;
 use crate::frequency::Frequency;
@@ -67,7 +67,9 @@ impl<'a> Precedence<'a> {
         for (level, settings) in self.levels() {
             let by_name = |name| Some(Decision { is_on: settings.switch(name, channel)?, level, name: Some(name) });
             let for_all = || Some(Decision { is_on: settings.every.get(channel)?, level, name: None });
-            if let Some(decision) = by_name(category).or_else(|| by_name(class)).or_else(for_all)
+            let overridden = settings.overrides.get(category).and_then(|toggles| toggles.get(channel));
+            let overridden = overridden.map(|is_on| Decision { is_on, level, name: Some(category) });
+            if let Some(decision) = overridden.or_else(|| by_name(category)).or_else(|| by_name(class)).or_else(for_all)
                 && (self.is_current(level) || !decision.is_on)
             {
                 return decision;

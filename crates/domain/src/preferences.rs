@@ -32,6 +32,9 @@ pub struct Settings {
     pub every: ChannelToggles,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub categories: BTreeMap<String, ChannelToggles>,
+    /// Switches on a screen, by category or class. They beat `categories`, and a class's do not cover its categories.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub overrides: BTreeMap<String, ChannelToggles>,
     /// By category or class.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub frequency: BTreeMap<String, Frequency>,
@@ -67,6 +70,14 @@ pub struct ConsentRecord {
 
 fn is_unset(toggles: &ChannelToggles) -> bool {
     *toggles == ChannelToggles::default()
+}
+
+fn remove_channels(by_name: &mut BTreeMap<String, ChannelToggles>, name: &str, channels: &[ChannelKind]) {
+    let Some(toggles) = by_name.get_mut(name) else { return };
+    toggles.channels.retain(|channel, _| !channels.contains(channel));
+    if is_unset(toggles) {
+        by_name.remove(name);
+    }
 }
 
 impl ChannelToggles {
@@ -110,6 +121,13 @@ impl ChannelToggles {
         self.channels.extend(&changes.channels);
     }
 
+    /// Removes the settings that are on, and returns whether any are left.
+    pub fn retain_opt_outs(&mut self) -> bool {
+        self.channels.retain(|_, is_on| !*is_on);
+        self.all = self.all.filter(|is_on| !is_on);
+        self.disables_any()
+    }
+
     /// Whether any channel is explicitly turned off.
     #[must_use]
     pub fn disables_any(&self) -> bool {
@@ -121,6 +139,33 @@ impl Settings {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// Returns `categories` with the overrides applied, as the API shows them.
+    #[must_use]
+    pub fn merged_categories(&self) -> BTreeMap<String, ChannelToggles> {
+        let mut categories = self.categories.clone();
+        for (name, toggles) in &self.overrides {
+            categories.entry(name.clone()).or_default().merge(toggles);
+        }
+        categories
+    }
+
+    /// Removes the overrides of these channels.
+    pub fn remove_overrides(&mut self, name: &str, channels: &[ChannelKind]) {
+        remove_channels(&mut self.overrides, name, channels);
+    }
+
+    /// Removes the settings of these channels from `categories`.
+    pub fn remove_settings(&mut self, name: &str, channels: &[ChannelKind]) {
+        remove_channels(&mut self.categories, name, channels);
+    }
+
+    fn into_opt_outs(mut self) -> Self {
+        self.every.retain_opt_outs();
+        self.categories.retain(|_, toggles| toggles.retain_opt_outs());
+        self.overrides.retain(|_, toggles| toggles.retain_opt_outs());
+        Self { frequency: BTreeMap::new(), quiet_hours: None, ..self }
     }
 
     /// Returns the setting for a category or class. If its `all` and the channel's setting in `every` disagree, the
@@ -143,6 +188,17 @@ impl Preferences {
         let Some(id) = workspace else { return change(&mut self.general) };
         change(self.workspaces.entry(id.to_owned()).or_default());
         self.workspaces.retain(|_, settings| !settings.is_empty());
+    }
+
+    /// Keeps only the settings that are off.
+    #[must_use]
+    pub fn into_opt_outs(self) -> Self {
+        let workspaces = self.workspaces.into_iter().map(|(id, settings)| (id, settings.into_opt_outs()));
+        Self {
+            general: self.general.into_opt_outs(),
+            workspaces: workspaces.filter(|(_, settings)| !settings.is_empty()).collect(),
+            consents: Vec::new(),
+        }
     }
 
     pub fn record_consent(&mut self, consent: ConsentRecord) {

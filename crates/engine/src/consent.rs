@@ -52,9 +52,10 @@ pub(super) fn load_for_claims<'a>(engine: &SharedState, claims: impl Iterator<It
     let (suppressions, preferences, telemetry) =
         (deps.suppressions.clone(), deps.preferences.clone(), deps.telemetry.clone());
     let defaults = deps.defaults.clone();
+    let secret = deps.secret.clone();
     let lookup = async move {
         let (mut consents, mut last_error) = (BatchConsent::default(), None);
-        let results = consent::load_consent((&*suppressions, &*preferences), defaults.as_ref(), queries).await;
+        let results = consent::load_consent((&*suppressions, &*preferences), defaults.as_ref(), &secret, queries).await;
         for (id, consent) in ids.into_iter().zip(results) {
             match consent {
                 Ok(consent) if consent == *DEFAULT_CONSENT => {}

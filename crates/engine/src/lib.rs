@@ -146,7 +146,7 @@ pub struct EngineDeps {
     pub wake_queue: Arc<WakeQueue>,
     /// Creates the token that a device presents to report a delivery as seen.
     pub create_seen_token: Arc<dyn Fn(DeliveryId) -> String + Send + Sync>,
-    /// The installation's secret, from which collapse groups are derived.
+    /// The installation's secret, from which collapse groups and the keys of retained opt-outs are derived.
     pub secret: Secret,
     pub clock: Arc<dyn Clock>,
     pub rng: Arc<dyn Rng>,

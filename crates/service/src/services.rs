@@ -19,13 +19,10 @@ use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::digests::DigestStore;
 use belfry_core::ports::holds::HoldStore;
-use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
-use belfry_core::ports::retention::RetentionStore;
 use belfry_core::ports::schedules::ScheduleStore;
 use belfry_core::ports::suppressions::SuppressionStore;
-use belfry_core::ports::topics::TopicStore;
 use belfry_core::ports::workflows::RunEraser;
 use belfry_core::store_format::FormatGate;
 use belfry_core::wake_queue::WakeQueue;
@@ -46,7 +43,7 @@ use crate::events::dead_events::DeadEventStore;
 use crate::inbox::InboxService;
 use crate::integrations::IntegrationService;
 use crate::otp::OtpService;
-use crate::privacy::PrivacyService;
+use crate::privacy::{PrivacyService, PrivacyStores};
 use crate::receipts::ReceiptService;
 use crate::schedules::ScheduleService;
 use crate::schedules::worker::SchedulerDeps;
@@ -175,6 +172,7 @@ impl Services {
             delivery_service: self.deliveries(),
             deliveries: self.deps.deliveries.clone(),
             suppressions: self.deps.suppressions.clone(),
+            preferences: self.directory.preferences.clone(),
             brands: self.directory.brands.clone(),
         }
     }
@@ -305,14 +303,8 @@ impl Services {
     }
 
     #[must_use]
-    pub fn privacy(
-        &self,
-        retention: Arc<dyn RetentionStore>,
-        outbox: Arc<dyn OutboxStore>,
-        schedules: Arc<dyn ScheduleStore>,
-        topics: Arc<dyn TopicStore>,
-        runs: Option<Arc<dyn RunEraser>>,
-    ) -> PrivacyService {
+    pub fn privacy(&self, stores: PrivacyStores, runs: Option<Arc<dyn RunEraser>>) -> PrivacyService {
+        let PrivacyStores { retention, outbox, schedules, topics, broadcasts } = stores;
         PrivacyService {
             platform: self.platform.clone(),
             directory: self.directory.clone(),
@@ -324,6 +316,7 @@ impl Services {
             outbox,
             schedules,
             topics,
+            broadcasts,
             runs,
         }
     }

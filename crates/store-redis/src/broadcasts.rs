@@ -150,6 +150,13 @@ impl BroadcastStore for RedisStore {
         self.run_broadcast_script("put", keys, args, WaitFor::Durable).await.map(drop)
     }
 
+    async fn swap_rows(&self, chunk: ChunkId, expected: &str, rows: &str) -> Result<bool> {
+        let keys = vec![self.key_names.audience_chunk(chunk)];
+        let reply =
+            self.run_broadcast_script("swap", keys, vec![rows.into(), expected.into()], WaitFor::Durable).await?;
+        Ok(replies::parse_i64(&reply)? == 1)
+    }
+
     async fn get_rows(&self, chunk: ChunkId) -> Result<Option<String>> {
         self.read_broadcast_text(self.key_names.audience_chunk(chunk)).await
     }

@@ -86,6 +86,14 @@ impl SqliteCore {
         Ok(())
     }
 
+    fn swap_rows(&mut self, chunk_id: ChunkId, expected: &str, rows: &str) -> Result<bool> {
+        let is_unchanged = self.reads().audience_chunk(chunk_id)?.as_deref() == Some(expected);
+        if is_unchanged {
+            self.put_rows(chunk_id, rows)?;
+        }
+        Ok(is_unchanged)
+    }
+
     fn clear_rows(&mut self, broadcast_id: BroadcastId, upload_number: u32, chunks: Range<u32>) -> Result<()> {
         let row = params![
             broadcast_id.0.as_bytes(),
@@ -188,6 +196,12 @@ impl BroadcastStore for SqliteStore {
     async fn put_rows(&self, chunk_id: ChunkId, rows: &str) -> StoreResult<()> {
         let rows = rows.to_owned();
         self.executor.write(OnDisk, move |db, _| db.put_rows(chunk_id, &rows)).await
+    }
+
+    async fn swap_rows(&self, chunk_id: ChunkId, expected: &str, rows: &str) -> StoreResult<bool> {
+        let expected = expected.to_owned();
+        let rows = rows.to_owned();
+        self.executor.write(OnDisk, move |db, _| db.swap_rows(chunk_id, &expected, &rows)).await
     }
 
     async fn get_rows(&self, chunk_id: ChunkId) -> StoreResult<Option<String>> {

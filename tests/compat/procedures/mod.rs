@@ -1,6 +1,7 @@
 //! Runs the procedures of the operations pages on recorded stores, which hold every kind of record.
 
 mod authoring;
+mod consent;
 mod copy;
 mod destinations;
 mod lost_key;

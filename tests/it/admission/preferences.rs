@@ -109,6 +109,8 @@ fn while_rollback_is_kept_new_settings_are_refused_and_a_link_still_undoes_one_c
     app.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
     let link = app.post("/v1/preferences/ann/link", "link", &json!({}));
     let token = link["url"].as_str().unwrap().rsplit('/').next().unwrap();
+    let page = app.call("GET", &format!("/u/{token}"), None, None).1.to_string();
+    assert!(page.contains("marketing/email") && !page.contains("quiet_start"), "{page}");
     for (page, form) in [("", "action=unsubscribe_all"), ("/preferences", "shown=marketing/email&on=marketing/email")] {
         assert_eq!(app.post_callback(&format!("/u/{token}{page}"), ("accept", "text/html"), form.into()), 200);
     }

@@ -67,6 +67,10 @@ impl BroadcastStore for FaultyStore {
         self.with_faults(self.inner.put_rows(chunk_id, rows)).await
     }
 
+    async fn swap_rows(&self, chunk_id: ChunkId, expected: &str, rows: &str) -> Result<bool, StoreError> {
+        self.with_faults(self.inner.swap_rows(chunk_id, expected, rows)).await
+    }
+
     async fn get_rows(&self, chunk_id: ChunkId) -> Result<Option<String>, StoreError> {
         self.with_faults(self.inner.get_rows(chunk_id)).await
     }

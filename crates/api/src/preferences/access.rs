@@ -33,9 +33,11 @@ pub struct PreferenceAccess {
     pub(super) accept_language: String,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum SaveMode {
     Merge,
+    /// As `Merge`, for a screen: each switch changes only its own row.
+    Switch,
     Replace,
 }
 
@@ -116,21 +118,32 @@ impl PreferenceAccess {
         }
         let catalog = api.call_store("category", api.directory.catalog(&self.scope.owner)).await?;
         let fields = [PreferencesRequest::field_names(), extra_fields].concat();
-        let change = Problems::collect(|problems| {
+        let mut change = Problems::collect(|problems| {
             Some(PreferencesRequest::read_known(body, &fields, problems)?.validate(&catalog, problems))
         })
         .map_err(Problem::invalid)?;
         if let Some(field) = change.new_field() {
             api.require_format(StoreFormat::V0_3, field).await?;
         }
+        let switches = if mode == SaveMode::Switch {
+            let snapshot = api.call_store("preferences", api.deps.preferences.snapshot(&self.scope)).await?;
+            Some((snapshot, change.take_switches()))
+        } else {
+            None
+        };
         let workspace = self.scope.workspace.as_deref();
         let apply = |settings: &mut Settings| match mode {
-            SaveMode::Merge => change.merge_into(settings),
+            SaveMode::Merge | SaveMode::Switch => change.merge_into(settings),
             SaveMode::Replace => {
                 change.replace(settings, |name| workspace.is_none() && catalog.categories.find(name).is_some())
             }
         };
-        let edit = |preferences: &mut Preferences| preferences.edit(workspace, apply);
+        let edit = |preferences: &mut Preferences| {
+            preferences.edit(workspace, apply);
+            if let Some((snapshot, switches)) = &switches {
+                snapshot.set_switches(preferences, switches);
+            }
+        };
         require_stored(
             api.call_store("preferences", api.deps.preferences.change(&self.scope, self.actor(), edit)).await?,
         )

@@ -70,6 +70,9 @@ pub async fn put(
 ///
 /// Stores the settings in the request and keeps all others, so concurrent changes to different settings do not
 /// overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
+///
+/// With a token, a channel under `categories` is a switch on a screen: a class's does not change its categories, and
+/// turning one back on restores what was there.
 #[utoipa::path(
     patch,
     path = "/v1/preferences/{id}",
@@ -91,7 +94,8 @@ pub(crate) async fn update(
 ) -> Result<Json<PreferencesView>, Problem> {
     let access = PreferenceAccess::from_request(auth, id, request.uri(), request.headers())?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    access.save(&api, &parse_json(&body.bytes)?, &[], SaveMode::Merge).await?;
+    let mode = if access.key_id.is_some() { SaveMode::Merge } else { SaveMode::Switch };
+    access.save(&api, &parse_json(&body.bytes)?, &[], mode).await?;
     access.view(&api).await.map(Json)
 }
 

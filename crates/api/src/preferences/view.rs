@@ -51,7 +51,8 @@ pub struct PreferencesView {
     #[schema(format = DateTime, nullable = false)]
     pub changed_at: Option<String>,
     /// The public name of the API key that made the change, `page` if the recipient made it on the preferences page, or
-    /// `recipient` if they made it with their token. Not shown to the holder of a token.
+    /// `recipient` if they made it with their token. `erasure` marks the opt-outs that an erasure kept.
+    /// Not shown to the holder of a token.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub changed_by: Option<String>,
@@ -70,6 +71,9 @@ pub struct EffectiveView {
     pub title: String,
     /// Whether the class cannot be turned off.
     pub required: bool,
+    /// Whether a settings page should list it: false for a class that the tenant does not send without a category.
+    #[schema(required = false)]
+    pub in_use: bool,
     /// For each of the class's channels and of `channels_in_use`, whether the recipient's preferences allow its
     /// messages.
     #[schema(inline, value_type = ChannelSwitches)]
@@ -83,8 +87,8 @@ pub struct EffectiveView {
     /// The frequencies to offer, if any.
     #[schema(value_type = Vec<closed_sets::Frequency>)]
     pub frequencies: Vec<Frequency>,
-    /// The channels to offer on a settings page: those that the class, its escalation or a workflow uses and that have a
-    /// provider.
+    /// The channels to offer on a settings page: those on which it was sent, and those with a provider that the class,
+    /// its escalation or a workflow uses.
     #[schema(value_type = Vec<closed_sets::Channel>)]
     pub channels_in_use: Vec<ChannelKind>,
 }
@@ -176,6 +180,7 @@ impl EffectiveView {
             class: kind.class.to_owned(),
             category: effective.category,
             required: effective.required,
+            in_use: effective.is_in_use,
             channels: Switches::new(None, &effective.channels),
             receives: Switches::new(None, &receives),
             suppressions,
@@ -202,7 +207,11 @@ impl PreferencesView {
             recipient: scope.recipient.clone().unwrap_or_default(),
             brand: scope.workspace.clone(),
             every: (&settings.every).into(),
-            categories: settings.categories.iter().map(|(name, toggles)| (name.clone(), toggles.into())).collect(),
+            categories: settings
+                .merged_categories()
+                .iter()
+                .map(|(name, toggles)| (name.clone(), toggles.into()))
+                .collect(),
             frequency: settings.frequency,
             quiet_hours: settings.quiet_hours.as_ref().map(Into::into),
             effective_quiet_hours,

@@ -28,8 +28,14 @@ async fn stored_inputs(app: &TestApp, notification: &Value) -> Value {
     serde_json::from_str(&app.store.get_inputs(id).await.unwrap().unwrap()).unwrap()
 }
 
-/// Sends a marketing email to `to`, and returns the path of its unsubscribe link.
+/// Sends a marketing email to `to`, and returns the path of its unsubscribe link. Also sends the other classes to
+/// someone else, so that the page lists them.
 pub(super) async fn unsubscribe_path(app: &TestApp, key: &str, to: Value) -> String {
+    for class in ["code", "receipt", "transactional"] {
+        let mut request = marketing_email(json!({"email": "zoe@example.com"}));
+        request["class"] = json!(class);
+        app.send(&format!("list-{class}"), &request).await;
+    }
     let response = app.send(key, &marketing_email(to)).await.json();
     let links = stored_inputs(app, &response).await["links"].clone();
     assert_eq!(links["base"], "https://notify.example.com");

@@ -29,7 +29,7 @@ use belfry_domain::{Delivery, DeliveryEvent, Lane, Outcome, Priority, Reason, Re
 use belfry_inbox::{InboxDeps, Inboxes};
 use belfry_sandbox::Sandbox;
 use belfry_service::pauses::PauseService;
-use belfry_service::privacy::PrivacyService;
+use belfry_service::privacy::{PrivacyService, PrivacyStores};
 use belfry_service::restore::RestoreHoldService;
 use belfry_service::{ServiceDeps, ServiceOptions, Services};
 use belfry_store_sqlite::SqliteStore;
@@ -172,13 +172,14 @@ fn privacy_service(
     store: &Arc<SqliteStore>,
     workflows: Arc<WorkflowService>,
 ) -> Arc<PrivacyService> {
-    Arc::new(services.privacy(
-        store.clone(),
-        store.clone(),
-        store.clone(),
-        store.clone(),
-        Some(workflows.erasure.clone()),
-    ))
+    let stores = PrivacyStores {
+        retention: store.clone(),
+        outbox: store.clone(),
+        schedules: store.clone(),
+        topics: store.clone(),
+        broadcasts: store.clone(),
+    };
+    Arc::new(services.privacy(stores, Some(workflows.erasure.clone())))
 }
 
 fn stored_templates(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<StoredTemplates> {

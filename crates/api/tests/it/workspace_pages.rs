@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::recipient_pages::{ONE_CLICK, visit};
 use crate::test_app::DAY;
-use crate::test_tracker::{Tracker, effective};
+use crate::test_tracker::{Tracker, effective, message};
 
 async fn submit(tracker: &Tracker, path: &str, form: &str) -> String {
     let page = visit(&tracker.app, Method::POST, path, Some(form)).await;
@@ -90,12 +90,13 @@ async fn the_page_reaches_only_the_topics_of_its_workspace() {
 }
 
 #[tokio::test]
-async fn turning_a_class_off_turns_no_category_on() {
+async fn turning_a_class_off_leaves_its_categories_as_shown() {
     let tracker = Tracker::new().await;
     let path = tracker.link("north", "mentions").await + "/preferences";
     let page = submit(&tracker, &path, "shown=marketing/email&shown=mentions/email&on=mentions/email").await;
     assert!(page.contains("Saved."), "{page}");
-    assert_eq!(tracker.received().await, ["south/mentions", "south/comments"]);
+    assert_eq!(tracker.received().await.len(), 4);
+    assert_eq!(tracker.ok("POST /v1/notifications", message("north", "marketing")).await.json()["state"], "suppressed");
 }
 
 #[tokio::test]
@@ -154,4 +155,12 @@ async fn the_opt_outs_in_a_former_workspace_are_shown_and_can_be_undone() {
         }
         assert_eq!(tracker.received().await, ["north/mentions", "north/comments", "south/mentions"]);
     }
+}
+
+#[tokio::test]
+async fn a_placeholder_in_a_title_is_shown_as_written() {
+    let tracker = Tracker::new().await;
+    tracker.ok("PUT /v1/categories/mentions", json!({"class": "marketing", "titles": {"en": "By {sender}"}})).await;
+    let page = visit(&tracker.app, Method::GET, &tracker.link("north", "mentions").await, None).await.text;
+    assert!(page.contains("Stop sending “By {sender}”"), "{page}");
 }

@@ -193,15 +193,15 @@ async fn workspace_settings_are_bounded_but_general_ones_can_still_change() {
 async fn support_changes_a_preference_with_an_audit_entry() {
     const PATH: &str = "/admin/api/recipient/preferences";
     let tracker = Tracker::new().await;
-    let change = json!({"recipient": "ann", "brand": "north", "categories": {"marketing": {"email": false}}});
+    let change = json!({"recipient": "ann", "brand": "north", "categories": {"mentions": {"email": false}}});
     let viewer = tracker.app.sign_in(Role::Viewer).await;
     assert_eq!(viewer.post_status(PATH, change.clone()).await, 403);
     let preferences = tracker.app.sign_in(Role::Support).await.post(PATH, change).await;
     assert!(preferences["changed_by"].as_str().unwrap().starts_with("user:support"));
-    assert_eq!(tracker.received().await, ["south/mentions", "south/comments"]);
+    assert_eq!(tracker.received().await, ["north/comments", "south/mentions", "south/comments"]);
     let entries = tracker.app.audit_entries().await;
     let entry = entries.iter().find(|entry| entry.starts_with(&format!("support|POST {PATH}"))).unwrap();
-    for part in [r#"recipient="ann""#, r#"brand="north""#, r#"categories={"marketing":{"email":false}}"#] {
+    for part in [r#"recipient="ann""#, r#"brand="north""#, r#"categories={"mentions":{"email":false}}"#] {
         assert!(entry.contains(part), "{entry}");
     }
     let page = viewer.post("/admin/api/activity", json!({"brand": "north", "category": "comments"})).await;

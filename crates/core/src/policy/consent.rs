@@ -2,11 +2,13 @@
 //! when a notification is accepted and again after every claim.
 
 use belfry_domain::preferences::Preferences;
-use belfry_domain::suppression::Suppression;
-use belfry_domain::{Delivery, Key, Notification};
+use belfry_domain::suppression::{Suppression, SuppressionKind};
+use belfry_domain::{ChannelKind, Delivery, Key, Notification};
 
 use super::defaults::{DefaultsSource, LoadedDefaults};
+use super::retained::RetainedOptOuts;
 use crate::brand::DEFAULT_BRAND;
+use crate::crypto::secret::Secret;
 use crate::ports::StoreError;
 use crate::ports::deliveries::Owner;
 use crate::ports::preferences::{PreferenceStore, RecipientRef};
@@ -24,6 +26,7 @@ pub struct ConsentQuery {
     /// The address, if it is a phone number.
     phone: Option<Addressee>,
     recipient: Option<RecipientRef>,
+    is_email: bool,
     /// Set if the message can have a workspace's or a category's defaults.
     defaults: Option<DefaultsQuery>,
 }
@@ -63,6 +66,7 @@ impl ConsentQuery {
             phone: channel.uses_phone().then(addressee),
             // Recipients cannot opt out of a required class.
             recipient: delivery.recipient_id(notification).filter(|_| !is_required).map(recipient_ref),
+            is_email: channel == ChannelKind::Email,
             defaults: (!is_required && (has_category || brand.is_some())).then(|| DefaultsQuery {
                 owner: owner(),
                 brand: brand.cloned(),
@@ -87,6 +91,15 @@ impl ConsentQuery {
         self.address.is_none() && self.aliases.is_empty() && self.recipient.is_none() && self.defaults.is_none()
     }
 
+    /// Returns the keys of the other email addresses at which the recipient has unsubscribed.
+    fn other_address_keys(&self, hashes: &[String]) -> Vec<Key> {
+        let Some(RecipientRef { owner, .. }) = self.recipient.as_ref().filter(|_| self.is_email) else {
+            return Vec::new();
+        };
+        let keys = hashes.iter().map(|hash| address_key(&owner.tenant, &owner.environment, ChannelKind::Email, hash));
+        keys.filter(|key| self.address != Some(*key)).collect()
+    }
+
     fn address_keys(&self) -> impl Iterator<Item = Key> {
         self.address.iter().chain(&self.aliases).copied()
     }
@@ -96,6 +109,7 @@ impl ConsentQuery {
 pub async fn load_consent(
     (suppression_store, preference_store): (&dyn SuppressionStore, &dyn PreferenceStore),
     defaults_source: Option<&DefaultsSource>,
+    secret: &Secret,
     mut queries: Vec<ConsentQuery>,
 ) -> Vec<Result<Consent, StoreError>> {
     let mut results = vec![Ok(Consent::default()); queries.len()];
@@ -110,9 +124,9 @@ pub async fn load_consent(
             }
         }
         addresses.extend(query.address_keys());
-        if let Some(recipient) = query.recipient.take() {
+        if let Some(recipient) = &query.recipient {
             recipient_query_indexes.push(index);
-            recipients.push(recipient);
+            recipients.extend([recipient.clone(), RetainedOptOuts::location(secret, recipient)]);
         }
     }
     let address_results = async {
@@ -129,14 +143,39 @@ pub async fn load_consent(
             });
         }
     }
-    for (index, record) in recipient_query_indexes.into_iter().zip(preference_results) {
-        let preferences = record.map(|record| record.map(|record| record.preferences).unwrap_or_default());
-        merge_result(&mut results[index], preferences, |consent, preferences| consent.preferences = preferences);
+    let mut preference_results = preference_results.into_iter();
+    let record_pairs = std::iter::from_fn(move || preference_results.next().zip(preference_results.next()));
+    let mut other_addresses = Vec::new();
+    for (index, (own, retained)) in recipient_query_indexes.into_iter().zip(record_pairs) {
+        let records = own.and_then(|own| Ok((own, RetainedOptOuts::from_record(retained?))));
+        merge_result(&mut results[index], records, |consent, (own, retained)| {
+            consent.preferences = own.map_or(retained.preferences, |record| record.preferences);
+            let keys = queries[index].other_address_keys(&retained.address_hashes);
+            other_addresses.extend(keys.into_iter().map(|key| (index, key)));
+        });
+    }
+    if !other_addresses.is_empty() {
+        Box::pin(add_unsubscribes(suppression_store, &other_addresses, &mut results)).await;
     }
     if let Some(source) = defaults_source.filter(|_| !defaults_queries.is_empty()) {
         Box::pin(add_defaults(source, &defaults_queries, &mut results)).await;
     }
     results
+}
+
+/// Adds the unsubscribes of each address to the result at its index.
+async fn add_unsubscribes(
+    store: &dyn SuppressionStore,
+    addresses: &[(usize, Key)],
+    results: &mut [Result<Consent, StoreError>],
+) {
+    let lookups = store.find_suppressions_by_key(addresses.iter().map(|(_, key)| *key).collect()).await;
+    for ((index, _), lookup) in addresses.iter().zip(lookups) {
+        merge_result(&mut results[*index], lookup, |consent, entries| {
+            let unsubscribes = entries.iter().filter(|entry| entry.kind == SuppressionKind::Unsubscribe);
+            consent.suppressions.extend(unsubscribes.map(SuppressionEntry::to_rule));
+        });
+    }
 }
 
 /// Loads each query's defaults into the results at its indexes.

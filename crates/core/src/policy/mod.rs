@@ -7,6 +7,7 @@ pub mod event_routes;
 pub mod integrations;
 pub mod overrides;
 pub mod regions;
+pub mod retained;
 pub mod routing;
 pub mod sender_refusals;
 
@@ -141,6 +142,12 @@ pub enum EnvironmentRule {
 static DEFAULT_ADMISSION_RULES: LazyLock<AdmissionRules> = LazyLock::new(AdmissionRules::default);
 
 impl Policy {
+    /// Whether the emails of a class have an unsubscribe link.
+    #[must_use]
+    pub fn offers_unsubscribe(&self, class: &str) -> bool {
+        self.links.pages.get(class).is_some_and(|page| page.offers_unsubscribe)
+    }
+
     /// Returns a class's admission rules.
     #[must_use]
     pub fn admission_rules(&self, class: &str) -> &AdmissionRules {

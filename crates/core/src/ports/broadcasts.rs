@@ -85,6 +85,9 @@ pub trait BroadcastStore: Send + Sync + 'static {
     /// on return.
     async fn put_rows(&self, chunk: ChunkId, rows: &str) -> Result<(), StoreError>;
 
+    /// Replaces a chunk if it holds `expected`, and returns whether it did. Durable on return.
+    async fn swap_rows(&self, chunk: ChunkId, expected: &str, rows: &str) -> Result<bool, StoreError>;
+
     async fn get_rows(&self, chunk: ChunkId) -> Result<Option<String>, StoreError>;
 
     /// Deletes `chunks` of an upload, at most [`MAX_CHUNKS_PER_DELETE`]. Missing chunks are not an error.

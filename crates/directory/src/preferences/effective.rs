@@ -15,9 +15,11 @@ pub struct EffectivePreference {
     pub category: String,
     /// Whether the category cannot be turned off.
     pub required: bool,
+    /// Whether a screen lists it by default.
+    pub is_in_use: bool,
     /// Whether each channel is enabled. Covers the class's own channels and `channels_in_use`.
     pub channels: BTreeMap<ChannelKind, bool>,
-    /// The channels that the category's requests, escalation and workflows use by default, and that can deliver.
+    /// The channels on which the category was sent, and those of its class and workflows that can deliver.
     pub channels_in_use: BTreeSet<ChannelKind>,
     pub frequency: Frequency,
     /// What the recipient can choose from.
@@ -30,6 +32,7 @@ impl PreferenceService {
         let Snapshot { scope, catalog, .. } = snapshot;
         // The recipient has received a message on this channel, so it is listed even if it has no provider.
         let known_channel = scope.address.as_ref().map(|address| address.channel);
+        let usage = self.usage.load(&scope.owner).await?.0;
         let mut effective = Vec::new();
         for class in catalog.policy.classes.values() {
             let own_name = (!catalog.categories.live.contains_key(&class.name)).then_some(class.name.as_str());
@@ -39,12 +42,19 @@ impl PreferenceService {
                     Some(workflows) => workflows.category_channels(&scope.owner, class, name).await?,
                     None => BTreeSet::new(),
                 };
-                let channels_in_use = channels_in_use(&catalog.policy, class, workflow_channels, known_channel);
                 let rules = snapshot.precedence(snapshot.kind(name));
+                let is_sent = usage.is_empty() || usage.contains_key(name) || !workflow_channels.is_empty();
+                let mut channels = channels_in_use(&catalog.policy, class, workflow_channels, known_channel);
+                channels.extend(usage.get(name).into_iter().flat_map(BTreeMap::keys));
+                let groups = channels.into_iter().map(|channel| Vec::from_iter(channel.spec().group.channels()));
+                let channels_in_use: BTreeSet<_> =
+                    groups.flat_map(|group| shown_channels(&catalog.policy, &group)).collect();
                 let channels = class.channels.iter().chain(&channels_in_use);
                 effective.push(EffectivePreference {
                     category: name.to_owned(),
                     required: class.required,
+                    // People must be able to opt in before the first message.
+                    is_in_use: is_sent || name != class.name || rules.class_defaults.disables_any(),
                     channels: channels.map(|channel| (*channel, rules.decide(*channel).is_on)).collect(),
                     channels_in_use,
                     frequency: rules.frequency(),
@@ -75,6 +85,12 @@ fn channels_in_use(
     }
     channels.extend(known_channel);
     channels
+}
+
+/// Returns the channels whose state a group's switch shows: those with a provider, or else all.
+pub(super) fn shown_channels(policy: &Policy, group: &[ChannelKind]) -> Vec<ChannelKind> {
+    let served: Vec<_> = group.iter().copied().filter(|channel| policy.routes.contains_key(channel)).collect();
+    if served.is_empty() { group.to_vec() } else { served }
 }
 
 /// The inbox and the Slack app are also used in development, where the outbox serves the other channels.

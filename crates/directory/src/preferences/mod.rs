@@ -3,8 +3,11 @@
 pub mod effective;
 pub mod pages;
 pub mod request;
+mod retained;
 pub mod snapshot;
 mod subscriptions;
+mod switches;
+pub mod usage;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +20,7 @@ use belfry_core::platform::Platform;
 use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, PreferenceStore, RecipientRef};
+use belfry_core::ports::preferences::{PreferenceRecord, PreferenceStore, RecipientRef};
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::store_format::StoreFormat;
@@ -26,6 +29,7 @@ use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::{Preferences, Settings};
 use belfry_domain::{ChannelKind, Class, DeliveryId};
 
+use self::usage::UsageStore;
 use crate::reset_index::ResetIndex;
 
 type Result<T> = std::result::Result<T, StoreError>;
@@ -94,6 +98,7 @@ pub enum ChangeOutcome {
 #[derive(Clone)]
 pub struct PreferenceService {
     pub store: Arc<dyn PreferenceStore>,
+    pub usage: Arc<UsageStore>,
     pub(crate) on_unsubscribe: UnsubscribeListener,
     pub(crate) platform: Arc<Platform>,
     pub(crate) recipients: Arc<dyn RecipientStore>,
@@ -115,11 +120,6 @@ impl PreferenceService {
         let Err(blocker) = self.platform.format.raise(StoreFormat::V0_3).await? else { return Ok(true) };
         self.platform.telemetry.record(&TelemetryEvent::FormatBlocked { feature, blocker });
         Ok(false)
-    }
-
-    async fn load(&self, scope: &PreferenceScope) -> PreferenceLookup {
-        let Some(recipient) = scope.recipient_ref() else { return Ok(None) };
-        self.store.get_preferences(vec![recipient]).await.pop().unwrap_or(Ok(None))
     }
 
     /// Applies `change` to the stored preferences; an identical result changes nothing. `actor` identifies who made the
@@ -159,8 +159,11 @@ impl PreferenceService {
     ) -> Result<ChangeOutcome> {
         let Some(recipient) = scope.recipient_ref() else { return Ok(ChangeOutcome::NotStored) };
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let previous = self.load(scope).await?;
-            let current = previous.as_ref().map(|stored| stored.preferences.clone()).unwrap_or_default();
+            let previous = self.read(&recipient).await?;
+            let current = match &previous {
+                Some(stored) => stored.preferences.clone(),
+                None => self.retained(&recipient).await?.preferences,
+            };
             let is_new = previous.is_none() || current.level(scope.workspace.as_deref()).is_none();
             let updated = change(current);
             if updated.as_ref().is_some_and(is_too_large) {
@@ -172,13 +175,19 @@ impl PreferenceService {
             });
             if record.is_some() {
                 self.reset_index.add(&scope.owner, &recipient.recipient).await?;
+            } else {
+                self.update_retained(&recipient, &|retained| retained.preferences = Preferences::default()).await?;
             }
             if self.store.swap_preferences(&recipient, previous.as_ref(), record.as_ref()).await? {
                 return Ok(if is_new { ChangeOutcome::Created } else { ChangeOutcome::Updated });
             }
         }
-        Err(StoreError::Unavailable("too many concurrent updates to these preferences".into()))
+        Err(contention_error())
     }
+}
+
+fn contention_error() -> StoreError {
+    StoreError::Unavailable("too many concurrent updates to these preferences".into())
 }
 
 fn is_too_large(preferences: &Preferences) -> bool {

@@ -6,6 +6,7 @@ use belfry_core::crypto::links::LinkPayload;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
 use belfry_core::ports::suppressions::SuppressionEntry;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
 use belfry_domain::frequency::Frequency;
@@ -60,6 +61,8 @@ pub struct PreferenceChoices {
     /// Set if the address in the page's signed link has a block that is not limited to one category.
     pub block_scope: Option<BlockScope>,
     pub categories: Vec<CategoryChoice>,
+    /// Whether frequencies and quiet hours can be stored.
+    pub offers_timing: bool,
     /// Those of the page's own level.
     pub quiet_hours: Option<OwnQuietHours>,
 }
@@ -77,14 +80,7 @@ impl PreferenceChoices {
     /// Whether the current settings match every submitted choice that can be changed.
     #[must_use]
     pub fn matches_submitted(&self, submitted: &SubmittedChoices) -> bool {
-        let mut unmet = self.changes(submitted);
-        // Turning a class off also turns off its categories, although the form still had them ticked.
-        unmet.switches.retain(|(name, group), is_on| {
-            let choice = self.categories.iter().find(|choice| choice.category == *name);
-            let class_switch = choice.and_then(|choice| submitted.switches.get(&(choice.class.clone(), *group)));
-            !*is_on || class_switch != Some(&false)
-        });
-        unmet == SubmittedChoices::default()
+        self.changes(submitted) == SubmittedChoices::default()
     }
 
     /// Returns the choices that differ from the current ones. Storing the others would pin defaults, and overwrite
@@ -109,8 +105,8 @@ impl PreferenceChoices {
 /// A category and its status on each channel group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CategoryChoice {
-    pub class: String,
     pub category: String,
+    pub is_in_use: bool,
     /// Whether the category cannot be turned off.
     pub required: bool,
     pub by_channel: BTreeMap<ChannelGroup, SubscriptionStatus>,
@@ -155,15 +151,16 @@ impl Snapshot<'_> {
         }
     }
 
-    /// Returns the unsubscribe of exactly this extent.
+    /// Returns the unsubscribes of exactly this extent, one per address.
     #[must_use]
-    pub fn find_unsubscribe(&self, link: &LinkPayload, extent: Extent) -> Option<&SuppressionEntry> {
-        self.suppressions.iter().find(|entry| {
+    pub fn find_unsubscribes(&self, link: &LinkPayload, extent: Extent) -> Vec<&SuppressionEntry> {
+        let has_extent = |entry: &&SuppressionEntry| {
             entry.kind == SuppressionKind::Unsubscribe
                 && entry.channel == LINK_CHANNEL
                 && entry.brand.as_deref() == extent.brand(link)
                 && entry.category.as_deref() == extent.category(link)
-        })
+        };
+        self.suppressions.iter().filter(has_extent).collect()
     }
 
     /// Returns the masked phone number, if it has replied STOP to any sender.
@@ -190,6 +187,7 @@ impl PreferenceService {
     /// Returns the stored categories, then the classes, with the required ones last.
     pub async fn choices(&self, snapshot: &Snapshot<'_>) -> Result<PreferenceChoices> {
         let scope = snapshot.scope;
+        let offers_timing = scope.recipient.is_some() && !self.platform.format.is_blocked(StoreFormat::V0_3).await?;
         let mut categories = Vec::new();
         for effective in self.effective(snapshot).await? {
             let mut by_channel = BTreeMap::new();
@@ -205,12 +203,12 @@ impl PreferenceService {
             }
             if !by_channel.is_empty() {
                 categories.push(CategoryChoice {
-                    class: snapshot.kind(&effective.category).class.to_owned(),
+                    is_in_use: effective.is_in_use,
                     category: effective.category,
                     required: effective.required,
                     by_channel,
                     frequency: effective.frequency,
-                    frequencies: if scope.recipient.is_some() { effective.frequencies } else { Vec::new() },
+                    frequencies: if offers_timing { effective.frequencies } else { Vec::new() },
                 });
             }
         }
@@ -226,6 +224,7 @@ impl PreferenceService {
         Ok(PreferenceChoices {
             block_scope: address_blocks.map(BlockScope::from_suppression).max(),
             categories,
+            offers_timing,
             quiet_hours: settings.and_then(|settings| settings.quiet_hours.clone()),
         })
     }
@@ -258,7 +257,7 @@ impl PreferenceService {
             return Ok(());
         }
         let scope = PreferenceScope::of_link(link);
-        if let Some(entry) = self.snapshot(&scope).await?.find_unsubscribe(link, extent) {
+        for entry in self.snapshot(&scope).await?.find_unsubscribes(link, extent) {
             self.lift(&scope, entry).await?;
         }
         if let Some(kind) = kind {
@@ -316,11 +315,7 @@ impl PreferenceService {
 
     async fn save_switches(&self, snapshot: &Snapshot<'_>, changes: &SubmittedChoices) -> Result<()> {
         let scope = snapshot.scope;
-        let change = |preferences: &mut Preferences| {
-            for ((name, group), is_on) in &changes.switches {
-                snapshot.set_switch(preferences, name, &Vec::from_iter(group.channels()), *is_on);
-            }
-        };
+        let change = |preferences: &mut Preferences| snapshot.set_switches(preferences, &changes.switches);
         if self.change(scope, SET_ON_PREFERENCES_PAGE, change).await? != ChangeOutcome::NotStored {
             return Ok(());
         }

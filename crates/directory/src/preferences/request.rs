@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use belfry_domain::channel::ChannelGroup;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::preferences::{ChannelToggles, Settings};
 use belfry_domain::quiet_hours::{OwnQuietHours, parse_time_of_day};
@@ -132,10 +133,11 @@ impl SwitchName {
             name => toggles.channels.retain(|channel, _| channel.name() != name),
         };
         let Some(category) = &self.category else { return remove(&mut settings.every) };
-        if let Some(toggles) = settings.categories.get_mut(category) {
+        for by_name in [&mut settings.categories, &mut settings.overrides] {
+            let Some(toggles) = by_name.get_mut(category) else { continue };
             remove(toggles);
             if *toggles == ChannelToggles::default() {
-                settings.categories.remove(category);
+                by_name.remove(category);
             }
         }
     }
@@ -209,12 +211,36 @@ impl SettingsChange {
             .or(ChannelKind::find_newer(channels.copied()))
     }
 
+    /// Removes and returns the settings that a screen's switch stands for: one category on one group of channels.
+    pub fn take_switches(&mut self) -> BTreeMap<(String, ChannelGroup), bool> {
+        let mut switches = BTreeMap::new();
+        self.categories.retain(|name, toggles| {
+            if toggles.all.is_some() {
+                return true;
+            }
+            for &group in ChannelGroup::ALL {
+                let mut values = group.channels().map(|channel| toggles.get(channel));
+                if let Some(is_on) = values.next().flatten().filter(|first| values.all(|value| value == Some(*first))) {
+                    switches.insert((name.clone(), group), is_on);
+                }
+            }
+            toggles.channels.retain(|channel, _| !switches.contains_key(&(name.clone(), channel.spec().group)));
+            !toggles.channels.is_empty()
+        });
+        switches
+    }
+
     /// Applies the request, and keeps all other settings.
     pub fn merge_into(&self, settings: &mut Settings) {
         self.unset.iter().for_each(|switch| switch.remove_from(settings));
         settings.every.merge(&self.every);
         for (name, toggles) in &self.categories {
             settings.categories.entry(name.clone()).or_default().merge(toggles);
+            settings.remove_overrides(name, &Vec::from_iter(toggles.channels.keys().copied()));
+            // Expo would still follow an override of APNs or FCM.
+            if let Some(overrides) = settings.overrides.get_mut(name) {
+                overrides.channels.extend(toggles.channels.get_key_value(&ChannelKind::Expo));
+            }
         }
         for (name, choice) in self.frequency.iter().flatten() {
             settings.frequency.remove(name);
@@ -229,20 +255,26 @@ impl SettingsChange {
     /// program that knows only classes, so it also keeps the switches that it omits and that `is_category` selects.
     pub fn replace(&self, settings: &mut Settings, is_category: impl Fn(&str) -> bool) {
         let may_be_old = self.frequency.is_none() && self.quiet_hours.is_none();
+        let shown = settings.merged_categories();
+        let mut previous = std::mem::replace(&mut settings.categories, shown.clone());
+        let mut overrides = std::mem::take(&mut settings.overrides);
         settings.every = ChannelToggles::default();
         settings.categories.retain(|name, _| may_be_old && is_category(name) && !self.categories.contains_key(name));
         if self.every.disables_any() || self.categories.values().any(ChannelToggles::disables_any) {
             // A kept opt-in would override the request's opt-out.
-            settings.categories.retain(|_, toggles| {
-                toggles.channels.retain(|_, is_on| !*is_on);
-                toggles.all = toggles.all.filter(|is_on| !is_on);
-                toggles.disables_any()
-            });
+            settings.categories.retain(|_, toggles| toggles.retain_opt_outs());
         }
         if self.frequency.is_some() {
             settings.frequency.clear();
         }
         self.merge_into(settings);
+        // Writing back what was read must not make a class's switch cover its categories.
+        overrides.retain(|name, _| settings.categories.get(name) == shown.get(name));
+        for name in overrides.keys() {
+            settings.categories.remove(name);
+            settings.categories.extend(previous.remove_entry(name));
+        }
+        settings.overrides = overrides;
     }
 }
 

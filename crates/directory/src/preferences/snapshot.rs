@@ -4,9 +4,11 @@ use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::policy::defaults::LoadedDefaults;
 use belfry_core::ports::recipients::Profile;
 use belfry_core::ports::suppressions::{Addressee, SuppressionEntry};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::precedence::{MessageKind, Precedence};
 use belfry_domain::preferences::Preferences;
 use belfry_domain::subject::CallSubject;
+use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
 
@@ -23,8 +25,9 @@ pub struct Snapshot<'a> {
     pub time_zone: Option<String>,
     /// A phone number appears once per spelling.
     pub(super) addresses: Vec<LinkedAddress>,
-    /// The active suppressions of `addresses`.
+    /// The active suppressions of `addresses`, and the unsubscribes that follow the recipient from other addresses.
     pub(super) suppressions: Vec<SuppressionEntry>,
+    pub(super) allows_overrides: bool,
     defaults: LoadedDefaults,
     now: UnixMs,
 }
@@ -32,22 +35,18 @@ pub struct Snapshot<'a> {
 impl PreferenceService {
     pub async fn snapshot<'a>(&self, scope: &'a PreferenceScope) -> Result<Snapshot<'a>> {
         let defaults = self.defaults.load(&scope.owner, scope.workspace.as_deref());
+        let record = async {
+            let Some(recipient) = scope.recipient_ref() else { return Ok(None) };
+            self.current(&recipient).await
+        };
         let (record, profile, defaults) =
-            futures::future::try_join3(self.load(scope), self.load_profile(scope), defaults).await?;
+            futures::future::try_join3(record, self.load_profile(scope), defaults).await?;
         let addresses = self.addresses(scope, &profile);
         let now = self.platform.clock.now();
-        let mut suppressions = Vec::new();
-        if !addresses.is_empty() {
-            let to_addressee = |address: &LinkedAddress| Addressee {
-                owner: scope.owner.clone(),
-                channel: address.channel,
-                address_hash: address.hash.clone(),
-            };
-            for entries in self.suppressions.find_suppressions(addresses.iter().map(to_addressee).collect()).await {
-                suppressions.extend(entries?.into_iter().filter(|entry| !entry.is_expired(now)));
-            }
-        }
+        let mut suppressions = self.load_suppressions(scope, &addresses).await?;
+        suppressions.retain(|entry| !entry.is_expired(now));
         suppressions.sort_by_key(|entry| (entry.kind, entry.since));
+        let allows_overrides = self.platform.format.allows(StoreFormat::V0_4).await?;
         Ok(Snapshot {
             scope,
             catalog: Catalog {
@@ -59,9 +58,33 @@ impl PreferenceService {
             time_zone: profile.time_zone,
             addresses,
             suppressions,
+            allows_overrides,
             defaults,
             now,
         })
+    }
+
+    async fn load_suppressions(
+        &self,
+        scope: &PreferenceScope,
+        addresses: &[LinkedAddress],
+    ) -> Result<Vec<SuppressionEntry>> {
+        let addressee = |channel, address_hash| Addressee { owner: scope.owner.clone(), channel, address_hash };
+        let is_current = |hash: &str| addresses.iter().any(|address| address.hash == hash);
+        let mut addressees: Vec<_> =
+            addresses.iter().map(|address| addressee(address.channel, address.hash.clone())).collect();
+        if let Some(recipient) = scope.recipient_ref() {
+            let hashes = self.retained(&recipient).await?.address_hashes.into_iter();
+            addressees.extend(hashes.filter(|hash| !is_current(hash)).map(|hash| addressee(ChannelKind::Email, hash)));
+        }
+        let mut suppressions = Vec::new();
+        if !addressees.is_empty() {
+            for entries in self.suppressions.find_suppressions(addressees).await {
+                suppressions.extend(entries?);
+            }
+        }
+        suppressions.retain(|entry| entry.kind == SuppressionKind::Unsubscribe || is_current(&entry.address_hash));
+        Ok(suppressions)
     }
 
     async fn load_profile(&self, scope: &PreferenceScope) -> Result<Profile> {

@@ -3,14 +3,13 @@
 
 use std::time::Duration;
 
-use belfry_core::category::Categories;
 use belfry_core::crypto::links::LinkedAddress;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::preferences::SET_ON_PREFERENCES_PAGE;
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
-use belfry_domain::precedence::{Level, MessageKind, Precedence};
+use belfry_domain::precedence::MessageKind;
 use belfry_domain::preferences::{ConsentRecord, Preferences};
 use belfry_domain::suppression::{Resubscription, SuppressionKind};
 
@@ -32,51 +31,6 @@ impl Snapshot<'_> {
         channel: ChannelKind,
     ) -> impl Iterator<Item = &'a SuppressionEntry> {
         self.blocking(kind, channel).filter(|entry| entry.kind == SuppressionKind::Unsubscribe)
-    }
-
-    /// Sets a switch. Turning it on also undoes an opt-out in the scope's former workspace.
-    pub(super) fn set_switch(&self, preferences: &mut Preferences, name: &str, channels: &[ChannelKind], is_on: bool) {
-        let mut channels = channels.to_vec();
-        if is_on && let Some(brand) = self.scope.plain_brand.as_deref() {
-            let rules = self.precedence(self.kind(name));
-            let general = self.precedence(MessageKind { brand: None, ..rules.kind });
-            let mut opted_out = channels.clone();
-            opted_out.retain(|channel| rules.decide(*channel).level == Level::Workspace);
-            self.set_switch_in(Some(brand), preferences, name, &opted_out, true);
-            // A needless general opt-in would override the defaults of other workspaces.
-            channels.retain(|channel| !opted_out.contains(channel) || !general.decide(*channel).is_on);
-        }
-        self.set_switch_in(self.scope.workspace.as_deref(), preferences, name, &channels, is_on);
-    }
-
-    /// Sets a switch at one level. Turning a class on leaves those of its categories off that were off.
-    fn set_switch_in(
-        &self,
-        brand: Option<&str>,
-        preferences: &mut Preferences,
-        name: &str,
-        channels: &[ChannelKind],
-        is_on: bool,
-    ) {
-        if channels.is_empty() {
-            return;
-        }
-        let set = |preferences: &mut Preferences, name: &str, channels: &[ChannelKind], is_on| {
-            preferences.edit(brand, |settings| {
-                settings.categories.entry(name.to_owned()).or_default().set(channels.iter().copied(), is_on);
-            });
-        };
-        let before = preferences.clone();
-        set(preferences, name, channels, is_on);
-        for category in self.catalog.categories_in(name) {
-            let rules = self.precedence(MessageKind { brand, ..self.kind(category) });
-            for &channel in channels {
-                let wants = |preferences: &Preferences| Precedence { preferences, ..rules }.decide(channel).is_on;
-                if wants(preferences) && !wants(&before) {
-                    set(preferences, category, &[channel], false);
-                }
-            }
-        }
     }
 }
 
@@ -101,9 +55,7 @@ impl PreferenceService {
             self.record_consent(scope, actor, channel, scope.workspace.as_deref(), kind.category).await?;
         }
         let store = &self.suppressions;
-        let Categories { live, deleted } = &*snapshot.catalog.categories;
-        // A deleted category can be created again, and keeps its opt-outs.
-        let covers_others = live.values().chain(deleted.values()).any(|category| category.class == kind.category);
+        let covers_others = snapshot.has_categories(kind.category);
         let exception = Resubscription { category: kind.category.to_owned(), brand: scope.workspace.clone() };
         let add_exception = |entry: &mut SuppressionEntry| {
             entry.except.retain(|other| *other != exception);
@@ -196,7 +148,12 @@ impl PreferenceService {
             note: None,
         };
         match write_or_widen(&*self.suppressions, &scope.owner, entry, OnConflict::Replace).await? {
-            PutSuppressionResult::Stored(_) => Ok(()),
+            PutSuppressionResult::Stored(_) => match scope.recipient_ref() {
+                Some(recipient) if address.channel == ChannelKind::Email => {
+                    self.follow_unsubscribes(&recipient, &address.hash).await
+                }
+                _ => Ok(()),
+            },
             PutSuppressionResult::TooMany => {
                 Err(StoreError::Unavailable("the address has reached its limit of suppressions".into()))
             }

@@ -24,6 +24,15 @@ pub struct AudienceRow {
 }
 
 impl AudienceRow {
+    /// Returns what takes the place of an erased person's row. It has no address, so every release refuses it.
+    pub(crate) fn erased(line: u64) -> Self {
+        Self { line, id: format!("erased {line}"), to: "{}".into(), template_data: "{}".into() }
+    }
+
+    pub(super) fn is_erased(&self) -> bool {
+        self.to == "{}"
+    }
+
     /// Encodes the row as one line of JSON.
     #[must_use]
     pub fn encode(&self) -> String {
@@ -50,7 +59,7 @@ impl AudienceRow {
         data.map(|data| data.source().members().map(|(name, _)| name.into_owned()).collect()).unwrap_or_default()
     }
 
-    fn decode(line: &str) -> Option<Self> {
+    pub(crate) fn decode(line: &str) -> Option<Self> {
         let node = parse(line.as_bytes()).ok()?;
         let Value::List(parts) = node.value else { return None };
         let [line_number, id, to, template_data] = &parts[..] else { return None };

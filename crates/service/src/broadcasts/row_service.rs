@@ -21,6 +21,7 @@ use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Lane, NotificationId, UnixMs};
 use belfry_request::caller::Caller;
+use belfry_request::fields::FieldProblem;
 use belfry_request::json::{Node, Value, parse};
 
 use super::cells::interpret_cells;
@@ -255,7 +256,10 @@ impl RowService {
             cells: cells.as_ref(),
             send_at: reserved_at,
         });
-        let candidate = self.intake.prepare_derived(intent, context, &node).await;
+        let mut candidate = self.intake.prepare_derived(intent, context, &node).await;
+        if row.is_erased() {
+            candidate.refuse(FieldProblem::new("/to", "was erased"));
+        }
         PreparedRow { line: row.line, zone, send_at, id, candidate }
     }
 }

@@ -102,9 +102,9 @@ struct ErasureState {
     report: ErasureReport,
     #[serde(rename = "at")]
     updated_at: UnixMs,
-    /// The cursor of [`ErasureStage::RemainingData`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    actor_cursor: Option<String>,
+    /// The cursor of [`ErasureStage::RemainingData`], or of the audiences, which are erased before the first schedule.
+    #[serde(rename = "actor_cursor", default, skip_serializing_if = "Option::is_none")]
+    stage_cursor: Option<String>,
 }
 
 impl ErasureState {
@@ -114,7 +114,7 @@ impl ErasureState {
             stage: ErasureStage::Recipient,
             report: ErasureReport::default(),
             updated_at: now,
-            actor_cursor: None,
+            stage_cursor: None,
         }
     }
 }
@@ -133,7 +133,7 @@ pub(super) struct ErasureStep<'a> {
     pub subject: &'a DataSubject,
     pub address_hashes: AddressHashes,
     pub report: ErasureReport,
-    pub next_actor_cursor: Option<String>,
+    pub next_stage_cursor: Option<String>,
     /// If the erasure is being repeated after a restore, when it first ended.
     pub erased_at: Option<UnixMs>,
 }
@@ -163,7 +163,7 @@ impl PrivacyService {
             subject,
             address_hashes: previous_state.address_hashes.clone(),
             report: previous_state.report.clone(),
-            next_actor_cursor: previous_state.actor_cursor.clone(),
+            next_stage_cursor: previous_state.stage_cursor.clone(),
             erased_at: None,
         };
         let stage = step.run(previous_state.stage.clone(), stored_recipient, purposes).await?;
@@ -179,7 +179,7 @@ impl PrivacyService {
             stage,
             report: report.clone(),
             updated_at: self.platform.clock.now(),
-            actor_cursor: step.next_actor_cursor,
+            stage_cursor: step.next_stage_cursor,
         };
         // If two callers erase the same person concurrently, the first to finish a step advances the state.
         let save_next_state = |saved_state: &mut Option<ErasureState>| {
@@ -234,9 +234,14 @@ impl ErasureStep<'_> {
         stored_recipient: Option<Recipient>,
         purposes: &[String],
     ) -> Result<ErasureStage> {
-        let actor_cursor = self.next_actor_cursor.take();
+        let stage_cursor = self.next_stage_cursor.take();
         match stage {
             ErasureStage::Recipient => self.erase_recipient(stored_recipient).await,
+            // A stage of its own would keep version 0.3 from continuing the erasure.
+            ErasureStage::Schedules(None) => {
+                self.next_stage_cursor = self.erase_audiences(stage_cursor.as_deref()).await?;
+                if self.next_stage_cursor.is_some() { Ok(stage) } else { self.erase_schedules(None).await }
+            }
             ErasureStage::Schedules(after) => self.erase_schedules(after).await,
             ErasureStage::Records { query_index, after, needs_another_pass } => {
                 self.erase_records(query_index, after, needs_another_pass).await
@@ -245,7 +250,7 @@ impl ErasureStep<'_> {
             ErasureStage::DeadTokens(after) => self.erase_dead_tokens(after).await,
             ErasureStage::DeadLetters(after) => self.erase_dead_letters(after).await,
             ErasureStage::RemainingData | ErasureStage::Done => {
-                self.erase_remaining(actor_cursor.as_deref(), purposes).await
+                self.erase_remaining(stage_cursor.as_deref(), purposes).await
             }
         }
     }

@@ -82,11 +82,7 @@ impl ErasureStep<'_> {
                 continue;
             }
             let request: Value = serde_json::from_str(&schedule.notification).unwrap_or_default();
-            let recipient_id = request["to"]["recipient"].as_str();
-            let targets_subject = |text: &str| {
-                self.address_hashes.identifies_subject(self.subject, recipient_id, &self.hash_mailbox(text))
-            };
-            if !any_string_matches(&request["to"], &targets_subject) {
+            if !self.is_addressed_to_subject(&request["to"]) {
                 if any_string_matches(&request, &|text| self.address_hashes.contains(&self.hash_mailbox(text))) {
                     self.report.note_retained(format!("schedule {}", schedule.name));
                 }
@@ -208,24 +204,25 @@ impl ErasureStep<'_> {
         if let (Some(runs), Some(actor)) = (&self.privacy.runs, &self.subject.recipient) {
             let page = runs.erase_actor(&self.owner, actor, after, &*self.privacy.retention).await?;
             page.retained_ids.into_iter().for_each(|id| self.report.note_retained(id));
-            self.next_actor_cursor = page.next_cursor;
-            if self.next_actor_cursor.is_some() {
+            self.next_stage_cursor = page.next_cursor;
+            if self.next_stage_cursor.is_some() {
                 return Ok(ErasureStage::RemainingData);
             }
         }
         if let Some(recipient_id) = &self.subject.recipient {
+            let recipient = RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() };
             if let Some(inboxes) = self.privacy.inboxes.as_deref() {
-                let recipient = RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() };
                 match self.erased_at {
                     Some(erased_at) => inboxes.repeat_clear(&recipient, erased_at).await?,
                     None => inboxes.clear(&recipient).await?,
                 }
             }
-            // This deletion has its own entry in the change log, which yields to newer preferences.
+            let preferences = &self.privacy.directory.preferences;
+            // These writes have their own entries in the change log, which yield to newer preferences.
             if self.erased_at.is_none() {
-                let recipient = RecipientRef { owner: self.owner.clone(), recipient: recipient_id.clone() };
-                self.privacy.directory.preferences.store.remove_preferences(&recipient).await?;
+                preferences.erase(&recipient).await?;
             }
+            self.redact_suppressions(preferences.retained(&recipient).await?.address_hashes).await?;
             self.privacy.topics.erase_recipient_topics(&self.owner, recipient_id).await?;
             for purpose in purposes {
                 let scope = CodeScope { recipient: recipient_id.clone(), purpose: purpose.clone() };
@@ -276,6 +273,14 @@ impl ErasureStep<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a request's `to` object names the person.
+    pub fn is_addressed_to_subject(&self, to: &Value) -> bool {
+        let recipient_id = to["recipient"].as_str();
+        any_string_matches(to, &|text| {
+            self.address_hashes.identifies_subject(self.subject, recipient_id, &self.hash_mailbox(text))
+        })
     }
 
     /// Hashes an address as a request may write it, possibly with a display name.

@@ -76,15 +76,8 @@ impl PrivacyService {
             if let Some(recipient_id) = &subject.recipient {
                 let recipient_ref = RecipientRef { owner: owner.clone(), recipient: recipient_id.clone() };
                 page.destinations = self.directory.destinations.list_stored(owner, recipient_id).await?;
-                page.preferences = self
-                    .directory
-                    .preferences
-                    .store
-                    .get_preferences(vec![recipient_ref])
-                    .await
-                    .pop()
-                    .transpose()?
-                    .flatten();
+                page.preferences = self.directory.preferences.current(&recipient_ref).await?;
+                suppression_hashes.extend(self.directory.preferences.retained(&recipient_ref).await?.address_hashes);
             }
             page.recipient = stored_recipient;
         }

@@ -1,5 +1,6 @@
 //! Export and erasure of one person's data. Every fallible operation returns a [`StoreError`] and is safe to retry.
 
+mod audiences;
 mod destinations;
 mod erasure;
 mod erasure_steps;
@@ -15,6 +16,7 @@ use belfry_core::history_status::HistoryFault;
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::broadcasts::BroadcastStore;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::ports::outbox::OutboxStore;
 use belfry_core::ports::recipients::{Profile, Recipient};
@@ -120,6 +122,15 @@ impl AddressHashes {
     }
 }
 
+/// The stores that a [`PrivacyService`] needs besides those that all services share.
+pub struct PrivacyStores {
+    pub retention: Arc<dyn RetentionStore>,
+    pub outbox: Arc<dyn OutboxStore>,
+    pub schedules: Arc<dyn ScheduleStore>,
+    pub topics: Arc<dyn TopicStore>,
+    pub broadcasts: Arc<dyn BroadcastStore>,
+}
+
 pub struct PrivacyService {
     pub(crate) platform: Arc<Platform>,
     pub(crate) directory: Arc<Directory>,
@@ -131,6 +142,7 @@ pub struct PrivacyService {
     pub(crate) outbox: Arc<dyn OutboxStore>,
     pub(crate) schedules: Arc<dyn ScheduleStore>,
     pub(crate) topics: Arc<dyn TopicStore>,
+    pub(crate) broadcasts: Arc<dyn BroadcastStore>,
     /// `None` in an application without workflows.
     pub(crate) runs: Option<Arc<dyn RunEraser>>,
 }

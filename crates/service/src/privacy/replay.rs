@@ -35,7 +35,7 @@ impl PrivacyService {
             subject: &DataSubject { recipient, addresses: Vec::new() },
             address_hashes: AddressHashes { from_request: requested_hashes, from_profile: profile_hashes },
             report: ErasureReport::default(),
-            next_actor_cursor: None,
+            next_stage_cursor: None,
             erased_at: Some(at),
         };
         while stage != end {

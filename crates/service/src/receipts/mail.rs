@@ -10,6 +10,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::mail_receipts::{
     MailReceipt, MailStatus, ReceiptEvent, ReceiptOutcome, RecipientStatus, SingleUseSignature,
 };
+use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::suppressions::{OnConflict, PutSuppressionResult, SuppressionEntry};
 use belfry_core::store_format::StoreFormat;
 use belfry_directory::suppressions::write_or_widen;
@@ -172,6 +173,10 @@ impl ReceiptService {
             ..SuppressionEntry::from_delivery(delivery, SuppressionKind::Unsubscribe, self.platform.clock.now())
         };
         self.suppress_delivery_address(delivery, &entry).await?;
+        if let Some(id) = delivery.recipient_id(&notification) {
+            let recipient = RecipientRef { owner, recipient: id.to_owned() };
+            self.preferences.follow_unsubscribes(&recipient, &delivery.address_hash).await?;
+        }
         self.record_engagement(delivery, Engagement::Unsubscribed, accepted_event).await?;
         Ok(ReceiptOutcome::Applied)
     }

@@ -16,6 +16,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::callback::{Callback, CallbackEvent, CallbackReport, UnverifiedCallbackError};
 use belfry_core::ports::deliveries::{DeliveryStore, Owner, SmsSummary};
 use belfry_core::ports::suppressions::{PutSuppressionResult, SuppressionEntry, SuppressionStore};
+use belfry_directory::preferences::PreferenceService;
 use belfry_domain::step::StepError;
 use belfry_domain::timeline::{EntryPoint, ReceiptKind};
 use belfry_domain::{Delivery, DeliveryEvent, DeliveryId, Priority, ReasonCode};
@@ -29,6 +30,7 @@ pub struct ReceiptService {
     pub(crate) delivery_service: DeliveryService,
     pub(crate) deliveries: Arc<dyn DeliveryStore>,
     pub(crate) suppressions: Arc<dyn SuppressionStore>,
+    pub(crate) preferences: PreferenceService,
     pub(crate) brands: Arc<BrandStore>,
 }
 

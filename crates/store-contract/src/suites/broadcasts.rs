@@ -220,7 +220,11 @@ async fn writing_a_chunk_replaces_its_rows(h: Harness) {
         }
         assert_eq!(h.store.get_rows(first_chunk).await.unwrap().as_deref(), Some(rows));
     }
+    assert!(h.store.swap_rows(first_chunk, &large_rows, "first").await.unwrap());
+    assert!(!h.store.swap_rows(first_chunk, &large_rows, "second").await.unwrap());
+    assert_eq!(h.store.get_rows(first_chunk).await.unwrap().as_deref(), Some("first"));
     for other_chunk in [chunk_id("k", 1, 1), chunk_id("k", 2, 0), chunk_id("other", 1, 0)] {
+        assert!(!h.store.swap_rows(other_chunk, "", "rows").await.unwrap());
         assert_eq!(h.store.get_rows(other_chunk).await.unwrap(), None);
     }
 }

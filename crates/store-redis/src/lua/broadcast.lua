@@ -69,6 +69,11 @@ local function put()
   return 1
 end
 
+-- As put. ARGV[3]: the rows that the chunk must have.
+local function swap()
+  return text() == ARGV[3] and put() or 0
+end
+
 -- KEYS: chunks.
 local function clear()
   call('UNLINK', unpack(KEYS))
@@ -84,6 +89,7 @@ local verbs = {
   text = text,
   active = active,
   put = put,
+  swap = swap,
   clear = clear,
 }
 return { verbs[ARGV[1]]() }

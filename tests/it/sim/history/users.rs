@@ -14,7 +14,7 @@ use belfry_request::caller::Caller;
 use belfry_service::Services;
 use belfry_service::deliveries::ActionOutcome;
 use belfry_service::deliveries::seen::SeenResult;
-use belfry_service::privacy::DataSubject;
+use belfry_service::privacy::{DataSubject, PrivacyStores};
 use tokio::sync::oneshot;
 
 use super::HistoryCluster;
@@ -183,7 +183,14 @@ async fn erase(run: &SimRun, id: NotificationId, intent: &Intent) {
     let address = format!("{}@example.com", intent.key.trim_start_matches("to-"));
     let erase_step = |services: Services, store: Arc<CombinedStore>| {
         let (live, subject) = (&run.store, DataSubject { recipient: None, addresses: vec![address.clone()] });
-        let service = Arc::new(services.privacy(store, live.clone(), live.clone(), live.clone(), None));
+        let stores = PrivacyStores {
+            retention: store,
+            outbox: live.clone(),
+            schedules: live.clone(),
+            topics: live.clone(),
+            broadcasts: live.clone(),
+        };
+        let service = Arc::new(services.privacy(stores, None));
         async move { service.erase(&operator(), &subject, &[]).await }
     };
     loop {

@@ -58,7 +58,7 @@ impl Controls<'_> {
             blocked => choices.block_scope.map(blocked_text_key),
             is_editable => choices.categories.iter().any(|choice| !choice.required && has_open_channel(choice)),
             categories => self.categories(&choices.categories),
-            quiet_hours => self.link.recipient.is_some().then(|| self.quiet_hours(choices.quiet_hours.as_ref())),
+            quiet_hours => choices.offers_timing.then(|| self.quiet_hours(choices.quiet_hours.as_ref())),
             ..self.shared_context()
         };
         PageContent { title: self.translations.text("choose"), template: "preferences.html", context }
@@ -77,10 +77,12 @@ impl Controls<'_> {
     fn texts(&self) -> BTreeMap<&'static str, Value> {
         let category = self.link.category.as_deref().map(|name| self.title(name)).unwrap_or_default();
         let mask = self.snapshot.address(ChannelKind::Email).map_or("", |address| &address.mask);
-        let fill = |text: &str| {
-            text.replace("{category}", &category).replace("{address}", mask).replace("{sender}", self.sender)
-        };
-        self.translations.texts.iter().map(|(key, text)| (key.as_str(), fill(text).into())).collect()
+        let values = [("{category}", category.as_str()), ("{address}", mask), ("{sender}", self.sender)];
+        self.translations
+            .texts
+            .iter()
+            .map(|(key, text)| (key.as_str(), fill_placeholders(text, &values).into()))
+            .collect()
     }
 
     fn title(&self, name: &str) -> String {
@@ -88,7 +90,7 @@ impl Controls<'_> {
     }
 
     fn is_unsubscribed(&self, extent: Extent) -> bool {
-        self.snapshot.find_unsubscribe(self.link, extent).is_some_and(|entry| entry.except.is_empty())
+        self.snapshot.find_unsubscribes(self.link, extent).iter().any(|entry| entry.except.is_empty())
     }
 
     /// Lists the offered ways to unsubscribe from more than one category.
@@ -97,7 +99,7 @@ impl Controls<'_> {
             return Vec::new();
         }
         let describe = |extent: Extent, name: &str| {
-            let can_undo = !self.is_expired && self.snapshot.find_unsubscribe(self.link, extent).is_some();
+            let can_undo = !self.is_expired && !self.snapshot.find_unsubscribes(self.link, extent).is_empty();
             context! { name, can_undo, is_unsubscribed => self.is_unsubscribed(extent) }
         };
         let offers_workspace = self.link.is_workspace && !self.is_unsubscribed(Extent::Everything);
@@ -145,6 +147,12 @@ impl Controls<'_> {
         };
         choices.iter().map(describe).collect()
     }
+}
+
+/// Replaces placeholders in one pass, so that one inside a value stays as it is.
+fn fill_placeholders(text: &str, values: &[(&str, &str)]) -> String {
+    let fill = |part| values.iter().find_map(|(name, value)| Some([str::strip_suffix(part, name)?, value]));
+    text.split_inclusive('}').flat_map(|part| fill(part).unwrap_or([part, ""])).collect()
 }
 
 /// Names the text that explains what is blocked and whom to contact.

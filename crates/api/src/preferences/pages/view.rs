@@ -196,11 +196,12 @@ impl<'a> RecipientPage<'a> {
             self.api.deps.preferences.choices(&controls.snapshot),
             load_topics(self.api, &self.scope, topics_after),
         );
-        let Ok((choices, topics)) = self.api.call_store_raw("preferences", reads).await else {
+        let Ok((mut choices, topics)) = self.api.call_store_raw("preferences", reads).await else {
             return self.unavailable_page();
         };
         let note_key =
             submitted.map(|submitted| if choices.matches_submitted(submitted) { note_key } else { "not_all" });
+        choices.categories.retain(|choice| choice.is_in_use || self.link.category.as_ref() == Some(&choice.category));
         let content = controls.preferences_page(&choices, topics_context(&topics, topics_after), note_key);
         self.render_page(StatusCode::OK, content)
     }

@@ -40,7 +40,16 @@ pub(super) enum FanOutStep {
 /// The rows of the chunk being processed.
 struct LoadedChunk {
     id: ChunkId,
+    encoded: String,
     rows: Vec<AudienceRow>,
+}
+
+impl LoadedChunk {
+    /// Whether the stored chunk has changed, as it does when someone in it is erased.
+    async fn is_stale(&self, deps: &FanOutDeps) -> Result<bool, StoreError> {
+        let stored = with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.broadcasts.get_rows(self.id)).await?;
+        Ok(stored.as_ref() != Some(&self.encoded))
+    }
 }
 
 pub(super) struct FanOut {
@@ -167,9 +176,10 @@ impl FanOut {
         if deps.rows.should_await_rollout(&prepared_rows).await {
             return Ok(FanOutStep::WaitUntil(now + RETRY_DELAY));
         }
-        // Reload the broadcast: the cached state may be a second old, and no row may be sent after a pause has been
-        // acknowledged.
-        if self.load_broadcast(deps).await?.is_none_or(|stored| stored.rev != self.broadcast.rev) {
+        // Reload the chunk and the broadcast: no row may be sent after its erasure or a pause has been acknowledged.
+        if chunk.is_stale(deps).await?
+            || self.load_broadcast(deps).await?.is_none_or(|stored| stored.rev != self.broadcast.rev)
+        {
             return Ok(FanOutStep::Finished);
         }
         let accepted_rows =
@@ -291,10 +301,9 @@ impl FanOut {
             chunk_index: self.broadcast.cursor.chunk,
         };
         if self.chunk.as_ref().is_none_or(|chunk| chunk.id != chunk_id) {
-            let rows = with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.broadcasts.get_rows(chunk_id))
-                .await?
-                .and_then(|rows| decode_chunk(&rows).ok());
-            self.chunk = rows.map(|rows| LoadedChunk { id: chunk_id, rows });
+            let encoded = with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.broadcasts.get_rows(chunk_id)).await?;
+            self.chunk = encoded
+                .and_then(|encoded| Some(LoadedChunk { id: chunk_id, rows: decode_chunk(&encoded).ok()?, encoded }));
         }
         Ok(self.chunk.as_ref().is_some_and(|chunk| chunk.rows.len() > self.broadcast.cursor.row as usize))
     }

@@ -1,0 +1,86 @@
+//! Reads and writes a recipient's [`RetainedOptOuts`].
+
+use belfry_core::policy::retained::RetainedOptOuts;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
+use belfry_domain::preferences::Preferences;
+
+use super::{MAX_WRITE_ATTEMPTS, PreferenceService, Result, contention_error};
+
+/// Maximum number of addresses whose unsubscribes follow one recipient.
+const MAX_ADDRESSES: usize = 16;
+const SET_BY_ERASURE: &str = "erasure";
+
+impl PreferenceService {
+    pub(super) async fn read(&self, recipient: &RecipientRef) -> PreferenceLookup {
+        self.store.get_preferences(vec![recipient.clone()]).await.pop().unwrap_or(Ok(None))
+    }
+
+    pub async fn retained(&self, recipient: &RecipientRef) -> Result<RetainedOptOuts> {
+        self.read(&RetainedOptOuts::location(&self.platform.secret, recipient)).await.map(RetainedOptOuts::from_record)
+    }
+
+    /// Returns the recipient's preferences, or else the opt-outs that their erasure kept.
+    pub async fn current(&self, recipient: &RecipientRef) -> PreferenceLookup {
+        if let Some(record) = self.read(recipient).await? {
+            return Ok(Some(record));
+        }
+        let retained = self.read(&RetainedOptOuts::location(&self.platform.secret, recipient)).await?;
+        Ok(retained
+            .filter(|record| record.preferences != Preferences::default())
+            .map(|record| PreferenceRecord { set_by: SET_BY_ERASURE.to_owned(), ..record }))
+    }
+
+    /// Makes the unsubscribes of an email address apply to the recipient at every other address.
+    pub async fn follow_unsubscribes(&self, recipient: &RecipientRef, address_hash: &str) -> Result<()> {
+        let add_address = |RetainedOptOuts { address_hashes, .. }: &mut RetainedOptOuts| {
+            address_hashes.retain(|hash| hash != address_hash);
+            address_hashes.push(address_hash.to_owned());
+            address_hashes.drain(..address_hashes.len().saturating_sub(MAX_ADDRESSES));
+        };
+        self.update_retained(recipient, &add_address).await
+    }
+
+    /// Deletes the recipient's preferences, after retaining those that are off.
+    pub async fn erase(&self, recipient: &RecipientRef) -> Result<()> {
+        for _ in 0..MAX_WRITE_ATTEMPTS {
+            let record = match self.read(recipient).await {
+                Ok(Some(record)) => record,
+                Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {
+                    return self.store.remove_preferences(recipient).await;
+                }
+                Err(error) => return Err(error),
+            };
+            self.update_retained(recipient, &|retained| {
+                retained.preferences = record.preferences.clone().into_opt_outs()
+            })
+            .await?;
+            if self.store.swap_preferences(recipient, Some(&record), None).await? {
+                return Ok(());
+            }
+        }
+        Err(contention_error())
+    }
+
+    pub(super) async fn update_retained(
+        &self,
+        recipient: &RecipientRef,
+        change: &(dyn Fn(&mut RetainedOptOuts) + Sync),
+    ) -> Result<()> {
+        let location = RetainedOptOuts::location(&self.platform.secret, recipient);
+        for _ in 0..MAX_WRITE_ATTEMPTS {
+            let previous = self.read(&location).await?;
+            let mut retained = RetainedOptOuts::from_record(previous.clone());
+            change(&mut retained);
+            let record = retained.into_record(self.platform.clock.now());
+            if record.is_none() && previous.is_none() {
+                return Ok(());
+            }
+            self.reset_index.add(&location.owner, &location.recipient).await?;
+            if self.store.swap_preferences(&location, previous.as_ref(), record.as_ref()).await? {
+                return Ok(());
+            }
+        }
+        Err(contention_error())
+    }
+}

@@ -1,0 +1,73 @@
+//! Erases a person's rows from the audiences of broadcasts. There is no index, so every chunk is scanned.
+
+use belfry_core::ports::StoreError;
+use belfry_core::ports::broadcasts::ChunkId;
+use belfry_core::store_deadline;
+use belfry_domain::BroadcastId;
+use serde_json::json;
+
+use super::Result;
+use super::erasure::ErasureStep;
+use crate::broadcasts::row::AudienceRow;
+
+const CHUNKS_PER_STEP: usize = 64;
+const MAX_SWAP_ATTEMPTS: usize = 16;
+
+/// A broadcast and the number of one of its uploads.
+type UploadId = (BroadcastId, u32);
+
+impl ErasureStep<'_> {
+    /// Scans some chunks, starting at `cursor`. Returns the next cursor, or `None` after the last chunk.
+    pub async fn erase_audiences(&self, cursor: Option<&str>) -> Result<Option<String>> {
+        let start: Option<(UploadId, u32)> = cursor.and_then(|text| serde_json::from_str(text).ok());
+        let mut scanned_count = 0;
+        for (upload, chunk_count) in self.list_uploads().await? {
+            let first_index = match start {
+                Some((start_upload, _)) if upload < start_upload => continue,
+                Some((start_upload, index)) if upload == start_upload => index,
+                _ => 0,
+            };
+            for chunk_index in first_index..chunk_count {
+                if scanned_count == CHUNKS_PER_STEP {
+                    return Ok(Some(json!((upload, chunk_index)).to_string()));
+                }
+                self.erase_rows(ChunkId { broadcast: upload.0, upload_number: upload.1, chunk_index }).await?;
+                store_deadline::renew();
+                scanned_count += 1;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the audiences and the uploads in progress, in order, each with its number of chunks.
+    async fn list_uploads(&self) -> Result<Vec<(UploadId, u32)>> {
+        let mut uploads = Vec::new();
+        for broadcast in self.privacy.broadcasts.list_broadcasts(&self.owner).await? {
+            if self.erased_at.is_none_or(|erased_at| broadcast.created_at <= erased_at) {
+                let id = broadcast.id;
+                uploads.extend(broadcast.audience.map(|audience| ((id, audience.upload_number), audience.chunk_count)));
+                uploads.extend(broadcast.upload.map(|upload| ((id, upload.number), upload.reserved_chunks)));
+            }
+        }
+        uploads.sort_unstable();
+        Ok(uploads)
+    }
+
+    async fn erase_rows(&self, chunk: ChunkId) -> Result<()> {
+        let store = &self.privacy.broadcasts;
+        let is_subject =
+            |row: &AudienceRow| self.is_addressed_to_subject(&serde_json::from_str(&row.to).unwrap_or_default());
+        let erase_line = |line: &str| match AudienceRow::decode(line).filter(is_subject) {
+            Some(row) => AudienceRow::erased(row.line).encode(),
+            None => line.to_owned(),
+        };
+        for _ in 0..MAX_SWAP_ATTEMPTS {
+            let Some(stored) = store.get_rows(chunk).await? else { return Ok(()) };
+            let erased = Vec::from_iter(stored.lines().map(erase_line)).join("\n");
+            if erased == stored || store.swap_rows(chunk, &stored, &erased).await? {
+                return Ok(());
+            }
+        }
+        Err(StoreError::Unavailable("an audience was modified concurrently".into()))
+    }
+}
