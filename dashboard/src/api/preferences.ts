@@ -18,6 +18,8 @@ export interface Preference {
   class: string;
   title: string;
   required: boolean;
+  /** Whether the tenant sends it. */
+  in_use: boolean;
   channels: Switches;
   /** As `channels`, but false where the address is suppressed. */
   receives: Switches;

@@ -6,6 +6,7 @@
   import ActionButton from "../ui/ActionButton.svelte";
   import Badge from "../ui/Badge.svelte";
   import { channelLabel } from "../ui/channels";
+  import Checkbox from "../ui/Checkbox.svelte";
   import { capitalize } from "../ui/format";
   import Table from "../ui/Table.svelte";
   import Time from "../ui/Time.svelte";
@@ -14,11 +15,14 @@
   import { changePreference, undoUnsubscribe } from "./preference-actions";
 
   let { preferences }: { preferences: Preferences } = $props();
+
+  let showsUnused = $state(false);
+  const rows = $derived(preferences.effective.filter(({ in_use }) => in_use || showsUnused));
 </script>
 
 <Table
   label="Preferences"
-  rows={preferences.effective.toSorted((a, b) => Number(a.required) - Number(b.required))}
+  rows={rows.toSorted((a, b) => Number(a.required) - Number(b.required))}
   key={({ category }) => category}
   columns={[{ label: "Category", width: "26%" }, { label: "Receives", phone: "full" }, "Frequency", ACTIONS_COLUMN]}
 >
@@ -26,7 +30,12 @@
     {const { category, title, required, receives, frequency, frequencies, suppressions } = $derived(preference)}
     {const liftable = $derived(suppressions.find(({ can_lift }) => can_lift))}
     <td>
-      {capitalize(title)}{#if category !== preference.class}<small>Class {preference.class}</small>{/if}
+      {capitalize(title)}
+      {#if category !== preference.class}
+        <small>Class {preference.class}</small>
+      {:else if rows.some((other) => other.class === category && other.category !== category)}
+        <small>Messages without a category</small>
+      {/if}
     </td>
     <td>
       <div class="row">
@@ -52,3 +61,6 @@
     </td>
   {/snippet}
 </Table>
+{#if preferences.effective.some(({ in_use }) => !in_use)}
+  <Checkbox label="Show classes that have not been sent" bind:checked={showsUnused} />
+{/if}

@@ -11,7 +11,7 @@ import { Placeholder, SaveError } from "./states.js";
 import { TopicList } from "./topic-list.js";
 
 export interface PreferencesProps {
-  /** The names of the classes and categories to show, in this order. Defaults to all. */
+  /** The names of the classes and categories to show, in this order. Defaults to those that are sent. */
   classes?: readonly string[];
   /** Whether to list the recipient's topics. Defaults to true; they are left out if the token lacks `topics`. */
   showTopics?: boolean;
@@ -34,7 +34,8 @@ export function Preferences({
 }: PreferencesProps) {
   const { texts, theme } = useBelfry();
   const { classes: allClasses, status, saveError, refresh } = usePreferences();
-  const classes = names?.flatMap((name) => allClasses.filter((item) => item.name === name)) ?? allClasses;
+  const named = names?.flatMap((name) => allClasses.filter((item) => item.name === name));
+  const classes = named ?? allClasses.filter(({ unused }) => !unused);
   const columns = CHANNELS.filter((channel) => classes.some(({ channels }) => channel in channels));
   return (
     <div className={`belfry belfry-preferences ${className}`} style={style} data-theme={theme}>

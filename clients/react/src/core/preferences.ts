@@ -31,6 +31,8 @@ export interface ClassPreference {
   title: string;
   /** Whether the class cannot be turned off. */
   required: boolean;
+  /** Set if the tenant does not send it. `<Preferences>` then shows it only if `classes` names it. */
+  unused?: true;
   /** Has an entry for each channel on which the class is sent. A suppressed channel is off. */
   channels: Partial<Record<Channel, boolean>>;
   /** Absent if there are none. */
@@ -58,6 +60,7 @@ interface PreferencesResponse {
     required: boolean;
     channels: Record<string, boolean>;
     channels_in_use: string[];
+    in_use?: boolean;
     receives?: Record<string, boolean>;
     suppressions?: Suppression[];
     frequency?: Frequency;
@@ -159,6 +162,7 @@ function toClassPreference(effective: PreferencesResponse["effective"][number]):
     title,
     required,
     channels,
+    ...(effective.in_use === false ? { unused: true } : {}),
     ...(suppressions?.length ? { suppressions, otherAddresses } : {}),
     ...(frequencies && frequencies.length > 1 ? { frequency, frequencies } : {}),
   };
