@@ -322,8 +322,8 @@ impl ContentCheck for Templates {
         self.catalog().steps_read(template)
     }
 
-    fn template_reads_column(&self, template: &str, column: &str) -> bool {
-        self.catalog().reads_column(template, column)
+    fn template_lacks_unsubscribe(&self, template: &str) -> bool {
+        self.catalog().lacks_unsubscribe(template)
     }
 
     fn template_lacks_channel(&self, template: &str, channel: ChannelKind) -> bool {

@@ -42,8 +42,8 @@ pub trait ContentCheck: Send + Sync + 'static {
         BTreeSet::new()
     }
 
-    /// Whether the current version of a template is known to read an audience's column.
-    fn template_reads_column(&self, _template: &str, _column: &str) -> bool {
+    /// Whether the current version of a template is known to have an email body without an unsubscribe link.
+    fn template_lacks_unsubscribe(&self, _template: &str) -> bool {
         false
     }
 
@@ -92,8 +92,8 @@ impl ContentCheck for TemplateCatalog {
         Self::steps_read(self, template)
     }
 
-    fn template_reads_column(&self, template: &str, column: &str) -> bool {
-        Self::reads_column(self, template, column)
+    fn template_lacks_unsubscribe(&self, template: &str) -> bool {
+        Self::lacks_unsubscribe(self, template)
     }
 
     fn template_lacks_channel(&self, template: &str, channel: ChannelKind) -> bool {

@@ -58,8 +58,7 @@ impl LinkSealer {
     /// Creates a token for each copy of an email whose class allows unsubscribing or whose template uses a link.
     pub fn create_links(&self, policy: &Policy, context: LinkContext<'_>) -> Option<RecipientLinks> {
         let LinkContext { id, caller, class, category, inputs, slots, template_uses_links, now } = context;
-        let page = policy.links.pages.get(&class.name);
-        let unsubscribe = page.is_some_and(|page| page.offers_unsubscribe);
+        let unsubscribe = policy.offers_unsubscribe(&class.name);
         if !unsubscribe && !template_uses_links {
             return None;
         }

@@ -14,6 +14,7 @@ use belfry_domain::escalation::Escalation;
 use belfry_domain::notification::{Collapse, SkippedChannels};
 use belfry_domain::{ChannelKind, Class, NotificationId, Priority, UnixMs};
 use belfry_request::address;
+use belfry_request::caller::DASHBOARD_USER_PREFIX;
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::{Node, RawJson};
 use belfry_request::object::RequestObject as _;
@@ -21,7 +22,7 @@ use belfry_request::recipient::ParsedRecipient;
 use belfry_sandbox::{Purpose, Requester};
 use belfry_templates::RenderRules;
 use belfry_templates::cells::Cells;
-use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, InlineMessage, RecipientLinks, RenderInputs};
+use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, InlineMessage, RenderInputs};
 use belfry_templates::people::People;
 use belfry_templates::push::PushFormat;
 use futures::future::BoxFuture;
@@ -121,13 +122,7 @@ impl<'a> ValidationContext<'a> {
         }
     }
 
-    fn create_links(
-        &self,
-        class: &Class,
-        category: Option<&str>,
-        inputs: &RenderInputs,
-        slots: &[AddressSlot],
-    ) -> Option<RecipientLinks> {
+    fn add_links(&self, class: &Class, category: Option<&str>, inputs: &mut RenderInputs, slots: &[AddressSlot]) {
         let uses_links = self.content_check.inputs_use_links(inputs);
         let link_context = LinkContext {
             id: self.id,
@@ -139,7 +134,11 @@ impl<'a> ValidationContext<'a> {
             template_uses_links: uses_links,
             now: self.now,
         };
-        self.link_sealer.create_links(self.policy, link_context)
+        inputs.links = self.link_sealer.create_links(self.policy, link_context);
+        // Text that is typed into the dashboard has no variables, so its author cannot add the link.
+        if slots.len() == 1 && self.request_context.caller.key_id.starts_with(DASHBOARD_USER_PREFIX) {
+            inputs.append_unsubscribe_footer();
+        }
     }
 }
 
@@ -256,7 +255,7 @@ pub(super) async fn validate_in_any_region<'a>(
     let is_too_old = validator.check_too_old(class);
     if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
         let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
-        inputs.links = context.create_links(class, category.as_deref(), &inputs, &slots);
+        context.add_links(class, category.as_deref(), &mut inputs, &slots);
         if let Some(content_hashes) = validator.render_content_hashes(class, &inputs, &slots, is_digest_class).await {
             return Ok(Submission {
                 class,

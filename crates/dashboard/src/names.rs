@@ -8,6 +8,7 @@ use belfry_api::request::auth::{Authorized, CanRead};
 use belfry_api::state::{Api, SharedApi};
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::BroadcastId;
+use belfry_request::caller::DASHBOARD_USER_PREFIX;
 use belfry_request::object::request;
 use futures::future::join_all;
 use serde_json::json;
@@ -35,7 +36,7 @@ pub(crate) async fn find_names(api: &Api, owner: &Owner, ids: BTreeSet<String>) 
 }
 
 async fn find_name(api: &Api, owner: &Owner, id: &str) -> Option<String> {
-    if let Some(user) = id.strip_prefix("user:") {
+    if let Some(user) = id.strip_prefix(DASHBOARD_USER_PREFIX) {
         return user.rsplit_once('~').map(|(name, _)| name.to_owned());
     }
     if let Ok(broadcast_id) = id.parse::<BroadcastId>() {

@@ -22,6 +22,7 @@ use belfry_api::templates::MAX_TEMPLATE_BODY_BYTES;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::text;
 use belfry_domain::UnixMs;
+use belfry_request::caller::DASHBOARD_USER_PREFIX;
 use serde_json::Value;
 
 pub(crate) const SESSION_COOKIE: &str = "belfry_session=";
@@ -274,7 +275,8 @@ fn session_key(api: &SharedApi, session: &Session, owner: &str) -> Option<ApiKey
     let is_valid_owner = secret::name_error(tenant).is_none()
         && secret::environment_error(environment, &(api.deps.environments)()).is_none();
     // The id appears in logs and user names may be email addresses, so drop the domain.
-    let id = format!("user:{}~{}", session.name.split('@').next()?, &secret::hash(&session.name)[..4]);
+    let id =
+        format!("{DASHBOARD_USER_PREFIX}{}~{}", session.name.split('@').next()?, &secret::hash(&session.name)[..4]);
     is_valid_owner.then(|| ApiKey {
         hash: id.clone(),
         id,

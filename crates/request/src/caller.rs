@@ -3,6 +3,9 @@
 use belfry_core::ports::api_keys::ApiKey;
 use belfry_core::ports::deliveries::Owner;
 
+/// Starts the [`Caller::key_id`] of a dashboard user.
+pub const DASHBOARD_USER_PREFIX: &str = "user:";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
     pub tenant: String,

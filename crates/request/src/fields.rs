@@ -49,6 +49,8 @@ pub enum ProblemKind {
     HeaderNotFound,
     /// A workflow's step depends on opens or clicks that are not tracked.
     NotTracked,
+    /// A template lacks the unsubscribe link that its class offers.
+    MissingUnsubscribe,
 }
 
 impl ProblemKind {
@@ -59,6 +61,7 @@ impl ProblemKind {
             Self::MissingAddress | Self::UnknownField => None,
             Self::HeaderNotFound => Some("header_not_found"),
             Self::NotTracked => Some("not_tracked"),
+            Self::MissingUnsubscribe => Some("missing_unsubscribe"),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Recognises the columns in which a contact export says who has opted out.
 
 use belfry_core::text::column_name;
+use belfry_domain::ChannelKind;
 
 use crate::columns::Header;
 use crate::item::Row;
@@ -85,6 +86,17 @@ impl OptOutColumn {
             .filter(|(_, column)| column.field.is_none() && !column.is_dropped(options))
             .filter_map(|(index, column)| Some(Self { index, format: OptOutFormat::from_column_name(&column.name)? }))
             .collect()
+    }
+
+    /// Whether the column is about this channel: `SMS Opt Out` says nothing about email.
+    #[must_use]
+    pub fn applies_to(self, header: &Header, channel: ChannelKind) -> bool {
+        let key = column_name::comparison_key(&header.columns[self.index].name);
+        match (key.contains("mail"), key.contains("sms")) {
+            (true, false) => channel == ChannelKind::Email,
+            (false, true) => channel == ChannelKind::Sms,
+            _ => true,
+        }
     }
 
     /// Whether this is a status column that says `active`, which may describe either a member or a suppression.

@@ -16,6 +16,7 @@ mod execution;
 pub mod expression;
 pub mod files;
 mod folder;
+mod footer;
 mod grammar;
 pub mod inputs;
 pub mod json;
@@ -60,7 +61,6 @@ use std::{fs, io};
 use belfry_core::message::RenderedContent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::installation::TemplateSnapshot;
-use belfry_core::text::column_name;
 use belfry_domain::notification::TemplateRef;
 
 use files::TemplateFiles;
@@ -227,12 +227,10 @@ impl TemplateCatalog {
         self.find_version(version).map(|template| template.compiled().people_used).unwrap_or_default()
     }
 
-    /// Whether the template uses a variable that a table column of this name would fill.
+    /// Whether the template has an email body without an unsubscribe link.
     #[must_use]
-    pub fn reads_column(&self, name: &str, column: &str) -> bool {
-        let Some(template) = self.by_name.get(name) else { return false };
-        let key = column_name::comparison_key(column);
-        template.compiled().variables.values().flatten().any(|variable| column_name::comparison_key(variable) == key)
+    pub fn lacks_unsubscribe(&self, name: &str) -> bool {
+        self.by_name.get(name).is_some_and(|template| !template.bodies_without_unsubscribe().is_empty())
     }
 
     /// Returns the names of the workflow steps whose results the template reads.

@@ -4,6 +4,7 @@ use belfry_accept::content_check::ContentCheck;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::Result;
 use belfry_directory::categories::Catalog;
+use belfry_domain::ChannelKind;
 use belfry_domain::engagement::Tracked;
 use belfry_domain::workflow::{DefinitionError, Step, StepKind, Workflow};
 use belfry_request::fields::{FieldProblem, ProblemKind};
@@ -53,6 +54,28 @@ pub fn template_warnings<'a>(workflow: &Workflow, content: &dyn Fn(&str) -> &'a 
         }
     }
     warnings
+}
+
+/// Returns a warning for each step whose email lacks the unsubscribe link that its class offers.
+pub fn unsubscribe_warnings<'a>(
+    catalog: &Catalog,
+    workflow: &Workflow,
+    content: &dyn Fn(&str) -> &'a dyn ContentCheck,
+) -> Vec<FieldProblem> {
+    let check_step = |step: &Step| {
+        let StepKind::Send(send) = &step.kind else { return None };
+        let policy = &catalog.policy;
+        let class = policy.classes.get(catalog.class_of(send.category.as_ref().unwrap_or(&send.class)).ok()?)?;
+        let sends_email = send.channels.iter().any(|channel| channel == "email")
+            || (send.channels.is_empty() && class.channels.contains(&ChannelKind::Email));
+        let lacks_link = sends_email
+            && policy.offers_unsubscribe(&class.name)
+            && content(&send.template).template_lacks_unsubscribe(&send.template);
+        let problem = "the email has no unsubscribe link; add `belfry.unsubscribe_url` to the template";
+        let kind = Some(ProblemKind::MissingUnsubscribe);
+        lacks_link.then(|| FieldProblem { kind, ..warning(step, "send/template", problem.to_owned()) })
+    };
+    workflow.steps.iter().filter_map(check_step).collect()
 }
 
 fn tracking_warning(catalog: &Catalog, step: &Step, source: &Step) -> Option<FieldProblem> {

@@ -85,6 +85,7 @@ export const PREVIEW_COUNTS = [
 export interface DryRun extends Record<(typeof PREVIEW_COUNTS)[number], number> {
   problems: RowProblem[];
   missing_variables?: string[];
+  missing_unsubscribe?: boolean;
   next_cursor?: string;
 }
 

@@ -51,5 +51,6 @@
         <textarea {...control} class="mono" rows="3" spellcheck="false" bind:value={form.html}></textarea>
       {/snippet}
     </Field>
+    <small>If people can unsubscribe from this class, the link is added at the end of the email.</small>
   {/if}
 {/if}

@@ -59,6 +59,11 @@
     rows.
   </Callout>
 {/each}
+{#if result?.missing_unsubscribe}
+  <Callout tone="warning" title="The email has no visible unsubscribe link">
+    Add a link to <code>belfry.unsubscribe_url</code> to the template, or write its body in Markdown, which adds one.
+  </Callout>
+{/if}
 <div class="split">
   <Sample {broadcast} />
   <div class="stack">

@@ -8,6 +8,7 @@ function add(total: DryRun | undefined, page: DryRun): DryRun {
   if (!total) return page;
   const sum = { ...page, problems: [...total.problems, ...page.problems].slice(0, MAX_PROBLEMS) };
   sum.missing_variables = [...new Set([total, page].flatMap((part) => part.missing_variables ?? []))];
+  sum.missing_unsubscribe ||= total.missing_unsubscribe;
   for (const count of PREVIEW_COUNTS) sum[count] += total[count];
   return sum;
 }

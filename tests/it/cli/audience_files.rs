@@ -74,14 +74,14 @@ fn cell_values_keep_their_types_in_a_digest() {
 }
 
 #[test]
-fn an_opt_out_column_is_a_warning_unless_the_template_reads_it() {
+fn an_opt_out_column_skips_its_rows_unless_it_is_ignored() {
     let server = start_server("{{ status }}");
     let file = b"email,Status,Email Opt Out\nmia@example.org,unsubscribed,true\nole@example.org,subscribed,true\n,x,\n";
     let (code, stderr) = send_broadcast(&server, file, &["--class", "transactional", "--map", "Kontakt=email"]);
     assert!(code != 0 && stderr.contains("the header on line 1 has no column `Kontakt`"), "{stderr}");
 
-    let (code, stderr) = send_broadcast(&server, file, &["--class", "transactional"]);
-    assert!(code == 0 && stderr.contains("skipped 1 invalid row\n") && stderr.contains("2 would be sent"), "{stderr}");
-    assert!(stderr.contains("line 2 and 1 more: Email Opt Out says that the recipient has opted out"), "{stderr}");
-    assert!(!stderr.contains("Status says"), "{stderr}");
+    let (code, stderr) = send_broadcast(&server, file, &["--class", "transactional", "--map", "Email Opt Out=ignore"]);
+    assert!(code == 0 && stderr.contains("skipped 1 invalid row\n") && stderr.contains("1 would be sent"), "{stderr}");
+    assert!(stderr.contains("line 2: Status says that the recipient has opted out"), "{stderr}");
+    assert!(!stderr.contains("Opt Out says"), "{stderr}");
 }

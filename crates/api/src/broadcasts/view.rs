@@ -207,6 +207,10 @@ pub struct PreviewView {
     /// The template variables for whose absence the rows in `problems` were refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_variables: Vec<String>,
+    /// True if recipients can unsubscribe from the class, but the template's email does not show the link.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub missing_unsubscribe: bool,
     /// How each column of the audience was understood. Only on the first page.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -322,6 +326,7 @@ impl PreviewView {
             capped: preview.capped_count,
             scheduled: preview.scheduled_count,
             problems: RowProblemView::from_problems(preview.problems),
+            missing_unsubscribe: preview.lacks_unsubscribe,
             missing_variables: preview.missing_variables.into_iter().collect(),
             columns: ColumnView::from_columns(preview.columns),
             next: NextPage::new(preview.next_chunk.map(|chunk| chunk.to_string())),

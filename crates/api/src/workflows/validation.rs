@@ -9,7 +9,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_domain::workflow::{Definition, Workflow};
 use belfry_request::fields::FieldProblem;
 use belfry_workflows::definitions::{parse_workflow, reference_problems};
-use belfry_workflows::template_warnings;
+use belfry_workflows::{template_warnings, unsubscribe_warnings};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -51,6 +51,7 @@ pub(super) async fn step_warnings(api: &Api, owner: &Owner, workflow: &Workflow)
     let templates = load_templates(api, owner, workflow).await?;
     let content = |name: &str| templates.content_check(Some(name), &*api.deps.services.loader.content_check);
     warnings.extend(template_warnings(workflow, &content));
+    warnings.extend(unsubscribe_warnings(&catalog, workflow, &content));
     Ok(warnings)
 }
 

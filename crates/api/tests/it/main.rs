@@ -10,6 +10,7 @@ mod audiences;
 mod batches;
 mod body_budget;
 mod brands;
+mod broadcast_consent;
 mod broadcast_interruptions;
 mod broadcasts;
 mod bulk_cancel;

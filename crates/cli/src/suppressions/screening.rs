@@ -2,7 +2,6 @@
 //! opted out, and temporary failures.
 
 use belfry_core::text::column_name;
-use belfry_domain::ChannelKind;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_tables::values::time;
 use belfry_tables::{Header, OptOutColumn, Options, Row};
@@ -69,11 +68,7 @@ impl RowScreener {
     pub fn check(&self, header: &Header, row: &Row, request: &SuppressionRequest) -> Verdict {
         let format_warning = |index: usize, detail: &str| format!("{} {detail}", header.columns[index].name);
         let cell = |field: &str| header.column_index(field).map_or("", |index| row.cell(index));
-        let columns = || {
-            self.opt_out_columns
-                .iter()
-                .filter(|column| opt_out_applies_to_channel(&header.columns[column.index].name, request.channel))
-        };
+        let columns = || self.opt_out_columns.iter().filter(|column| column.applies_to(header, request.channel));
         let opt_out_values = || columns().filter_map(|column| Some((column.index, column.has_opted_out(row)?)));
         let has_opted_out = opt_out_values().any(|(_, has_opted_out)| has_opted_out);
         // An address that bounced or complained is suppressed even if its owner never opted out.
@@ -105,16 +100,6 @@ impl RowScreener {
             self.ignored_expiry_columns.iter().copied().filter(|index| time::read(row.cell(*index)).is_some());
         warnings.extend(expiries.map(|index| format_warning(index, IGNORED_EXPIRY_WARNING)));
         Verdict::Import { warnings }
-    }
-}
-
-/// Whether an opt-out column is about this channel: `SMS Opt Out` says nothing about email.
-fn opt_out_applies_to_channel(name: &str, channel: ChannelKind) -> bool {
-    let key = column_name::comparison_key(name);
-    match (key.contains("mail"), key.contains("sms")) {
-        (true, false) => channel == ChannelKind::Email,
-        (false, true) => channel == ChannelKind::Sms,
-        _ => true,
     }
 }
 

@@ -8,7 +8,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, broadcast_owner};
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::broadcast::{Broadcast, BroadcastError, MAX_REPORTED_ROWS, RowProblem};
-use belfry_domain::{NotificationId, State};
+use belfry_domain::{ChannelKind, NotificationId, State};
 
 use super::BroadcastService;
 use super::columns::{ColumnUse, describe_columns};
@@ -46,6 +46,8 @@ pub struct BroadcastPreview {
     pub problems: Vec<RowProblem>,
     /// The template variables for whose absence those rows were refused.
     pub missing_variables: BTreeSet<String>,
+    /// Whether a row's email would lack the unsubscribe link that its class offers.
+    pub lacks_unsubscribe: bool,
     /// How the audience's columns were understood. Only on the first page.
     pub columns: Vec<ColumnUse>,
     /// The chunk to continue from; `None` on the last page.
@@ -107,7 +109,14 @@ impl BroadcastService {
                     &mut SendTimes::default(),
                 )
                 .await;
-            self.preview_rows(prepared_rows, &mut seen_ids, &mut preview).await?;
+            let has_email = self.preview_rows(prepared_rows, &mut seen_ids, &mut preview).await?;
+            if let Some(name) = content.template.as_deref()
+                && has_email
+                && (self.platform.policy)().offers_unsubscribe(&broadcast.class)
+            {
+                let content_check = templates.content_check(Some(name), &*self.loader.content_check);
+                preview.lacks_unsubscribe = content_check.template_lacks_unsubscribe(name);
+            }
         }
         preview.next_chunk = (end_chunk < audience.chunk_count).then_some(end_chunk);
         Ok(Ok(preview))
@@ -139,13 +148,13 @@ impl BroadcastService {
             .collect()))
     }
 
-    /// Adds the predicted outcome of each row to the counts in `preview`.
+    /// Adds the predicted outcome of each row to the counts in `preview`. Returns whether any row has an email.
     async fn preview_rows(
         &self,
         prepared_rows: Vec<PreparedRow>,
         seen_ids: &mut BTreeSet<NotificationId>,
         preview: &mut BroadcastPreview,
-    ) -> Result<(), StoreError> {
+    ) -> Result<bool, StoreError> {
         let (mut zones_and_send_times, mut batch) = (Vec::new(), Vec::new());
         for PreparedRow { line, zone, send_at, id, candidate } in prepared_rows {
             preview.row_count += 1;
@@ -187,7 +196,7 @@ impl BroadcastService {
                 preview.capped_count += u64::from(is_capped);
             }
         }
-        Ok(())
+        Ok(batch.iter().flat_map(|planned| &planned.deliveries).any(|delivery| delivery.channel == ChannelKind::Email))
     }
 
     /// Returns the ids of the notifications that were accepted earlier.

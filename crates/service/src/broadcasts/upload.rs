@@ -1,7 +1,6 @@
 //! Streaming upload of an audience. Rows are stored in chunks under the upload's number as they arrive. Chunks written
 //! by a failed upload are never used and are deleted.
 
-use belfry_accept::templates::LoadedTemplates;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{ChunkId, MAX_CHUNK_BYTES};
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
@@ -13,7 +12,7 @@ use belfry_tables::Options;
 
 use super::BroadcastService;
 use super::columns::{ColumnUse, describe_columns};
-use super::file::{AudienceReader, AudienceReport, AudienceWarning, RowIdDeriver, SCHEMA};
+use super::file::{AudienceReader, AudienceReport, AudienceWarning, OptOutFilter, RowIdDeriver, SCHEMA};
 use super::row::{AudienceRow, BroadcastContent};
 use super::workbook::{WorkbookPermit, WorkbookStream};
 
@@ -109,13 +108,14 @@ impl BroadcastService {
         let Some(request_json) = self.store.get_broadcast_content(owner, id).await? else { return Ok(None) };
         let content = BroadcastContent::from_stored(&request_json, "none")?;
         let row_id_deriver = RowIdDeriver::new(&self.platform.secret, id, &content.channels);
+        let opt_outs = OptOutFilter::new(&(self.platform.policy)(), &broadcast.class, &content.channels);
         Ok(Some(AudienceUpload {
             service: self,
             owner: owner.clone(),
             broadcast_id: id,
             upload_number: upload.number,
             reserved_chunk_count: upload.reserved_chunks,
-            reader: AudienceReader::new(options, row_id_deriver),
+            reader: AudienceReader::new(options, row_id_deriver).with_opt_outs(opt_outs),
             content,
             workbook_permit: None,
             workbook: None,
@@ -186,9 +186,8 @@ impl AudienceUpload<'_> {
             row_count: self.row_count,
             unreadable_row_count: self.unreadable_row_count,
         };
-        let templates =
-            self.service.loader.load_templates(&self.owner, self.content.template.iter().cloned().collect()).await?;
-        let (row_problems, report) = (&self.row_problems, self.build_report(&templates));
+        let row_problems = &self.row_problems;
+        let report = self.reader.build_report(self.content.uses_template());
         let update_result = self
             .service
             .update_broadcast(&self.owner, self.broadcast_id, |stored, now| {
@@ -211,20 +210,6 @@ impl AudienceUpload<'_> {
             .update_broadcast(&self.owner, self.broadcast_id, |broadcast, _| broadcast.abort_upload(upload_number))
             .await
             .map(drop)
-    }
-
-    /// Summarises the file. An opt-out column gets no warning if the template reads it, since the sender then knows
-    /// about it.
-    fn build_report(&self, templates: &LoadedTemplates) -> AudienceReport {
-        let content_check =
-            templates.content_check(self.content.template.as_deref(), &*self.service.loader.content_check);
-        let is_read_by_template = |column: &str| {
-            self.content.template.as_deref().is_some_and(|name| content_check.template_reads_column(name, column))
-        };
-        let mut report = self.reader.build_report(self.content.uses_template());
-        let opt_out_warnings = self.reader.opt_out_warnings().into_iter();
-        report.warnings.extend(opt_out_warnings.filter(|warning| !is_read_by_template(&warning.column)));
-        report
     }
 
     fn acquire_workbook_permit(&mut self) -> Result<(), UploadError> {

@@ -12,6 +12,7 @@ use belfry_tables::values::phone::Country;
 use belfry_tables::values::{email, id, locale, number, phone, words, zone};
 use belfry_templates::json::JsonEscaped;
 
+use super::opt_outs::OptOutFilter;
 use super::row_ids::{ROUNDED_ID_WARNING, RowIdDeriver, SharedIdDetector};
 use super::warnings::Warnings;
 
@@ -54,8 +55,7 @@ pub(super) struct RowBuilder {
     country: Option<Country>,
     shared_id_detector: SharedIdDetector,
     pub warnings: Warnings,
-    /// Stored separately, so that opt-out warnings are not dropped when the limit on other warnings is reached.
-    pub opt_out_warnings: Warnings,
+    pub opt_outs: OptOutFilter,
 }
 
 impl RowBuilder {
@@ -65,7 +65,7 @@ impl RowBuilder {
             country,
             shared_id_detector: SharedIdDetector::default(),
             warnings: Warnings::default(),
-            opt_out_warnings: Warnings::default(),
+            opt_outs: OptOutFilter::default(),
         }
     }
 

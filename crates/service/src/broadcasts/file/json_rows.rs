@@ -13,9 +13,8 @@ use belfry_tables::{Header, MAX_COLUMNS, OptOutColumn, Options, Row};
 use belfry_templates::json::JsonEscaped;
 
 use super::destination::{FieldCell, RowBuilder, RowCells};
-use super::opt_outs::warn_of_opt_outs;
 use super::table_rows::{data_columns, field_columns, row_cells};
-use super::{RowResult, SCHEMA};
+use super::{FilteredRow, SCHEMA};
 use crate::broadcasts::row::AudienceRow;
 
 const ROW_MEMBERS: &[&str] = &["id", "to", "data"];
@@ -30,7 +29,7 @@ pub(super) struct JsonRows {
 }
 
 impl JsonRows {
-    pub fn parse(&mut self, (line, text): (u64, &str), options: &Options, builder: &mut RowBuilder) -> RowResult {
+    pub fn parse(&mut self, (line, text): (u64, &str), options: &Options, builder: &mut RowBuilder) -> FilteredRow {
         let node = parse(text.as_bytes()).map_err(|error| match error {
             ParseJsonError::TooDeep { .. } => row_problem(line, "", "is nested too deeply"),
             ParseJsonError::Duplicates { .. } => row_problem(line, "", "has a duplicate key in an object"),
@@ -40,7 +39,7 @@ impl JsonRows {
             Value::Text(address) => {
                 let (header, row) = (Header::bare_list(line, "email"), Row::new(line, [&**address]));
                 let (id, to) = builder.build(&row_cells(&header, &row))?;
-                Ok(AudienceRow { line, id, to, template_data: "{}".into() })
+                Ok(Some(AudienceRow { line, id, to, template_data: "{}".into() }))
             }
             Value::Object(members) if is_flat(members) => self.parse_flat(line, members, options, builder),
             _ => parse_structured(line, &node, builder),
@@ -53,7 +52,7 @@ impl JsonRows {
         members: Members<'_, '_>,
         options: &Options,
         builder: &mut RowBuilder,
-    ) -> RowResult {
+    ) -> FilteredRow {
         if members.len() > MAX_COLUMNS {
             return Err(row_problem(line, "", &format!("has more than {MAX_COLUMNS} members")));
         }
@@ -69,7 +68,9 @@ impl JsonRows {
         if !self.opt_out_columns.is_empty() {
             // `row` has empty cells for JSON booleans, so build a second row that has `true` and `false` as text.
             let raw_row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or(value.raw)));
-            warn_of_opt_outs(header, &self.opt_out_columns, &raw_row, &mut builder.opt_out_warnings);
+            if builder.opt_outs.skips(header, &self.opt_out_columns, &raw_row, &to) {
+                return Ok(None);
+            }
         }
         let named_values = header.columns.iter().zip(members);
         let named_values: Vec<(&str, &str)> =
@@ -84,7 +85,7 @@ impl JsonRows {
         }
         let data_members: Vec<String> =
             data_members.iter().map(|(name, raw)| format!("\"{}\":{raw}", JsonEscaped(name))).collect();
-        Ok(AudienceRow { line, id, to, template_data: format!("{{{}}}", data_members.join(",")) })
+        Ok(Some(AudienceRow { line, id, to, template_data: format!("{{{}}}", data_members.join(",")) }))
     }
 
     /// Returns the layout and the data columns of the latest flat record.
@@ -113,7 +114,7 @@ fn scalar_text<'n>(node: &'n Node<'_>) -> Option<&'n str> {
 }
 
 /// Parses a record of the form `{"id": …, "to": …, "data": …}`.
-fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> RowResult {
+fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> FilteredRow {
     let mut problems = Problems::default();
     check_fields(node, ROW_MEMBERS, &mut problems);
     if let Some(first_problem) = problems.into_sorted().first() {
@@ -131,7 +132,7 @@ fn parse_structured(line: u64, node: &Node<'_>, builder: &mut RowBuilder) -> Row
         None => {}
     }
     let (id, to) = builder.build(&cells)?;
-    Ok(AudienceRow { line, id, to, template_data: template_data.to_owned() })
+    Ok(Some(AudienceRow { line, id, to, template_data: template_data.to_owned() }))
 }
 
 /// Adds the members of a record's `to` object to `cells`.

@@ -19,6 +19,7 @@ use belfry_tables::{
 };
 use destination::RowBuilder;
 use json_rows::JsonRows;
+pub use opt_outs::OptOutFilter;
 pub use row_ids::RowIdDeriver;
 use table_rows::TableRows;
 pub use warnings::AudienceWarning;
@@ -49,6 +50,8 @@ pub static SCHEMA: Schema = Schema {
 
 /// The result of parsing one row.
 pub type RowResult = Result<AudienceRow, RowProblem>;
+/// As [`RowResult`], with `None` for a row that has opted out.
+type FilteredRow = Result<Option<AudienceRow>, RowProblem>;
 
 /// The detected layout and the warnings of a whole file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -86,6 +89,13 @@ impl AudienceReader {
             json_rows: JsonRows::default(),
             damage: None,
         }
+    }
+
+    /// Replaces the default filter, which skips every row that has opted out.
+    #[must_use]
+    pub fn with_opt_outs(mut self, filter: OptOutFilter) -> Self {
+        self.builder.opt_outs = filter;
+        self
     }
 
     /// Consumes the next chunk. [`Self::next_row`] then returns the rows that end in it.
@@ -133,9 +143,11 @@ impl AudienceReader {
                         LineProblem { line: row.line, message: JOINED_ROWS_MESSAGE.into(), is_corruption: true };
                     Some(Err(self.record_problem(problem)))
                 }
-                Item::Row(row) => self.table_rows.as_mut().map(|table| table.parse(&row, &mut self.builder)),
+                Item::Row(row) => {
+                    self.table_rows.as_mut().and_then(|table| table.parse(&row, &mut self.builder).transpose())
+                }
                 Item::Json { line, text } => {
-                    Some(self.json_rows.parse((line, &text), &self.options, &mut self.builder))
+                    self.json_rows.parse((line, &text), &self.options, &mut self.builder).transpose()
                 }
                 Item::BadRow(problem) => Some(Err(self.record_problem(problem))),
                 Item::Note(note) => {
@@ -160,12 +172,6 @@ impl AudienceReader {
         problem
     }
 
-    /// Returns a warning for each column that marks some of the rows so far as opted out.
-    #[must_use]
-    pub fn opt_out_warnings(&self) -> Vec<AudienceWarning> {
-        self.builder.opt_out_warnings.to_vec()
-    }
-
     /// Summarises the rows returned so far. `uses_data` says whether a template reads their data.
     #[must_use]
     pub fn build_report(&self, uses_data: bool) -> AudienceReport {
@@ -178,6 +184,7 @@ impl AudienceReader {
             }
             None => self.json_rows.layout(),
         };
+        warnings.extend(self.builder.opt_outs.warnings.to_vec());
         AudienceReport { layout, data_columns, warnings, damage: self.damage.clone() }
     }
 }

@@ -8,10 +8,9 @@ use belfry_tables::values::phone;
 use belfry_tables::{Column, Header, OptOutColumn, Options, Row, TableError};
 use belfry_templates::json::JsonEscaped;
 
-use super::RowResult;
+use super::FilteredRow;
 use super::column_profile::ColumnProfile;
 use super::destination::{FieldCell, RowBuilder, RowCells};
-use super::opt_outs::warn_of_opt_outs;
 use super::warnings::AudienceWarning;
 use crate::broadcasts::row::AudienceRow;
 
@@ -48,9 +47,11 @@ impl TableRows {
         Ok(Self { header, data_columns, opt_out_columns })
     }
 
-    pub fn parse(&mut self, row: &Row, builder: &mut RowBuilder) -> RowResult {
+    pub fn parse(&mut self, row: &Row, builder: &mut RowBuilder) -> FilteredRow {
         let (id, to) = builder.build(&row_cells(&self.header, row))?;
-        warn_of_opt_outs(&self.header, &self.opt_out_columns, row, &mut builder.opt_out_warnings);
+        if builder.opt_outs.skips(&self.header, &self.opt_out_columns, row, &to) {
+            return Ok(None);
+        }
         let mut template_data = String::from("{");
         for (position, column) in self.data_columns.iter_mut().enumerate() {
             let (comma, cell) = (if position == 0 { "" } else { "," }, row.cell(column.index));
@@ -58,7 +59,7 @@ impl TableRows {
             write!(template_data, "{comma}{}{}\"", column.json_prefix, JsonEscaped(cell)).unwrap_or_default();
         }
         template_data.push('}');
-        Ok(AudienceRow { line: row.line, id, to, template_data })
+        Ok(Some(AudienceRow { line: row.line, id, to, template_data }))
     }
 
     pub fn data_columns(&self) -> Vec<String> {

@@ -263,7 +263,7 @@ fn json_records_are_parsed_independently() {
 }
 
 #[test]
-fn opted_out_rows_are_counted_and_kept() {
+fn opted_out_rows_are_counted_and_skipped() {
     let csv = "email,Unsubscribed from all email\nmia@example.org,false\nole@example.org,true\numa@example.org,TRUE\n";
     let json = r#"{"email":"mia@example.org","Unsubscribed from all email":false}
 {"email":"ole@example.org","Unsubscribed from all email":true}
@@ -273,8 +273,8 @@ fn opted_out_rows_are_counted_and_kept() {
         let mut reader = AudienceReader::new(Options::default(), row_id_deriver(1, "sale", &[]));
         reader.push(file.as_bytes()).unwrap();
         reader.finish().unwrap();
-        assert_eq!(std::iter::from_fn(|| reader.next_row().unwrap()).filter(Result::is_ok).count(), 3);
-        let warnings = reader.opt_out_warnings();
+        assert_eq!(std::iter::from_fn(|| reader.next_row().unwrap()).filter(Result::is_ok).count(), 1);
+        let warnings = reader.build_report(false).warnings;
         let counts: Vec<_> =
             warnings.iter().map(|warning| (warning.column.as_str(), warning.line, warning.row_count)).collect();
         assert_eq!(counts, [("Unsubscribed from all email", first_line, 2)]);

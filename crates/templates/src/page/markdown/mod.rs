@@ -12,18 +12,9 @@ use super::source::{MappedSource, SourceLocation};
 use super::tags::{MaskedText, TemplateTagKind, find_template_tags};
 use super::{PageError, PreprocessedHtml, check_syntax};
 use crate::files::{HTML, MARKDOWN, SHARED, is_attachment};
+use crate::footer::unsubscribe_label;
 use crate::overlay::{CONTENT_BLOCK, LAYOUT};
 use statements::Statements;
-
-/// The footer's link text in the languages of the unsubscribe page. The first is the default.
-const UNSUBSCRIBE_LABELS: [(&str, &str); 6] = [
-    ("en", "Unsubscribe"),
-    ("de", "Abbestellen"),
-    ("es", "Darse de baja"),
-    ("fr", "Se désabonner"),
-    ("nl", "Afmelden"),
-    ("sv", "Avsluta prenumeration"),
-];
 
 /// An offset in the masked text, and a message.
 type MarkdownError = (usize, &'static str);
@@ -91,9 +82,7 @@ fn to_html(masked: &MaskedText, source: &str, statements: &Statements<'_>) -> Re
 }
 
 fn unsubscribe_footer(locale: &str) -> String {
-    let language = locale.split('-').next().unwrap_or_default();
-    let translation = UNSUBSCRIBE_LABELS.into_iter().find(|(tag, _)| tag.eq_ignore_ascii_case(language));
-    let (_, label) = translation.unwrap_or(UNSUBSCRIBE_LABELS[0]);
+    let label = unsubscribe_label(locale);
     format!(
         "{{% block footer %}}{{% if belfry.unsubscribe_url is not none %}}\
          <a href=\"{{{{ belfry.unsubscribe_url|link }}}}\" style=\"color:#56627a;\">{label}</a>\

@@ -1,0 +1,112 @@
+//! Erased people, opt-out columns and unsubscribe links in broadcasts.
+
+use std::sync::Arc;
+
+use belfry_admin::users::Role;
+use belfry_core::ports::broadcasts::{BroadcastStore as _, ChunkId};
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use crate::broadcasts::{
+    CSV, audience_csv, broadcast_action, broadcast_request, create_broadcast, start_fan_out, upload, wait_for_state,
+};
+use crate::test_app::TestApp;
+use crate::test_tracker::Tracker;
+
+async fn erase(tracker: &Tracker, subject: Value) {
+    while tracker.ok("POST /v1/erasures", subject.clone()).await.json()["done"] == false {}
+}
+
+#[tokio::test]
+async fn a_paused_broadcast_skips_a_person_who_was_erased_meanwhile() {
+    let tracker = Tracker::new().await;
+    let app = &tracker.app;
+    let mut request = broadcast_request();
+    request["canary"] = json!(1);
+    let path = create_broadcast(app, "k", &request).await;
+    let file = "recipient,email\n,cy@example.com\nann,work@example.com\n,ANN@example.com\nbob,ann@example.com\n";
+    upload(app, &path, CSV, file).await;
+    broadcast_action(app, &path, "start").await;
+    let tasks = Arc::default();
+    let fan_out = start_fan_out(app, &tasks);
+    wait_for_state(app, &path, "paused").await;
+    erase(&tracker, json!({"recipient": "ann"})).await;
+    broadcast_action(app, &path, "resume").await;
+    let broadcast = wait_for_state(app, &path, "done").await;
+    assert_eq!([&broadcast["progress"]["accepted"], &broadcast["progress"]["refused"]], [2, 2]);
+    assert!(broadcast.to_string().contains("was erased"), "{broadcast}");
+    fan_out.stop();
+    tasks.shutdown().await;
+}
+
+#[tokio::test]
+async fn an_erasure_reaches_the_end_of_an_audience_that_takes_several_steps() {
+    let tracker = Tracker::new().await;
+    let path = create_broadcast(&tracker.app, "k", &broadcast_request()).await;
+    upload(&tracker.app, &path, CSV, &audience_csv(64 * 128 + 2)).await;
+    erase(&tracker, json!({"addresses": ["customer8192@example.com"]})).await;
+    let broadcast = path.rsplit('/').next().unwrap().parse().unwrap();
+    let rows =
+        tracker.app.store.get_rows(ChunkId { broadcast, upload_number: 1, chunk_index: 64 }).await.unwrap().unwrap();
+    assert!(!rows.contains("8192") && rows.contains("customer8193"), "{rows}");
+}
+
+#[tokio::test]
+async fn an_opt_out_column_skips_rows_on_its_channel_unless_the_class_is_required() {
+    let app = TestApp::new().await;
+    for (class, column, expected_rows) in [
+        ("marketing", "Unsubscribed", 1),
+        ("marketing", "EmailOptOut", 1),
+        ("marketing", "SmsOptOut", 2),
+        ("code", "Unsubscribed", 2),
+    ] {
+        let mut request = broadcast_request();
+        request["notification"]["class"] = json!(class);
+        let path = create_broadcast(&app, &format!("{class}{column}"), &request).await;
+        let file = format!("email,phone,{column}\nann@example.com,+46701234567,yes\nbob@example.com,,no\n");
+        assert_eq!(
+            upload(&app, &path, CSV, &file).await.json()["broadcast"]["rows"],
+            expected_rows,
+            "{class} {column}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_email_typed_into_the_dashboard_ends_with_the_unsubscribe_link() {
+    let tracker = Tracker::new().await;
+    let operator = tracker.app.sign_in(Role::Operator).await;
+    let mut request = broadcast_request();
+    request["notification"]["content"]["html"] = json!("<BODY>Sale</BODY>");
+    let created =
+        operator.request(Method::POST, "/v1/broadcasts").idempotency_key("a").json(&request).send().await.json();
+    let from_dashboard = format!("/v1/broadcasts/{}", created["id"].as_str().unwrap());
+    for (path, has_link) in [(from_dashboard, true), (create_broadcast(&tracker.app, "b", &request).await, false)] {
+        upload(&tracker.app, &path, CSV, "email,locale\nann@example.com,de\n").await;
+        let sample = operator.post(&(path.replace("/v1", "/admin/api") + "/sample"), json!({})).await.to_string();
+        for part in ["Abbestellen: https://notify.example.com/u/", "Abbestellen</a></p></BODY>"] {
+            assert_eq!(sample.contains(part), has_link, "{sample}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_broadcast_and_a_workflow_warn_of_a_template_without_the_unsubscribe_link() {
+    let tracker = Tracker::new().await;
+    let shipped = include_str!("../../../../templates/order_shipped/sample.json");
+    let weekly = include_str!("../../../../templates/weekly_digest/sample.json");
+    for (class, template, data, warns) in [
+        ("marketing", "order_shipped", shipped, true),
+        ("receipt", "order_shipped", shipped, false),
+        ("marketing", "weekly_digest", weekly, false),
+    ] {
+        let data: Value = serde_json::from_str(data).unwrap();
+        let request = json!({"name": "n", "notification": {"class": class, "template": template, "data": data}});
+        let path = create_broadcast(&tracker.app, &format!("{class}{template}"), &request).await;
+        upload(&tracker.app, &path, CSV, &audience_csv(1)).await;
+        let preview = broadcast_action(&tracker.app, &path, "preview").await.json();
+        assert_eq!((&preview["sendable"], preview["missing_unsubscribe"] == true), (&json!(1), warns), "{preview}");
+        let workflow = json!({"class": class, "steps": [{"name": "mail", "send": {"template": template}}]});
+        assert_eq!(tracker.ok("PUT /v1/workflows/news", workflow).await.text.contains("no unsubscribe link"), warns);
+    }
+}
