@@ -29,6 +29,7 @@ pub mod problem;
 mod promotions;
 mod receipts;
 pub mod recipients;
+pub mod repeats;
 pub mod request;
 mod reset;
 pub mod restore;

@@ -88,9 +88,9 @@ codes! {
     TooManyBroadcasts = "too_many_broadcasts", CONFLICT, "Too many broadcasts";
     /// The maximum number of stored templates has been reached; delete some with `purge=true`.
     TooManyTemplates = "too_many_templates", CONFLICT, "Too many templates";
-    /// The template's version does not match `expected`, because someone else changed the template; `detail` gives the
-    /// current version. Nothing was done. Read the template again before deciding.
-    VersionConflict = "version_conflict", CONFLICT, "The template has changed";
+    /// Someone else changed the resource: its version does not match `expected`, or an unfinished request with the same
+    /// Idempotency-Key is older than the change. Nothing was done. Read the resource again before deciding.
+    VersionConflict = "version_conflict", CONFLICT, "The version has changed";
     /// `If-Match` or `If-None-Match` does not hold, because someone else changed the resource. Nothing was done. Read it
     /// again, and apply your change to the result.
     PreconditionFailed = "precondition_failed", PRECONDITION_FAILED, "The resource has changed";

@@ -16,6 +16,7 @@ use crate::key_audit::KeyAudit;
 use crate::offload::poll_on_blocking_pool;
 use crate::openapi::{BodyProblems, PromotionProblems};
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin, CanEditTemplates, Permission as _};
 use crate::request::body::json_problem;
 use crate::state::{Api, SharedApi, store_problem};
@@ -38,11 +39,12 @@ use crate::workflows::validation::authorize_fetches;
 )]
 pub(crate) async fn promote(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     request: Request,
 ) -> Result<Json<Promotion>, Problem> {
-    poll_on_blocking_pool(Box::pin(run(api, auth, audit, request, false))).await.map(Json)
+    poll_on_blocking_pool(Box::pin(run(api, attempt, auth, audit, request, false))).await.map(Json)
 }
 
 /// Preview a promotion
@@ -63,30 +65,20 @@ pub(crate) async fn preview(
     audit: KeyAudit,
     request: Request,
 ) -> Result<Json<Promotion>, Problem> {
-    poll_on_blocking_pool(Box::pin(run(api, auth, audit, request, true))).await.map(Json)
+    poll_on_blocking_pool(Box::pin(run(api, Attempt::default(), auth, audit, request, true))).await.map(Json)
 }
 
 async fn run(
     api: SharedApi,
+    attempt: Attempt,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     request: Request,
     is_preview: bool,
 ) -> Result<Promotion, Problem> {
     let key = &auth.key;
-    let parse = |request: NewPromotion, problems: &mut Problems| {
-        let names = [request.from.clone()?, request.to.clone()?];
-        for (pointer, name) in ["/from", "/to"].into_iter().zip(&names) {
-            if secret::environment_error(name, &(api.deps.environments)()).is_some() {
-                problems.add(pointer, "must be live, test or a configured environment");
-            }
-        }
-        if request.from == request.to {
-            problems.add("/to", "must differ from `from`");
-        }
-        Some((names, request))
-    };
-    let ([from, to], request) = api.parse_fields(request, parse).await?;
+    let ([from, to], request) =
+        api.parse_fields(request, |request, problems| validate(&api, request, problems)).await?;
     if !(CanAdmin::is_granted(key) && can_manage(key, &key.tenant, &from) && can_manage(key, &key.tenant, &to)) {
         return Err(Problem::new(
             Code::Forbidden,
@@ -108,6 +100,7 @@ async fn run(
     };
     let plan = planner.plan(&request).await.map_err(to_problem)?;
     if is_preview || request.dry_run == Some(true) {
+        attempt.leave_unanswered();
         return Ok(plan.into_view(false));
     }
     if request.expected.is_some_and(|token| !plan.is_covered_by(&token)) {
@@ -120,9 +113,28 @@ async fn run(
         let errors = plan.problems.iter().take(MAX_REPORTED_PROBLEMS).map(|detail| FieldProblem::new("", detail));
         return Err(Problem::new(Code::Invalid, "Nothing was promoted.").with_errors(errors.collect()));
     }
+    if !plan.is_covered_by(&attempt.select(&api, "plan", plan.token()).await?) {
+        return Err(Attempt::conflict());
+    }
     let apply = plan.apply(&stores, &target, audit.author(key)).map_err(to_problem);
     audit.run_itemized(&api, key, &plan.summaries(), apply, |()| StatusCode::OK).await?;
-    Ok(plan.into_view(true))
+    let promotion = plan.into_view(true);
+    attempt.answer_repeats_with(&promotion.summary());
+    Ok(promotion)
+}
+
+/// Returns the names of the source and the target with the request.
+fn validate(api: &Api, request: NewPromotion, problems: &mut Problems) -> Option<([String; 2], NewPromotion)> {
+    let names = [request.from.clone()?, request.to.clone()?];
+    for (pointer, name) in ["/from", "/to"].into_iter().zip(&names) {
+        if secret::environment_error(name, &(api.deps.environments)()).is_some() {
+            problems.add(pointer, "must be live, test or a configured environment");
+        }
+    }
+    if request.from == request.to {
+        problems.add("/to", "must differ from `from`");
+    }
+    Some((names, request))
 }
 
 async fn load_environment(api: &Api, tenant: &str, environment: String) -> Result<Environment, Problem> {

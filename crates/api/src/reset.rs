@@ -11,6 +11,7 @@ use belfry_request::caller::Caller;
 use crate::key_audit::KeyAudit;
 use crate::openapi::ResetProblems;
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::{Api, SharedApi};
 
@@ -29,6 +30,7 @@ use crate::state::{Api, SharedApi};
 )]
 pub(crate) async fn reset(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     audit: KeyAudit,
 ) -> Result<StatusCode, Problem> {
@@ -39,19 +41,21 @@ pub(crate) async fn reset(
     // Version 0.2 would take a new generation for an environment that sends real messages.
     api.require_format(StoreFormat::V0_3, "/v1/test/reset").await?;
     store_deadline::renew();
-    let action = api.call_store("reset", start_generation(&api, &auth.caller));
+    let generations = api.call_store("reset", Generations::load(&api.platform.vault, &auth.caller.owner())).await?;
+    let next = attempt.select(&api, "generation", generations.current + 1).await?;
+    let action = api.call_store("reset", start_generation(&api, &auth.caller, next));
     audit.run(&api, &auth.key, "", action, |()| StatusCode::NO_CONTENT).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// Starts a generation, then deletes the earlier ones. The next reset repeats the last of those, to catch what was
 /// still being accepted or sent.
-async fn start_generation(api: &Api, caller: &Caller) -> Result<(), StoreError> {
+async fn start_generation(api: &Api, caller: &Caller, next: u32) -> Result<(), StoreError> {
     let vault = &api.platform.vault;
     let key = Generations::key(&caller.owner());
     let advance = |stored: &mut Option<Generations>| {
         let generations = stored.get_or_insert_default();
-        generations.current += 1;
+        generations.current = generations.current.max(next);
         generations.oldest..generations.current
     };
     for generation in vault.replace(key, advance).await? {

@@ -88,7 +88,7 @@ pub(crate) async fn session_middleware(
     api: SharedApi,
     admin: Arc<Admin>,
     mut request: Request,
-    route: &Route,
+    route: &'static Route,
 ) -> Response {
     let path = route.path.as_str();
     let bearer =
@@ -185,7 +185,7 @@ fn authorize(
 async fn handle_session_request(
     api: &SharedApi,
     admin: &Admin,
-    route: &Route,
+    route: &'static Route,
     request: Request,
 ) -> Result<Response, Problem> {
     let (mut parts, body) = request.into_parts();

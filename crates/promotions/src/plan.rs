@@ -73,6 +73,10 @@ impl Plan {
         std::iter::once(source).chain(overwritten).map(|part| hex(&sha256(part.to_string()))[..HASH_CHARS].to_owned())
     }
 
+    pub fn token(&self) -> String {
+        Vec::from_iter(self.hashes()).join(".")
+    }
+
     /// Whether this is the plan with that token, or what remains of it.
     pub fn is_covered_by(&self, token: &str) -> bool {
         let shown = BTreeSet::from_iter(token.split('.'));
@@ -94,7 +98,7 @@ impl Plan {
     }
 
     pub fn into_view(self, is_applied: bool) -> Promotion {
-        let plan = Vec::from_iter(self.hashes()).join(".");
+        let plan = self.token();
         let to_change = |item: Item| PromotionChange {
             action: match item.old {
                 None => "create",

@@ -17,7 +17,22 @@ pub struct Promotion {
     pub warnings: Vec<String>,
 }
 
-#[derive(Serialize, Deserialize, ToSchema)]
+impl Promotion {
+    /// Returns only the applied changes, without their diffs.
+    #[must_use]
+    pub fn summary(&self) -> Self {
+        let applied = self.changes.iter().filter(|change| change.applied);
+        Self {
+            plan: self.plan.clone(),
+            changes: applied.map(|change| PromotionChange { diff: String::new(), ..change.clone() }).collect(),
+            only_in_target: Vec::new(),
+            problems: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct PromotionChange {
     /// `category`, `brand`, `template` or `workflow`.
     pub kind: String,

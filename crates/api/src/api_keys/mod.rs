@@ -10,7 +10,7 @@ use std::str::FromStr;
 
 use axum::Json;
 use axum::extract::{Request, State};
-use axum::http::{StatusCode, Uri};
+use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission, MAX_KEY_PAGE_SIZE};
 use belfry_core::store_deadline;
@@ -28,6 +28,7 @@ use crate::notifications::{Id, mark_replayed};
 use crate::openapi::{BodyProblems, ListProblems, ReadProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, PAGE_PARAMETERS, Page, Pager, page};
 use crate::problem::Problem;
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::MAX_BODY_BYTES;
 use crate::request::query::{QueryParams, decode_cursor, encode_cursor};
@@ -197,8 +198,8 @@ pub async fn list(
 
 /// Create an API key
 ///
-/// The response contains the secret key, which is shown only once. If the response is lost, the key still exists
-/// although nobody knows its secret; it appears in the list and can be revoked.
+/// The response contains the secret key, which is not stored. Only a repeat by the same API key, with the same
+/// `Idempotency-Key`, shows it again.
 #[utoipa::path(
     post,
     path = "/v1/keys",
@@ -213,20 +214,32 @@ pub async fn list(
 )]
 pub async fn create(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<Response, Problem> {
+    let credential =
+        [header::AUTHORIZATION, header::COOKIE].iter().find_map(|name| request.headers().get(name).cloned());
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let (same_as, new_key) = body.parse(|mut request: NewKeyRequest, problems| {
         Some((request.same_as.take(), validate_new_key(&api, &auth.key, request, problems)))
     })?;
     let random_bytes = match same_as {
-        Some(existing_key) => random_bytes_from_existing_key(&api, &auth.key, &existing_key, &new_key).await?,
-        None => generate_random_bytes(&api),
+        Some(existing_key) => {
+            random_bytes_from_existing_key(&api, &attempt, &auth.key, &existing_key, &new_key).await?
+        }
+        None => {
+            // A repeat derives the same secret. The store alone cannot, because it lacks the caller's credential.
+            let salt = attempt.select(&api, "salt", generate_random_bytes(&api)).await?;
+            let hash =
+                api.platform.secret.hash(&[b"api key", &salt, credential.as_ref().map_or(&[], HeaderValue::as_bytes)]);
+            std::array::from_fn(|index| hash[index])
+        }
     };
     let (secret, key) = new_key.generate(random_bytes, api.deps.clock.now());
-    let view = KeyView::new(&key);
-    api.call_store("create", api.deps.api_keys.create(key)).await?;
+    api.call_store("create", api.deps.api_keys.create(key.clone())).await?;
+    let view =
+        KeyView::new(&api.call_store("by_hash", api.deps.api_keys.find_key_by_hash(&key.hash)).await?.unwrap_or(key));
     Ok((StatusCode::CREATED, Json(CreatedKey { key: secret, about: view })).into_response())
 }
 
@@ -276,6 +289,7 @@ pub(crate) fn can_manage(caller_key: &ApiKey, tenant: &str, environment: &str) -
 /// Validates `same_as`, a key from another region, and returns the random bytes that recreate it here.
 async fn random_bytes_from_existing_key(
     api: &Api,
+    attempt: &Attempt,
     caller_key: &ApiKey,
     existing_key: &str,
     new_key: &NewKey,
@@ -286,10 +300,11 @@ async fn random_bytes_from_existing_key(
     }
     let random_bytes = secret::extract_random_bytes(existing_key, &new_key.environment)
         .ok_or_else(|| invalid(secret::INVALID_SAME_AS_MESSAGE))?;
-    match api.call_store("by_hash", api.deps.api_keys.find_key_by_hash(&secret::hash(existing_key))).await? {
-        Some(_) => Err(invalid(secret::KEY_EXISTS_MESSAGE)),
-        None => Ok(random_bytes),
+    let stored = api.call_store("by_hash", api.deps.api_keys.find_key_by_hash(&secret::hash(existing_key))).await?;
+    if attempt.select(api, "existed", stored.is_some()).await? {
+        return Err(invalid(secret::KEY_EXISTS_MESSAGE));
     }
+    Ok(random_bytes)
 }
 
 fn generate_random_bytes(api: &Api) -> [u8; RANDOM_BYTES] {

@@ -12,7 +12,7 @@ use belfry_accept::references::References;
 use belfry_accept::rollout::find_newer_field;
 use belfry_core::ports::broadcasts::MAX_BROADCASTS;
 use belfry_domain::BroadcastId;
-use belfry_domain::broadcast::BroadcastError;
+use belfry_domain::broadcast::{BroadcastError, BroadcastState};
 use belfry_request::canonical::to_canonical_json;
 use belfry_request::object::request;
 use belfry_service::broadcasts::request::NewBroadcast;
@@ -23,6 +23,7 @@ use crate::notifications::stored_content::StoredContent;
 use crate::notifications::{Id, mark_replayed};
 use crate::openapi::{BroadcastProblems, ListProblems, NewBroadcastProblems, PreviewProblems, ReadProblems};
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::headers::{KeyHeader, idempotency_key};
@@ -195,10 +196,11 @@ macro_rules! action_handlers {
         )]
         pub async fn $name(
             State(api): State<SharedApi>,
+            attempt: Attempt,
             auth: Authorized<CanSend>,
             Id(id): Id<BroadcastId>,
         ) -> Result<Json<BroadcastView>, Problem> {
-            apply_action(&api, &auth, id, $action).await
+            apply_action(&api, &attempt, &auth, id, $action).await
         }
     )+};
 }
@@ -226,10 +228,17 @@ action_handlers! {
 
 async fn apply_action(
     api: &Api,
+    attempt: &Attempt,
     auth: &Authorized<CanSend>,
     id: BroadcastId,
     command: BroadcastCommand,
 ) -> Result<Json<BroadcastView>, Problem> {
+    if matches!(command, BroadcastCommand::Resume) {
+        let broadcast = api.call_store("broadcast", api.deps.broadcasts.find(&auth.caller.owner(), id)).await?;
+        let broadcast = broadcast.ok_or_else(Problem::not_found)?;
+        let paused_at = matches!(broadcast.state, BroadcastState::Paused(_)).then_some(broadcast.touched_at);
+        attempt.undo_only(api, paused_at.as_slice()).await?;
+    }
     let result = api
         .call_store("write_broadcast", api.deps.broadcasts.execute_command(&auth.caller.owner(), id, command))
         .await?;

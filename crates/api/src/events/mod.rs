@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 use crate::notifications::Id;
 use crate::openapi::{ListProblems, ReadProblems};
 use crate::problem::Problem;
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin, CanRead};
 use crate::state::SharedApi;
 
@@ -120,12 +121,17 @@ pub(crate) async fn pause(
 )]
 pub(crate) async fn resume(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanAdmin>,
     Id(source_name): Id<String>,
 ) -> Result<Json<SourceView>, Problem> {
     let owner = Some(auth.caller.owner())
         .filter(|owner| source_names(&api, owner).contains(&source_name))
         .ok_or_else(Problem::not_found)?;
+    if attempt.has_key() {
+        let pause = api.call_store("sources", api.features.events.source_pause(&owner, &source_name)).await?;
+        attempt.undo_only(&api, pause.map(|pause| pause.since).as_slice()).await?;
+    }
     api.call_store("sources", api.features.events.resume_source(&owner, &source_name)).await?;
     load_source_view(&api, &owner, source_name).await.map(Json)
 }

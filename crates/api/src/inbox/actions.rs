@@ -17,6 +17,7 @@ use super::filters::{self, MAX_LIST_CHARS, MAX_NAME_CHARS};
 use super::{Unread, parse_message_id, record_inboxes};
 use crate::openapi::InboxProblems;
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::CanSend;
 use crate::state::SharedApi;
 
@@ -77,7 +78,7 @@ fn has_action(message: &Message, id: &str) -> bool {
 /// Mark all messages
 ///
 /// Marks the matching messages that are neither archived nor snoozed. The newest 200 are marked before the response.
-/// Safe to repeat with `up_to`; without it, a repeat also marks what has arrived since.
+/// Without `up_to` or an `Idempotency-Key`, a repeat also marks what has arrived since.
 #[utoipa::path(
     post,
     path = "/v1/inbox/{recipient}/mark-all",
@@ -90,6 +91,7 @@ fn has_action(message: &Message, id: &str) -> bool {
 )]
 pub(crate) async fn mark_all(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     access: InboxAccess<CanSend>,
     request: Request,
 ) -> Result<Json<InboxMarkedAll>, Problem> {
@@ -100,11 +102,17 @@ pub(crate) async fn mark_all(
                 state: state?,
                 up_to,
                 scope: access.scope.clone(),
+                as_of: None,
             })
         })
         .await?;
     request.filter = access.restrict(request.filter)?;
-    let update = record_inboxes(&api).await?.mark_all(&access.recipient_ref, request, &api.features.inbox);
+    let inboxes = record_inboxes(&api).await?;
+    if attempt.has_key() {
+        let version = api.call_store("inbox", inboxes.version(&access.recipient_ref)).await?;
+        request.as_of = Some(attempt.select(&api, "version", version).await?);
+    }
+    let update = inboxes.mark_all(&access.recipient_ref, request, &api.features.inbox);
     let result = api.call_store("inbox", update).await?.ok_or_else(|| invalid("/up_to", NOT_IN_INBOX))?;
     Ok(Json(InboxMarkedAll { unread: access.unread(&api, result.unread).await?, done: result.is_finished }))
 }

@@ -30,6 +30,7 @@ use crate::openapi::{InboxProblems, closed_sets};
 use crate::paging::{NOT_FROM_PAGE, NextPage};
 use crate::problem::{Code, Problem};
 use crate::recipients::token::{issue_token, token_lifetime};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::query::{self, QueryParams};
 use crate::state::{Api, SharedApi};
@@ -284,10 +285,17 @@ pub(crate) async fn mark_messages(
 )]
 pub(crate) async fn clear(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     Id(recipient): Id<String>,
 ) -> Result<StatusCode, Problem> {
-    api.call_store("inbox", api.deps.inboxes.clear(&RecipientRef { owner: auth.caller.owner(), recipient })).await?;
+    let recipient = RecipientRef { owner: auth.caller.owner(), recipient };
+    let until = attempt.select(&api, "until", api.deps.clock.now()).await?;
+    if attempt.is_repeat() {
+        api.call_store("inbox", api.deps.inboxes.repeat_clear(&recipient, until)).await?;
+    } else {
+        api.call_store("inbox", api.deps.inboxes.clear(&recipient)).await?;
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 

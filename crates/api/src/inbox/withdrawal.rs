@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
 use belfry_domain::NotificationId;
 use belfry_domain::workflow::TriggerId;
 use belfry_inbox::{RecordInboxes, WithdrawalScope};
@@ -17,6 +18,7 @@ use super::filters::MAX_NAME_CHARS;
 use super::record_inboxes;
 use crate::openapi::InboxProblems;
 use crate::problem::Problem;
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanSend};
 use crate::state::{Api, SharedApi};
 
@@ -72,17 +74,28 @@ impl NewWithdrawal {
             is_done &= inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;
             api.deps.workflows.cancellations.cancel_trigger(&owner, id).await?;
         }
-        if let Some((workflow, cancel_key)) = self.workflow.zip(self.cancel_key) {
-            let source = cancel_key_source(&owner, &workflow, &cancel_key);
-            is_done &= inboxes.withdraw(&owner, source, WithdrawalScope::EarlierRequests).await?;
-            api.deps
-                .workflows
-                .cancellations
-                .cancel(&owner, &workflow, &CancelRequest { cancel_key, recipients: None })
-                .await?;
-        }
         Ok(is_done)
     }
+}
+
+async fn withdraw_by_cancel_key(
+    api: &Api,
+    attempt: &Attempt,
+    owner: &Owner,
+    workflow: &str,
+    cancel_key: String,
+) -> Result<bool, Problem> {
+    let inboxes = record_inboxes(api).await?;
+    let cancellations = &api.deps.workflows.cancellations;
+    let triggers = api.call_store("inbox", cancellations.select(owner, workflow, &cancel_key)).await?;
+    // Messages outlast their triggers, so they are selected by the time at which those were accepted.
+    let (triggers, until) = attempt.select(api, "triggers", (triggers, api.deps.clock.now())).await?;
+    let source = cancel_key_source(owner, workflow, &cancel_key);
+    let is_done =
+        api.call_store("inbox", inboxes.withdraw(owner, source, WithdrawalScope::RequestsUntil(until))).await?;
+    let request = CancelRequest { cancel_key, recipients: None };
+    api.call_store("inbox", cancellations.cancel_selected(owner, workflow, &request, triggers)).await?;
+    Ok(is_done)
 }
 
 /// Withdraw messages
@@ -90,7 +103,7 @@ impl NewWithdrawal {
 /// For API keys only. Removes a request's messages from every inbox, and keeps out those that have not arrived. Also
 /// cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed only if the
 /// withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is accepted within
-/// the next hour. Safe to repeat.
+/// the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
 #[utoipa::path(
     post,
     path = "/v1/withdrawals",
@@ -102,12 +115,16 @@ impl NewWithdrawal {
 )]
 pub(crate) async fn withdraw(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<Json<Withdrawal>, Problem> {
-    let withdrawal = api.parse_fields(request, NewWithdrawal::validate).await?;
-    let inboxes = record_inboxes(&api).await?;
-    let done = api.call_store("inbox", withdrawal.apply(&api, inboxes, &auth.caller)).await?;
+    let done = match api.parse_fields(request, NewWithdrawal::validate).await? {
+        NewWithdrawal { workflow: Some(workflow), cancel_key: Some(cancel_key), .. } => {
+            withdraw_by_cancel_key(&api, &attempt, &auth.caller.owner(), &workflow, cancel_key).await?
+        }
+        by_id => api.call_store("inbox", by_id.apply(&api, record_inboxes(&api).await?, &auth.caller)).await?,
+    };
     // A tenant that has changed region has messages in both.
     let Some(home) = (api.deps.policy)().regions.tenant_home(&auth.caller.tenant) else {
         return Ok(Json(Withdrawal { done }));

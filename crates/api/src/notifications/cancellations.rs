@@ -7,7 +7,9 @@ use belfry_request::caller::Caller;
 use belfry_request::fields::Problems;
 use belfry_request::json::Node;
 use belfry_request::object::{Field, RequestObject as _, members, request};
+use belfry_service::deliveries::cancel::CancelPageSummary;
 use belfry_workflows::Cursor;
+use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -16,6 +18,7 @@ use crate::openapi::BodyProblems;
 use crate::openapi::closed_sets::json_name;
 use crate::paging::NextPage;
 use crate::problem::Problem;
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::encode_cursor;
@@ -130,17 +133,28 @@ struct BulkCancelRequest {
 )]
 pub async fn cancel_many(
     State(api): State<SharedApi>,
+    mut attempt: Attempt,
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<Json<CancellationPage>, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let cancellation = parse_request(&api, &auth.caller, &parse_json(&body.bytes)?)?;
+    let dry_run = cancellation.dry_run;
+    if dry_run {
+        std::mem::take(&mut attempt).leave_unanswered();
+    }
     // Cancel workflow runs first, because they would otherwise send more notifications.
     let mut cancelled_triggers = Vec::new();
     if let Some((workflow, after)) = &cancellation.workflow_cursor {
-        let (owner, dry_run) = (&cancellation.query.owner, cancellation.dry_run);
-        let page = api.deps.workflows.cancellations.cancel_workflow_page(owner, workflow, *after, dry_run);
-        let page = api.call_store("workflows", page).await?;
+        let cancellations = &api.deps.workflows.cancellations;
+        let page = api
+            .call_store("workflows", cancellations.find_unfinished(&cancellation.query.owner, workflow, *after))
+            .await?;
+        let page = attempt.select(&api, "triggers", page).await?;
+        if !dry_run {
+            let writes = Vec::from_iter(page.items.iter().map(|id| cancellations.cancel_all_runs(*id)));
+            api.call_store("workflows", try_join_all(writes)).await?;
+        }
         cancelled_triggers = page.items.iter().map(ToString::to_string).collect();
         if let Some(cursor) = page.next_cursor {
             let next = NextPage::new(Some(format!("{TRIGGER_CURSOR_PREFIX}{cursor}")));
@@ -149,19 +163,18 @@ pub async fn cancel_many(
     }
     // Pause matching broadcasts before cancelling. Pages go from newest to oldest, so notifications that a broadcast
     // added later would be missed.
-    let paused_broadcast_ids = api
-        .call_store("write_broadcast", api.deps.broadcasts.pause_matching(&cancellation.query, cancellation.dry_run))
-        .await?;
-    let page_future = api.features.deliveries.cancel_page(
-        &auth.caller,
-        cancellation.query,
-        &cancellation.address_variant_hashes,
-        &cancellation.reason,
-        cancellation.dry_run,
-    );
-    let page_result = api.call_store("apply", page_future).await?;
+    let broadcasts = &api.deps.broadcasts;
+    let matching = api.call_store("write_broadcast", broadcasts.find_matching(&cancellation.query)).await?;
+    let paused_broadcast_ids = attempt.select(&api, "broadcasts", matching).await?;
+    if !dry_run {
+        for id in &paused_broadcast_ids {
+            api.call_store("write_broadcast", broadcasts.pause_for_cancellation(&cancellation.query.owner, *id))
+                .await?;
+        }
+    }
+    let page_result = cancel_notifications(&api, &attempt, &auth.caller, cancellation).await?;
     Ok(Json(CancellationPage {
-        dry_run: cancellation.dry_run,
+        dry_run,
         notifications: page_result.notifications.len(),
         ids: page_result.notifications.iter().map(ToString::to_string).collect(),
         cancelled: page_result.cancelled_count,
@@ -174,6 +187,24 @@ pub async fn cancel_many(
         corrected_run: CorrectedRun::default(),
         next: NextPage::new(page_result.next_cursor.map(encode_cursor)),
     }))
+}
+
+async fn cancel_notifications(
+    api: &Api,
+    attempt: &Attempt,
+    caller: &Caller,
+    request: BulkCancelRequest,
+) -> Result<CancelPageSummary, Problem> {
+    let BulkCancelRequest { query, address_variant_hashes: hashes, reason, dry_run, .. } = request;
+    let deliveries = &api.features.deliveries;
+    if !attempt.has_key() {
+        return api.call_store("apply", deliveries.cancel_page(caller, query, &hashes, &reason, dry_run)).await;
+    }
+    let found = api.call_store("apply", deliveries.cancel_page(caller, query, &hashes, &reason, true)).await?;
+    let (ids, next_cursor) = attempt.select(api, "notifications", (found.notifications, found.next_cursor)).await?;
+    let selected = SearchQuery { ids: Some(ids), limit: PAGE_SIZE, ..SearchQuery::for_owner(caller.owner()) };
+    let summary = api.call_store("apply", deliveries.cancel_page(caller, selected, &[], &reason, false)).await?;
+    Ok(CancelPageSummary { next_cursor, ..summary })
 }
 
 fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<BulkCancelRequest, Problem> {

@@ -23,7 +23,7 @@ use belfry_accept::response::{AcceptOutcome, Receipt};
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::store_deadline;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{DeliveryId, NotificationId};
+use belfry_domain::{Delivery, DeliveryId, NotificationId};
 use belfry_request::fields::FieldProblem;
 use belfry_request::object::request;
 use parsed_body::ParsedBody;
@@ -33,6 +33,7 @@ use view::{BatchResultView, BatchResults, Cancellation, DetailLevel, Notificatio
 use crate::offload::poll_on_blocking_pool;
 use crate::openapi::{BodyProblems, CancelProblems, ReadProblems, SendProblems};
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanRead, CanSend, CanSendBatch};
 use crate::request::body::{
     BufferedBody, MAX_BATCH_BYTES, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, parse_json, parse_notification,
@@ -336,13 +337,26 @@ request! {
 )]
 pub async fn cancel(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     Id(id): Id<NotificationId>,
     request: Request,
 ) -> Result<Json<Cancellation>, Problem> {
     let body = api.optional_json_body(request, MAX_BODY_BYTES).await?;
     let reason = body.parse(|Cancel { why }, _| Some(why.unwrap_or_default()))?;
-    let cancel_result = api.call_store("apply", api.features.deliveries.cancel(&auth.caller, id, &reason)).await?;
+    // A repeat leaves out the deliveries that were sent again or redriven since.
+    let version = |delivery: &Delivery| (delivery.id, delivery.actions.last().map(|action| action.key));
+    let mut selected = None;
+    if attempt.has_key() {
+        let record = api.call_store("read", api.deps.deliveries.read(&auth.caller.owner(), id)).await?;
+        let versions = Vec::from_iter(record.ok_or_else(Problem::not_found)?.deliveries.iter().map(version));
+        selected = Some(attempt.select(&api, "deliveries", versions).await?);
+    }
+    let is_selected =
+        |delivery: &Delivery| selected.as_ref().is_none_or(|selected| selected.contains(&version(delivery)));
+    let cancel_result = api
+        .call_store("apply", api.features.deliveries.cancel_selected(&auth.caller, id, &reason, &is_selected))
+        .await?;
     let (outcome, record) = cancel_result.ok_or_else(Problem::not_found)?;
     let to_strings = |ids: &[DeliveryId]| ids.iter().map(ToString::to_string).collect();
     Ok(Json(Cancellation {

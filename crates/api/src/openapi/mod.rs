@@ -6,6 +6,7 @@ mod examples;
 mod pages;
 /// The error responses of each kind of endpoint.
 mod problem_sets;
+mod repeats;
 mod responses;
 
 use axum::http::{Method, header};
@@ -77,6 +78,9 @@ fn finalize(document: &mut OpenApi) {
         // `misdirected` (wrong region) error.
         if route.region != Region::Local && operation.responses.responses.contains_key("401") {
             operation.responses.responses.extend(responses::problem_responses(&[Code::Misdirected]));
+        }
+        if let Some(repeat) = &route.repeat {
+            repeats::describe(operation, repeat);
         }
         responses::add_rate_limit_headers(operation);
         responses::move_to_components(operation, components);

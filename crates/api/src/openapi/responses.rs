@@ -91,7 +91,7 @@ pub(super) fn problem_responses(codes: &[Code]) -> BTreeMap<String, RefOr<Respon
     by_status.into_iter().map(|(status, codes)| (status.to_string(), build_response(&codes))).collect()
 }
 
-fn text_header(description: &str) -> Header {
+pub(super) fn text_header(description: &str) -> Header {
     let mut header = Header::new(ObjectBuilder::new().schema_type(Type::String));
     header.description = Some(description.into());
     header

@@ -17,6 +17,7 @@ use utoipa::ToSchema;
 use crate::api_keys::secret::LIVE_ENVIRONMENT;
 use crate::openapi::{ListProblems, PathIdProblems, PauseProblems, closed_sets};
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::state::{Api, SharedApi};
@@ -199,10 +200,13 @@ pub async fn list(State(api): State<SharedApi>, auth: Authorized<CanAdmin>) -> R
 )]
 pub async fn remove(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanAdmin>,
     PausePath(id): PausePath,
 ) -> Result<StatusCode, Problem> {
     let tenant = tenant_scope(&auth.key)?;
+    let stored = api.call_store("resume", api.deps.pauses.find(id, tenant)).await?;
+    attempt.undo_only(&api, stored.map(|record| record.pause.since).as_slice()).await?;
     api.call_store("resume", api.deps.pauses.lift(id, tenant, &auth.key.id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

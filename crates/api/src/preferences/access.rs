@@ -19,6 +19,7 @@ use belfry_request::object::RequestObject as _;
 
 use super::view::PreferencesView;
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::Permission;
 use crate::request::query::QueryParams;
 use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
@@ -150,7 +151,13 @@ impl PreferenceAccess {
     }
 
     /// Undoes an unsubscribe. `extra_fields` are as in [`Self::save`].
-    pub async fn resubscribe(&self, api: &Api, body: &Node<'_>, extra_fields: &[&str]) -> Result<(), Problem> {
+    pub async fn resubscribe(
+        &self,
+        api: &Api,
+        attempt: &Attempt,
+        body: &Node<'_>,
+        extra_fields: &[&str],
+    ) -> Result<(), Problem> {
         self.require_brand(api).await?;
         let service = &api.deps.preferences;
         let snapshot = api.call_store("preferences", service.snapshot(&self.scope)).await?;
@@ -168,6 +175,11 @@ impl PreferenceAccess {
             ));
         }
         api.require_format(StoreFormat::V0_3, "resubscribe").await?;
+        let mut opt_outs = Vec::from_iter(snapshot.unsubscribes(kind, channel).map(|entry| entry.since));
+        if !snapshot.precedence(kind).decide(channel).is_on {
+            opt_outs.extend(snapshot.last_change.as_ref().map(|(at, _)| *at));
+        }
+        attempt.undo_only(api, &opt_outs).await?;
         let outcome =
             api.call_store("preferences", service.resubscribe(&snapshot, kind, channel, self.actor())).await?;
         require_stored(outcome).map(drop)

@@ -21,6 +21,7 @@ use self::view::PreferencesView;
 use crate::openapi::{BodyProblems, ConflictProblems, Identifier, PathIdProblems};
 use crate::problem::Problem;
 use crate::recipients::RecipientPath;
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::recipient_auth::{KeyOrToken, OwnPreferences};
@@ -119,13 +120,14 @@ pub(crate) async fn update(
 )]
 pub(crate) async fn resubscribe(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: KeyOrToken<CanSend, OwnPreferences>,
     RecipientPath(id): RecipientPath,
     request: Request,
 ) -> Result<Json<PreferencesView>, Problem> {
     let access = PreferenceAccess::from_request(auth, id, request.uri(), request.headers())?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    access.resubscribe(&api, &parse_json(&body.bytes)?, &[]).await?;
+    access.resubscribe(&api, &attempt, &parse_json(&body.bytes)?, &[]).await?;
     access.view(&api).await.map(Json)
 }
 

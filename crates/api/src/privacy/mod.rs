@@ -29,6 +29,7 @@ use crate::paging::NextPage;
 use crate::problem::Problem;
 use crate::recipients::RecipientView;
 use crate::recipients::destinations::DestinationView;
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin};
 use crate::restore::wait_context;
 use crate::state::SharedApi;
@@ -132,6 +133,7 @@ const NOT_ERASABLE: [&str; 5] = [
 )]
 pub(crate) async fn erase(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanAdmin>,
     request: Request,
 ) -> Result<Json<Erasure>, Problem> {
@@ -140,6 +142,9 @@ pub(crate) async fn erase(
     };
     let (subject, purposes) = api.parse_fields(request, validate).await?;
     let progress = api.call_store("erase", api.deps.privacy.erase(&auth.caller, &subject, &purposes)).await?;
+    if !progress.is_done {
+        attempt.leave_unanswered();
+    }
     Ok(Json(Erasure {
         done: progress.is_done,
         in_flight: progress.in_flight_count,

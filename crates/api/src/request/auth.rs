@@ -238,7 +238,8 @@ impl<P: Permission> FromRequestParts<SharedApi> for Authorized<P> {
         let identity = api.authenticate_request(parts).await?;
         let key = &identity.key;
         let limit_headers = parts.extensions.get::<RateLimitHeaders>().cloned().unwrap_or_default();
-        if P::COST > 0 {
+        // A request with a receipt is authenticated twice, and charged once.
+        if P::COST > 0 && limit_headers.get().is_none() {
             api.charge_rate_limit(&key.hash, &limit_headers, P::COST)?;
         }
         if !P::is_granted(key) {

@@ -96,7 +96,9 @@ impl<P: Permission, S: Scope> FromRequestParts<SharedApi> for KeyOrToken<P, S> {
         // All of a recipient's tokens share one rate limit.
         let rate_limit_key = RecipientRef { owner: grant.owner.clone(), recipient: recipient.to_owned() }.inbox_key();
         let limit_headers = parts.extensions.get::<RateLimitHeaders>().cloned().unwrap_or_default();
-        api.charge_rate_limit(&rate_limit_key.to_string(), &limit_headers, 1)?;
+        if limit_headers.get().is_none() {
+            api.charge_rate_limit(&rate_limit_key.to_string(), &limit_headers, 1)?;
+        }
         if !grant.scopes.contains(&S::SCOPE) {
             let detail = format!("The token was not created with `{}` in `can`.", S::SCOPE.name());
             return Err(Problem::new(Code::Forbidden, detail));

@@ -20,7 +20,7 @@ macro_rules! operations {
     // The type that the attribute generates for a handler.
     (@type $folder:ident $name:ident) => { pastey::paste!($folder::[<__path_ $name>]) };
     (@type $folder:ident $file:ident $name:ident) => { pastey::paste!($folder::$file::[<__path_ $name>]) };
-    ($($($handler:ident)::+ => $region:ident $(, $option:ident($($argument:expr)?))*;)+) => {
+    ($($($handler:ident)::+ => $region:ident $(, $option:ident($($argument:expr),*))*;)+) => {
         #[derive(utoipa::OpenApi)]
         #[openapi(paths($($($handler)::+),+))]
         pub(crate) struct Operations;
@@ -29,9 +29,9 @@ macro_rules! operations {
             let declarations: &[fn() -> Route] = &[$(|| {
                 Route::documented::<operations!(@type $($handler)+), _>($($handler)::+)
                     .region($region)
-                    $(.$option($($argument)?))*
+                    $(.$option($($argument),*))*
             }),+];
-            declarations.iter().map(|declare| declare()).collect()
+            declarations.iter().map(|declare| declare().require_repeat()).collect()
         }
     };
 }

@@ -2,10 +2,14 @@
 
 use axum::extract::Request;
 use axum::http::Method;
+use axum::response::IntoResponse;
 use belfry_admin::users::DashboardPermission;
+use futures::FutureExt as _;
 
 use super::operations::only_method;
 use crate::handler::{ApiHandler, ErasedHandler, ResponseFuture, erase};
+use crate::repeats::{Authenticate, Recording, Repeat, Replay, run_once};
+use crate::request::headers::IDEMPOTENCY_KEY;
 use crate::state::SharedApi;
 
 /// The metric label of requests whose route has no label of its own.
@@ -44,6 +48,8 @@ pub struct Route {
     pub is_send: bool,
     pub(crate) region: Region,
     pub(crate) is_on_every_node: bool,
+    /// Set for every documented write.
+    pub(crate) repeat: Option<Repeat>,
     is_labelled: bool,
     has_secret_path: bool,
     handler: ErasedHandler,
@@ -59,6 +65,7 @@ impl Route {
             is_send: false,
             region: Region::Local,
             is_on_every_node: false,
+            repeat: None,
             is_labelled: false,
             has_secret_path: false,
             handler,
@@ -111,6 +118,33 @@ impl Route {
         Self { is_send: true, ..self }
     }
 
+    /// Declares why a write needs no receipt.
+    pub(super) fn repeat(self, repeat: Repeat) -> Self {
+        Self { repeat: Some(repeat), ..self }
+    }
+
+    /// Honours an optional idempotency key, and stores the response, which must have no secret and no personal data.
+    /// `authenticate` names the permission that the handler requires.
+    pub(super) fn recorded(self, authenticate: Authenticate) -> Self {
+        self.repeat(Repeat::Recorded(Recording { authenticate, replay: Replay::Stored }))
+    }
+
+    /// Like [`Self::recorded`], but stores only the status. `read` answers repeats.
+    pub(super) fn recorded_then_read<T>(self, authenticate: Authenticate, read: impl ApiHandler<T>) -> Self {
+        self.repeat(Repeat::Recorded(Recording { authenticate, replay: Replay::Read(erase(read)) }))
+    }
+
+    /// Like [`Self::recorded`], but stores only the handler's selection, with which it runs again.
+    pub(super) fn recorded_then_rerun(self, authenticate: Authenticate) -> Self {
+        self.repeat(Repeat::Recorded(Recording { authenticate, replay: Replay::Rerun }))
+    }
+
+    pub(super) fn require_repeat(self) -> Self {
+        let is_declared = self.method == Method::GET || self.repeat.is_some();
+        assert!(is_declared, "{} {} needs `repeat` or `recorded` in the route table", self.method, self.path);
+        self
+    }
+
     /// Also serves the route on nodes that do not serve the API.
     pub(super) fn on_every_node(self) -> Self {
         Self { is_on_every_node: true, ..self }
@@ -142,7 +176,14 @@ impl Route {
         self.has_secret_path || self.region == Region::Recipient
     }
 
-    pub fn run(&self, api: &SharedApi, request: Request) -> ResponseFuture {
+    pub fn run(&'static self, api: &SharedApi, request: Request) -> ResponseFuture {
+        if let Some(Repeat::Recorded(recording)) = &self.repeat
+            && request.headers().get(IDEMPOTENCY_KEY).is_some_and(|key| !key.is_empty())
+        {
+            return run_once(SharedApi::clone(api), recording, &self.handler, request)
+                .map(IntoResponse::into_response)
+                .boxed();
+        }
         (self.handler)(request, SharedApi::clone(api))
     }
 }

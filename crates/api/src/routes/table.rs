@@ -8,6 +8,10 @@ use super::Region::{Deferred, Local, Recipient, Tenant};
 use super::Route;
 use super::operations::operations;
 use crate::paging::{CURSOR_PARAMETER, PAGE_PARAMETERS};
+use crate::repeats::Repeat::{Deduplicated, Irreversible, LastWriteWins, NoEffect};
+use crate::repeats::{key, key_across_resets, key_or_token};
+use crate::request::auth::{CanAdmin, CanEditTemplates, CanSend};
+use crate::request::recipient_auth::{OwnInbox, OwnPreferences, OwnSlack, OwnTopics};
 use crate::workflows::request::{RUN_LIST_PARAMETERS, RUN_PARAMETERS};
 use crate::{
     api_keys, api_reference, brands, broadcasts, categories, dead_letters, deliveries, engagement, events, health,
@@ -18,34 +22,36 @@ use crate::{
 
 operations! {
     // Notifications
-    notifications::send => Deferred, sends();
+    notifications::send => Deferred, sends(), repeat(Deduplicated);
     notifications::read => Tenant, allow(View);
-    notifications::send_batch => Deferred, sends();
+    notifications::send_batch => Deferred, sends(), repeat(Deduplicated);
     notifications::lists::list => Tenant, query(notifications::lists::LIST_PARAMETERS), allow(View);
-    notifications::lists::search => Tenant, allow(Support);
-    notifications::cancel => Tenant, allow_audited(Support);
-    notifications::cancellations::cancel_many => Tenant, allow_audited(Operate);
+    notifications::lists::search => Tenant, allow(Support), repeat(NoEffect);
+    notifications::cancel => Tenant, allow_audited(Support), recorded_then_rerun(key::<CanSend>);
+    notifications::cancellations::cancel_many => Tenant, allow_audited(Operate), recorded(key::<CanSend>);
     engagement::read => Local, query(engagement::PARAMETERS), allow(View);
 
     // Workflows
-    workflows::definitions::put => Local, query(workflows::definitions::PUT_PARAMS), allow_audited(Edit);
-    workflows::triggers::trigger => Deferred, sends(), allow_audited(Operate);
+    workflows::definitions::put => Local, query(workflows::definitions::PUT_PARAMS), allow_audited(Edit),
+        repeat(LastWriteWins);
+    workflows::triggers::trigger => Deferred, sends(), allow_audited(Operate), repeat(Deduplicated);
     // The handler limits editors to their own tests.
-    workflows::events::send => Tenant, allow_audited(Edit), allow_audited(Operate);
+    workflows::events::send => Tenant, allow_audited(Edit), allow_audited(Operate), repeat(Deduplicated);
     // The handler limits editors to their own tests.
-    workflows::triggers::cancel => Tenant, allow_audited(Edit), allow_audited(Operate);
+    workflows::triggers::cancel => Tenant, allow_audited(Edit), allow_audited(Operate), recorded(key::<CanSend>);
     workflows::definitions::list => Local, allow(View);
     workflows::definitions::read => Local, query(workflows::definitions::READ_PARAMS), allow(View);
-    workflows::definitions::remove => Local, allow_audited(Edit);
-    workflows::drafts::put => Local, query(workflows::definitions::PUT_PARAMS), allow(Edit);
+    workflows::definitions::remove => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
+    workflows::drafts::put => Local, query(workflows::definitions::PUT_PARAMS), allow(Edit), repeat(LastWriteWins);
     workflows::drafts::read => Local, allow(View);
-    workflows::drafts::remove => Local, query(workflows::drafts::DELETE_PARAMS), allow(Edit);
-    workflows::play::play => Local, query(RUN_PARAMETERS), allow(Edit);
-    workflows::test_trigger::send_test => Tenant, allow_audited(Edit);
-    workflows::publishing::publish => Local, allow_audited(Edit);
+    workflows::drafts::remove => Local, query(workflows::drafts::DELETE_PARAMS), allow(Edit),
+        recorded(key::<CanEditTemplates>);
+    workflows::play::play => Local, query(RUN_PARAMETERS), allow(Edit), repeat(NoEffect);
+    workflows::test_trigger::send_test => Tenant, allow_audited(Edit), repeat(Deduplicated);
+    workflows::publishing::publish => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
     workflows::publishing::versions => Local, allow(View);
-    promotions::preview => Local, allow(Edit);
-    promotions::promote => Local, allow_audited(Edit);
+    promotions::preview => Local, allow(Edit), repeat(NoEffect);
+    promotions::promote => Local, allow_audited(Edit), recorded(key::<CanAdmin>);
     workflows::triggers::list => Tenant, query(PAGE_PARAMETERS), allow(View);
     workflows::triggers::read => Tenant, allow(View);
     workflows::triggers::read_data => Tenant, allow_audited(Operate);
@@ -54,201 +60,206 @@ operations! {
     workflows::runs::read => Tenant, query(RUN_PARAMETERS), allow(View);
     workflows::runs::count_by_step => Tenant, allow(View);
     workflows::runs::list_failed => Local, query(RUN_LIST_PARAMETERS), allow(View);
-    workflows::runs::discard => Tenant, allow_audited(Operate);
-    workflows::runs::redrive => Tenant, allow_audited(Support);
+    workflows::runs::discard => Tenant, allow_audited(Operate), repeat(Irreversible);
+    workflows::runs::redrive => Tenant, allow_audited(Support), recorded(key::<CanAdmin>);
 
     // Login codes
-    otp::send => Deferred, sends();
-    otp::check => Tenant;
-    otp::read_status => Tenant, allow(Support);
-    otp::unlock => Tenant, allow_audited(Support);
+    otp::send => Deferred, sends(), repeat(Deduplicated);
+    otp::check => Tenant, repeat(Deduplicated);
+    otp::read_status => Tenant, allow(Support), repeat(NoEffect);
+    otp::unlock => Tenant, allow_audited(Support), recorded(key::<CanAdmin>);
 
     // Broadcasts
-    broadcasts::create => Tenant, allow_audited(Operate);
-    broadcasts::audience::upload => Tenant, query(broadcasts::UPLOAD_PARAMETERS), allow_audited(Operate);
-    broadcasts::preview => Tenant, allow(Operate);
-    broadcasts::start => Tenant, allow_audited(Operate);
+    broadcasts::create => Tenant, allow_audited(Operate), repeat(Deduplicated);
+    broadcasts::audience::upload => Tenant, query(broadcasts::UPLOAD_PARAMETERS), allow_audited(Operate),
+        repeat(LastWriteWins);
+    broadcasts::preview => Tenant, allow(Operate), repeat(NoEffect);
+    broadcasts::start => Tenant, allow_audited(Operate), recorded_then_read(key::<CanSend>, broadcasts::read);
     broadcasts::read => Tenant, allow(View);
     broadcasts::list => Tenant, allow(View);
-    broadcasts::pause => Tenant, allow_audited(Operate);
-    broadcasts::resume => Tenant, allow_audited(Operate);
-    broadcasts::abort => Tenant, allow_audited(Operate);
+    broadcasts::pause => Tenant, allow_audited(Operate), recorded_then_read(key::<CanSend>, broadcasts::read);
+    broadcasts::resume => Tenant, allow_audited(Operate), recorded_then_read(key::<CanSend>, broadcasts::read);
+    broadcasts::abort => Tenant, allow_audited(Operate), repeat(Irreversible);
 
     // Schedules
-    schedules::put => Tenant, query(schedules::PUT_PARAMS);
+    schedules::put => Tenant, query(schedules::PUT_PARAMS), repeat(LastWriteWins);
     schedules::read => Tenant;
     schedules::list => Tenant, query(PAGE_PARAMETERS), allow(View);
-    schedules::pause => Tenant, allow_audited(Operate);
-    schedules::resume => Tenant, allow_audited(Operate);
-    schedules::remove => Tenant;
+    schedules::pause => Tenant, allow_audited(Operate), recorded_then_read(key::<CanSend>, schedules::read);
+    schedules::resume => Tenant, allow_audited(Operate), recorded_then_read(key::<CanSend>, schedules::read);
+    schedules::remove => Tenant, recorded(key::<CanSend>);
 
     // Recipients
-    recipients::put => Recipient;
-    recipients::merge::patch => Recipient;
-    recipients::merge::merge_many => Tenant;
+    recipients::put => Recipient, repeat(LastWriteWins);
+    recipients::merge::patch => Recipient, repeat(LastWriteWins);
+    recipients::merge::merge_many => Tenant, repeat(LastWriteWins);
     recipients::list::list => Tenant, query(PAGE_PARAMETERS);
     recipients::read => Recipient;
-    recipients::remove => Recipient;
-    recipients::token::create_token => Recipient;
-    recipients::register => Recipient;
+    recipients::remove => Recipient, recorded(key::<CanSend>);
+    recipients::token::create_token => Recipient, repeat(NoEffect);
+    recipients::register => Recipient, repeat(LastWriteWins);
     recipients::get_device => Recipient;
-    recipients::remove_device => Recipient;
-    recipients::destinations::put => Recipient;
+    recipients::remove_device => Recipient, recorded(key::<CanSend>);
+    recipients::destinations::put => Recipient, repeat(LastWriteWins);
     recipients::destinations::list => Recipient;
     recipients::destinations::read => Recipient;
-    recipients::destinations::remove => Recipient;
+    recipients::destinations::remove => Recipient, recorded(key_or_token::<OwnSlack>);
     recipients::dead_tokens::list => Tenant, query(recipients::dead_tokens::LIST_PARAMETERS);
 
     // Topics
-    topics::update_subscribers => Tenant;
-    workflows::triggers::notify_topic => Deferred, sends();
+    topics::update_subscribers => Tenant, recorded(key::<CanSend>);
+    workflows::triggers::notify_topic => Deferred, sends(), repeat(Deduplicated);
     topics::list_subscribers => Tenant, query(PAGE_PARAMETERS);
     topics::list_topics => Tenant, query(PAGE_PARAMETERS), allow(View);
     topics::get_topic => Tenant;
-    topics::put_topic => Tenant;
-    topics::delete_topic => Tenant;
+    topics::put_topic => Tenant, repeat(LastWriteWins);
+    topics::delete_topic => Tenant, recorded(key::<CanSend>);
     topics::list_recipient_topics => Recipient, query(PAGE_PARAMETERS);
-    topics::mute => Recipient;
-    topics::unmute => Recipient;
-    topics::leave => Recipient;
+    topics::mute => Recipient, recorded(key_or_token::<OwnTopics>);
+    topics::unmute => Recipient, recorded(key_or_token::<OwnTopics>);
+    topics::leave => Recipient, recorded(key_or_token::<OwnTopics>);
 
     // Preferences
     preferences::get_preferences => Recipient, query(preferences::PARAMETERS);
-    preferences::update => Recipient, query(preferences::PARAMETERS);
-    preferences::put => Recipient, query(preferences::PARAMETERS);
-    preferences::link => Recipient;
-    preferences::remove => Recipient, query(preferences::PARAMETERS);
-    preferences::resubscribe => Recipient, query(preferences::PARAMETERS);
+    preferences::update => Recipient, query(preferences::PARAMETERS),
+        recorded_then_read(key_or_token::<OwnPreferences>, preferences::get_preferences);
+    preferences::put => Recipient, query(preferences::PARAMETERS),
+        recorded_then_read(key_or_token::<OwnPreferences>, preferences::get_preferences);
+    preferences::link => Recipient, repeat(NoEffect);
+    preferences::remove => Recipient, query(preferences::PARAMETERS), recorded(key::<CanSend>);
+    preferences::resubscribe => Recipient, query(preferences::PARAMETERS),
+        recorded_then_read(key_or_token::<OwnPreferences>, preferences::get_preferences);
 
     // Categories
-    categories::put => Local, allow_audited(Edit);
+    categories::put => Local, allow_audited(Edit), repeat(LastWriteWins);
     categories::read => Local, allow(View);
     categories::list => Local, allow(View);
-    categories::remove => Local, allow_audited(Edit);
+    categories::remove => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
 
     // In-app inbox
     inbox::list => Recipient, query(inbox::FILTERS);
-    inbox::mark_messages => Recipient;
+    inbox::mark_messages => Recipient, repeat(LastWriteWins);
     inbox::stream::stream_events => Recipient, query(inbox::STREAM_FILTERS);
-    inbox::token => Recipient;
-    inbox::clear => Recipient;
-    inbox::actions::complete => Recipient;
+    inbox::token => Recipient, repeat(NoEffect);
+    inbox::clear => Recipient, recorded(key::<CanSend>);
+    inbox::actions::complete => Recipient, recorded(key_or_token::<OwnInbox>);
     inbox::filters::counts => Recipient, query(inbox::GROUP_FILTERS);
-    inbox::actions::delete => Recipient;
-    inbox::actions::mark_all => Recipient;
-    inbox::actions::snooze => Recipient;
-    inbox::withdrawal::withdraw => Deferred;
+    inbox::actions::delete => Recipient, repeat(Irreversible);
+    inbox::actions::mark_all => Recipient, recorded(key_or_token::<OwnInbox>);
+    inbox::actions::snooze => Recipient, recorded(key_or_token::<OwnInbox>);
+    inbox::withdrawal::withdraw => Deferred, recorded(key::<CanSend>);
 
     // Suppressions
-    suppressions::put => Tenant;
-    suppressions::check => Tenant, allow(Support);
+    suppressions::put => Tenant, repeat(LastWriteWins);
+    suppressions::check => Tenant, allow(Support), repeat(NoEffect);
     suppressions::list => Tenant, query(PAGE_PARAMETERS), allow(View);
-    suppressions::remove => Tenant, allow_audited(Support);
+    suppressions::remove => Tenant, allow_audited(Support), recorded(key::<CanSend>);
 
     // Export and erasure
-    privacy::export => Local, allow_audited(Administer);
-    privacy::erase => Local, allow_audited(Administer);
+    privacy::export => Local, allow_audited(Administer), repeat(NoEffect);
+    privacy::erase => Local, allow_audited(Administer), recorded(key::<CanAdmin>);
 
     // Hosted pages
     preferences::pages::open_link => Local, any_query(), secret_path();
-    preferences::pages::submit_link => Local, any_query(), secret_path();
+    preferences::pages::submit_link => Local, any_query(), secret_path(), repeat(LastWriteWins);
     preferences::pages::open_preferences => Local, any_query(), secret_path();
-    preferences::pages::save_preferences => Local, any_query(), secret_path();
+    preferences::pages::save_preferences => Local, any_query(), secret_path(), repeat(LastWriteWins);
 
     // Templates
-    templates::put => Local, allow_audited(Edit);
-    templates::preview::preview => Local, allow(Edit);
-    templates::preview::send_test => Local, allow_audited(Edit);
-    templates::publish => Local, allow_audited(Edit);
+    templates::put => Local, allow_audited(Edit), repeat(LastWriteWins);
+    templates::preview::preview => Local, allow(Edit), repeat(NoEffect);
+    templates::preview::send_test => Local, allow_audited(Edit), repeat(Deduplicated);
+    templates::publish => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
     templates::list => Local, query(PAGE_PARAMETERS), allow(View);
     templates::read => Local, query(templates::READ_PARAMS), allow(View);
     templates::versions => Local, allow(View);
-    templates::remove => Local, query(templates::DELETE_PARAMS), allow_audited(Edit);
+    templates::remove => Local, query(templates::DELETE_PARAMS), allow_audited(Edit), recorded(key::<CanEditTemplates>);
 
     // Brands
-    brands::put => Local, allow_audited(Edit);
+    brands::put => Local, allow_audited(Edit), repeat(LastWriteWins);
     brands::read => Local, allow(View);
     brands::list => Local, query(CURSOR_PARAMETER), allow(View);
-    brands::remove => Local, allow_audited(Edit);
+    brands::remove => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
 
     // Slack
-    slack::brand::authorize => Local;
-    slack::brand::put => Local, allow_audited(Operate);
+    slack::brand::authorize => Local, repeat(NoEffect);
+    slack::brand::put => Local, allow_audited(Operate), repeat(LastWriteWins);
     slack::brand::read => Local, allow(View);
     slack::brand::channels => Local, query(CURSOR_PARAMETER);
-    slack::brand::remove => Local, allow_audited(Operate);
+    slack::brand::remove => Local, allow_audited(Operate), recorded(key::<CanSend>);
     slack::recipient::read => Recipient;
-    slack::recipient::remove => Recipient;
-    slack::recipient::authorize => Recipient;
+    slack::recipient::remove => Recipient, recorded(key_or_token::<OwnSlack>);
+    slack::recipient::authorize => Recipient, repeat(NoEffect);
     slack::recipient::channels => Recipient, query(CURSOR_PARAMETER);
 
     // Test outbox
     outbox::list => Local, query(outbox::LIST_PARAMETERS);
-    outbox::clear => Local, query(outbox::CLEAR_PARAMETERS), allow_audited(Operate);
+    outbox::clear => Local, query(outbox::CLEAR_PARAMETERS), allow_audited(Operate), recorded(key::<CanSend>);
     outbox::get_simulated_failures => Local, allow(View);
-    outbox::set_simulated_failures => Local, allow_audited(Operate);
-    reset::reset => Local;
+    outbox::set_simulated_failures => Local, allow_audited(Operate), repeat(LastWriteWins);
+    reset::reset => Local, recorded(key_across_resets);
 
     // Webhook endpoints
-    webhook_endpoints::put => Tenant;
+    webhook_endpoints::put => Tenant, repeat(LastWriteWins);
     webhook_endpoints::read => Tenant;
     webhook_endpoints::list => Tenant, query(CURSOR_PARAMETER), allow(View);
     webhook_endpoints::read_secret => Tenant;
-    webhook_endpoints::rotate => Tenant;
-    webhook_endpoints::replay => Tenant;
-    webhook_endpoints::disable => Tenant;
-    webhook_endpoints::enable => Tenant, allow_audited(Operate);
-    webhook_endpoints::remove => Tenant;
+    webhook_endpoints::rotate => Tenant, repeat(Deduplicated);
+    webhook_endpoints::replay => Tenant, repeat(Deduplicated);
+    webhook_endpoints::disable => Tenant, recorded_then_read(key::<CanSend>, webhook_endpoints::read);
+    webhook_endpoints::enable => Tenant, allow_audited(Operate),
+        recorded_then_read(key::<CanSend>, webhook_endpoints::read);
+    webhook_endpoints::remove => Tenant, recorded(key::<CanSend>);
 
     // Integrations
-    integrations::notify => Tenant, query(integrations::PARAMETERS);
-    integrations::notify_target => Tenant, query(integrations::PARAMETERS);
-    integrations::receive_alertmanager => Tenant;
-    integrations::receive_grafana => Tenant;
+    integrations::notify => Tenant, query(integrations::PARAMETERS), repeat(Deduplicated);
+    integrations::notify_target => Tenant, query(integrations::PARAMETERS), repeat(Deduplicated);
+    integrations::receive_alertmanager => Tenant, repeat(Deduplicated);
+    integrations::receive_grafana => Tenant, repeat(Deduplicated);
 
     // Event sources
     events::list => Local;
-    events::pause => Local, allow_audited(Operate);
-    events::resume => Local, allow_audited(Operate);
+    events::pause => Local, allow_audited(Operate), recorded(key::<CanAdmin>);
+    events::resume => Local, allow_audited(Operate), recorded(key::<CanAdmin>);
 
     // API keys
-    api_keys::create => Local, allow_audited(Administer);
+    api_keys::create => Local, allow_audited(Administer), recorded_then_rerun(key::<CanAdmin>);
     api_keys::list => Local, query(PAGE_PARAMETERS), allow(Administer);
-    api_keys::revoke => Local, allow_audited(Administer);
+    api_keys::revoke => Local, allow_audited(Administer), repeat(Irreversible);
 
     // Deliveries
     notifications::read_by_delivery => Tenant, allow(View);
-    deliveries::seen::report_seen => Tenant;
-    deliveries::redrive => Tenant, allow_audited(Support);
-    deliveries::resolve => Tenant, allow_audited(Support);
-    deliveries::send_again => Tenant, allow_audited(Support);
+    deliveries::seen::report_seen => Tenant, repeat(Irreversible);
+    deliveries::redrive => Tenant, allow_audited(Support), repeat(Deduplicated);
+    deliveries::resolve => Tenant, allow_audited(Support), repeat(Deduplicated);
+    deliveries::send_again => Tenant, allow_audited(Support), repeat(Deduplicated);
     receipts::answer_challenge => Local, any_query();
-    receipts::receive => Local, any_query();
+    receipts::receive => Local, any_query(), repeat(Deduplicated);
 
     // Pauses
-    pauses::put => Local, allow_audited(Operate);
+    pauses::put => Local, allow_audited(Operate), recorded(key::<CanAdmin>);
     pauses::list => Local, allow(View);
-    pauses::remove => Local, allow_audited(Operate);
+    pauses::remove => Local, allow_audited(Operate), recorded(key::<CanAdmin>);
 
     // Dead letters
     dead_letters::list => Local, query(dead_letters::PARAMETERS), allow(View);
     dead_letters::read => Local;
-    dead_letters::remove => Local, allow_audited(Operate);
-    dead_letters::redrives::create => Local, allow_audited(Operate);
-    dead_letters::redrives::start => Local, allow_audited(Operate);
+    dead_letters::remove => Local, allow_audited(Operate), recorded(key::<CanAdmin>);
+    dead_letters::redrives::create => Local, allow_audited(Operate), repeat(Deduplicated);
+    dead_letters::redrives::start => Local, allow_audited(Operate), repeat(Irreversible);
     dead_letters::redrives::read => Local;
     dead_letters::redrives::list => Local, allow(View);
-    dead_letters::redrives::resume => Local, allow_audited(Operate);
-    dead_letters::redrives::abort => Local, allow_audited(Operate);
+    dead_letters::redrives::resume => Local, allow_audited(Operate), repeat(Irreversible);
+    dead_letters::redrives::abort => Local, allow_audited(Operate), repeat(Irreversible);
 
     // Restore from backup
     restore::preview => Local, query(CURSOR_PARAMETER);
-    restore::release => Local;
-    restore::cancel => Local;
+    restore::release => Local, repeat(Irreversible);
+    restore::cancel => Local, repeat(Irreversible);
 
     // Store
-    store::reencrypt => Local;
-    store::upgrade::upgrade => Local;
+    store::reencrypt => Local, repeat(NoEffect);
+    store::upgrade::upgrade => Local, repeat(Irreversible);
 
     // Health and metrics
     health::livez => Local, on_every_node();

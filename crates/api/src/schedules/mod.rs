@@ -20,6 +20,7 @@ use crate::notifications::stored_content::StoredContent;
 use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, ScheduleProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::request::query::QueryParams;
@@ -204,9 +205,13 @@ pub async fn pause(
 )]
 pub async fn resume(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     ScheduleName(name): ScheduleName,
 ) -> Result<Json<ScheduleView>, Problem> {
+    let schedule = api.call_store("schedule", api.deps.schedules.get(&auth.caller.owner(), &name)).await?;
+    let pause = schedule.ok_or_else(Problem::not_found)?.paused;
+    attempt.undo_only(&api, pause.map(|pause| pause.since).as_slice()).await?;
     view_or_not_found(api.call_store("write_schedule", api.deps.schedules.resume(&auth.caller, &name)).await?)
 }
 

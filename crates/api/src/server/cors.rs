@@ -47,7 +47,7 @@ impl Cors {
         for (name, value) in [
             (header::VARY, "origin"),
             (header::ACCESS_CONTROL_ALLOW_METHODS, self.methods),
-            (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, last-event-id"),
+            (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, last-event-id, idempotency-key"),
             (header::ACCESS_CONTROL_EXPOSE_HEADERS, "retry-after"),
             (header::ACCESS_CONTROL_MAX_AGE, "600"),
         ] {

@@ -22,6 +22,7 @@ use utoipa::ToSchema;
 use crate::openapi::{BodyProblems, ListProblems, PathIdProblems, SuppressionProblems, closed_sets};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager, page};
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::body::{MAX_BODY_BYTES, parse_json};
 use crate::state::SharedApi;
@@ -230,9 +231,15 @@ pub async fn list(
 )]
 pub async fn remove(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     SuppressionPath(id): SuppressionPath,
 ) -> Result<StatusCode, Problem> {
-    api.call_store("lift", api.directory.suppressions.lift(&auth.caller.owner(), id)).await?;
+    let owner = auth.caller.owner();
+    if attempt.has_key() {
+        let entry = api.call_store("lift", api.directory.suppressions.get(&owner, id)).await?;
+        attempt.undo_only(&api, entry.map(|entry| entry.since).as_slice()).await?;
+    }
+    api.call_store("lift", api.directory.suppressions.lift(&owner, id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

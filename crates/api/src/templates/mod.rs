@@ -23,6 +23,7 @@ use crate::key_audit::KeyAudit;
 use crate::openapi::{ListProblems, PathIdLookupProblems, PathIdProblems, TemplateProblems};
 use crate::paging::{NOT_FROM_ENDPOINT, Page, Pager};
 use crate::problem::Problem;
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanEditTemplates, CanReadTemplates};
 use crate::request::query::QueryParams;
 use crate::state::SharedApi;
@@ -163,6 +164,7 @@ pub async fn put(
 )]
 pub async fn publish(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     TemplateName(name): TemplateName,
@@ -183,12 +185,15 @@ pub async fn publish(
     let live = find_version(&api, (&owner, &name), Some(&record), record.live_version().unwrap_or("base")).await?;
     let warnings = load_publish_warnings(&owner, &name, live.as_ref().map(|(live, _)| live), &candidate).await?;
     if dry_run {
+        attempt.leave_unanswered();
         let previous = record.live_version().map(str::to_owned);
         return Ok(Json(PublishedTemplate { name, version, previous, warnings }));
     }
     if let Some(feature) = candidate.version.newer_feature() {
         api.require_format(StoreFormat::V0_3, feature).await?;
     }
+    let replaced = record.publications.first().filter(|_| record.live_version() != Some(&version));
+    attempt.undo_only(&api, replaced.map(|publication| publication.at).as_slice()).await?;
     let change = Change { author: audit.author(&auth.key), expected: expected.as_condition() };
     let publish = async {
         api.call_store("write_template", api.deps.templates.publish(&owner, &name, &version, change))

@@ -23,6 +23,7 @@ use crate::openapi::{BodyProblems, EndpointProblems, Identifier, ListProblems, P
 use crate::paging::{NOT_FROM_RESPONSE, NextPage, Page, Pager};
 use crate::problem::{Code, Problem};
 use crate::recipients::RecipientPath;
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanReadOrSend, CanSend};
 use crate::request::headers::{KeyHeader, idempotency_key};
 use crate::request::query;
@@ -252,9 +253,12 @@ async fn update_health(
 )]
 pub(crate) async fn enable(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     RecipientPath(id): RecipientPath,
 ) -> Result<Json<EndpointView>, Problem> {
+    let health = require_endpoint(&api, &auth.caller, &id).await?.health;
+    attempt.undo_only(&api, health.disabled.map(|(_, since)| since).as_slice()).await?;
     update_health(&api, &auth.caller, &id, EndpointHealth::enabled).await
 }
 

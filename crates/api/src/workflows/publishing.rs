@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
+use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::store_deadline;
 use belfry_core::store_format::StoreFormat;
@@ -26,6 +27,7 @@ use super::validation::{authorize_fetches, live_workflow, step_warnings, validat
 use crate::key_audit::KeyAudit;
 use crate::openapi::{PathIdProblems, WorkflowEditProblems};
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanEditTemplates};
 use crate::state::{Api, SharedApi};
 
@@ -140,6 +142,7 @@ pub(super) async fn publish_workflow(
 )]
 pub(crate) async fn publish(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     WorkflowName(name): WorkflowName,
@@ -156,6 +159,10 @@ pub(crate) async fn publish(
     let owner = auth.caller.owner();
     let workflow = validate(&api, &owner, &name, &source.load(&api, &owner, &name).await?).await?;
     let warnings = step_warnings(&api, &owner, &workflow).await?;
+    let read =
+        async { api.deps.workflow_definitions.get(&owner, &name).await.or_else(StoreError::absent_if_missing_key) };
+    let replaced = api.call_store("workflow", read).await?.filter(|live| live.workflow.version != workflow.version);
+    attempt.undo_only(&api, replaced.and_then(|live| Some(live.last_change?.at)).as_slice()).await?;
     let (_, view) = publish_workflow(&api, &auth, &audit, workflow, expected).await?;
     if let Source::Draft(revision) = source {
         store_deadline::renew();

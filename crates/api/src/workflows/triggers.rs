@@ -25,6 +25,7 @@ use crate::openapi::{
 };
 use crate::paging::{PAGE_PARAMETERS, Page};
 use crate::problem::{Code, Problem};
+use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
 use crate::request::body::{
     BufferedBody, MAX_BODY_BYTES, MAX_BODY_WITH_ATTACHMENTS_BYTES, OFFLOAD_THRESHOLD_BYTES, parse_json,
@@ -184,7 +185,7 @@ fn accepted_response(receipt: TriggerReceipt) -> Response {
 ///
 /// Cancels the runs of every trigger of this workflow that was accepted with the `cancel_key` before this request: runs
 /// that wait, items of open batches, and runs that do not exist yet. Notifications that a step has already created are
-/// not affected. An unknown key gives counts of zero. Safe to repeat.
+/// not affected. An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later triggers.
 #[utoipa::path(
     post,
     path = "/v1/workflows/{name}/cancel",
@@ -197,6 +198,7 @@ fn accepted_response(receipt: TriggerReceipt) -> Response {
 )]
 pub(crate) async fn cancel(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     audit: KeyAudit,
     TriggeredWorkflowName(name): TriggeredWorkflowName,
@@ -210,8 +212,12 @@ pub(crate) async fn cancel(
         return Err(Problem::new(Code::Forbidden, "Your role can cancel only your own test runs."));
     }
     let owner = auth.caller.owner();
+    let cancellations = &api.deps.workflows.cancellations;
+    let triggers =
+        api.call_store("cancel_workflow", cancellations.select(&owner, &name, &cancellation.cancel_key)).await?;
+    let triggers = attempt.select(&api, "triggers", triggers).await?;
     match api
-        .call_store("cancel_workflow", api.deps.workflows.cancellations.cancel(&owner, &name, &cancellation))
+        .call_store("cancel_workflow", cancellations.cancel_selected(&owner, &name, &cancellation, triggers))
         .await?
     {
         CancelOutcome::Cancelled(counts) => Ok(Json(counts.into())),

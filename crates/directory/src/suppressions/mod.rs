@@ -165,6 +165,13 @@ impl SuppressionService {
 
     /// # Errors
     /// As [`Self::put`].
+    pub async fn get(&self, owner: &Owner, id: SuppressionId) -> Result<Option<SuppressionEntry>, StoreError> {
+        let entries = self.store.find_suppressions_by_key(vec![id.address_key]).await.pop().transpose()?;
+        Ok(entries.into_iter().flatten().find(|entry| entry.id(owner) == id))
+    }
+
+    /// # Errors
+    /// As [`Self::put`].
     pub async fn list(
         &self,
         owner: &Owner,

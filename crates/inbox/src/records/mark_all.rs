@@ -19,6 +19,8 @@ pub struct MarkAllRequest {
     pub up_to: Option<Key>,
     /// A message of any other brand counts as unknown for `up_to`.
     pub scope: Filter,
+    /// Leaves out what has arrived or changed since this [version](RecordInboxes::version).
+    pub as_of: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +54,11 @@ impl MarkAll {
 }
 
 impl RecordInboxes {
+    /// Returns a number that grows with every change to the inbox.
+    pub async fn version(&self, recipient: &RecipientRef) -> Result<u64> {
+        Ok(self.head(self.convert(recipient).await?).await?.version)
+    }
+
     /// Returns `None` if the inbox does not know the message `up_to`.
     pub async fn mark_all(
         &self,
@@ -62,7 +69,7 @@ impl RecordInboxes {
         let inbox = self.convert(recipient).await?;
         let bound = request.up_to.map(|id| item_key(inbox, id));
         let snapshot = self.begin(inbox, bound.as_slice()).await?;
-        let version = snapshot.head.version;
+        let version = request.as_of.unwrap_or(snapshot.head.version);
         let through = match bound.map(|key| snapshot.get(key)) {
             None => snapshot.head.sequence,
             Some(Some(Entry::Item(item))) if request.scope.matches(&item.message.group) => item.position,

@@ -33,6 +33,8 @@ pub enum WithdrawalScope {
     OneRequest,
     /// The source is a key that later requests may use again.
     EarlierRequests,
+    /// Like `EarlierRequests`, for a withdrawal that began at this time.
+    RequestsUntil(UnixMs),
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -64,12 +66,17 @@ impl RecordInboxes {
         let through = match scope {
             WithdrawalScope::OneRequest => at.plus(REORDERING_WINDOW),
             WithdrawalScope::EarlierRequests => at,
+            WithdrawalScope::RequestsUntil(through) => through,
         };
         let until = at.plus(MIN_LIFETIME.max(Duration::from_secs(self.retention_secs.load(Ordering::Relaxed))));
-        let withdrawal = Withdrawal { at, through, until, after: None };
+        let mut withdrawal = Withdrawal { at, through, until, after: None };
         for _ in 0..MAX_WRITE_ATTEMPTS {
+            let stored = self.records.get(key).await?;
+            if let Some(Tracked { value: Entry::Withdrawal(other), .. }) = &stored {
+                withdrawal.through = withdrawal.through.max(other.through);
+            }
             let value = Entry::Withdrawal(withdrawal.clone());
-            let record = self.records.get(key).await?.unwrap_or_else(|| Tracked::new(key, value.clone()));
+            let record = stored.unwrap_or_else(|| Tracked::new(key, value.clone()));
             if self.replace(record, Some(value)).await? {
                 return Ok(self.withdraw_page(key, withdrawal).await?.is_none_or(|rest| rest.after.is_none()));
             }

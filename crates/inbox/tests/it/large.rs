@@ -46,6 +46,7 @@ async fn another_node_finishes_a_mark_all_without_undoing_later_changes() {
     let node = harness.node();
     harness.deliver(&node, 0..450).await;
     let request = MarkAllRequest {
+        as_of: None,
         filter: Filter::default(),
         state: MessageState::Read,
         up_to: Some(id(448)),

@@ -40,7 +40,11 @@ impl Operation {
             Self::Mark(id, state) => node.set_state(&ann(), &[id], state, harness).await.map(drop),
             Self::MarkAll(filter, state, id) => records(node)
                 .await
-                .mark_all(&ann(), MarkAllRequest { filter, state, up_to: Some(id), scope: Filter::default() }, harness)
+                .mark_all(
+                    &ann(),
+                    MarkAllRequest { as_of: None, filter, state, up_to: Some(id), scope: Filter::default() },
+                    harness,
+                )
                 .await
                 .map(drop),
             Self::Delete(id) => records(node).await.delete(&ann(), &[id], harness).await.map(drop),

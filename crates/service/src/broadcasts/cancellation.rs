@@ -2,6 +2,7 @@
 
 use belfry_core::brand::DEFAULT_BRAND;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::search::SearchQuery;
 use belfry_domain::BroadcastId;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
@@ -11,12 +12,12 @@ use super::BroadcastService;
 use super::row::NOTIFICATION_MEMBER;
 
 impl BroadcastService {
-    /// Pauses the broadcasts whose remaining rows would all match `query`, and returns their ids. With `dry_run`,
-    /// nothing is paused. Broadcasts that an earlier cancellation paused are included.
+    /// Returns the running broadcasts whose remaining rows would all match `query`, and those that an earlier
+    /// cancellation paused.
     ///
     /// # Errors
     /// [`StoreError`]; the call is safe to retry.
-    pub async fn pause_matching(&self, query: &SearchQuery, dry_run: bool) -> Result<Vec<BroadcastId>, StoreError> {
+    pub async fn find_matching(&self, query: &SearchQuery) -> Result<Vec<BroadcastId>, StoreError> {
         let mut matching_ids = Vec::new();
         if !can_match_whole_broadcasts(query) {
             return Ok(matching_ids);
@@ -28,17 +29,18 @@ impl BroadcastService {
                 continue;
             }
             matching_ids.push(broadcast.id);
-            if !dry_run
-                && let Some(Ok((broadcast, true))) = self
-                    .update_broadcast(&query.owner, broadcast.id, |broadcast, now| {
-                        Ok(broadcast.pause_for_cancellation(now))
-                    })
-                    .await?
-            {
-                self.emit_state_event(&broadcast);
-            }
         }
         Ok(matching_ids)
+    }
+
+    /// # Errors
+    /// [`StoreError`]; the call is safe to retry.
+    pub async fn pause_for_cancellation(&self, owner: &Owner, id: BroadcastId) -> Result<(), StoreError> {
+        let update = self.update_broadcast(owner, id, |broadcast, now| Ok(broadcast.pause_for_cancellation(now)));
+        if let Some(Ok((broadcast, true))) = update.await? {
+            self.emit_state_event(&broadcast);
+        }
+        Ok(())
     }
 
     async fn matches_query(&self, query: &SearchQuery, broadcast: &Broadcast) -> Result<bool, StoreError> {

@@ -104,10 +104,26 @@ impl DeliveryService {
         id: NotificationId,
         reason: &str,
     ) -> Result<Option<(CancelResult, NotificationRecord)>, StoreError> {
+        self.cancel_selected(caller, id, reason, &|_| true).await
+    }
+
+    /// Like [`Self::cancel`]. The deliveries that are not selected stay as they are, and count as ended.
+    ///
+    /// # Errors
+    /// As [`Self::cancel`].
+    pub async fn cancel_selected(
+        &self,
+        caller: &Caller,
+        id: NotificationId,
+        reason: &str,
+        is_selected: &(dyn Fn(&Delivery) -> bool + Sync),
+    ) -> Result<Option<(CancelResult, NotificationRecord)>, StoreError> {
         let owner = caller.owner();
         let Some(record) = self.deliveries.read(&owner, id).await? else { return Ok(None) };
-        let mut result = CancelResult::default();
-        for delivery in self.apply_event_to_all(record.deliveries, cancel_event(caller, reason)).await? {
+        let (selected, others): (Vec<_>, Vec<_>) = record.deliveries.into_iter().partition(is_selected);
+        let mut result =
+            CancelResult { ended: others.iter().map(|delivery| delivery.id).collect(), ..CancelResult::default() };
+        for delivery in self.apply_event_to_all(selected, cancel_event(caller, reason)).await? {
             match cancel_outcome(&delivery) {
                 CancelOutcome::Cancelled => result.cancelled.push(delivery.id),
                 CancelOutcome::InFlight => result.in_flight.push(delivery.id),

@@ -216,8 +216,7 @@ impl PauseService {
     /// # Errors
     /// As [`Self::set_pause`].
     pub async fn lift(&self, id: PauseId, tenant_scope: Option<&str>, actor_id: &str) -> Result<(), StoreError> {
-        let existing_pause = self.cache.store().list_pauses().await?.into_iter().find(|stored| stored.id() == id);
-        if existing_pause.is_some_and(|stored| is_in_scope(tenant_scope, &stored))
+        if self.find(id, tenant_scope).await?.is_some()
             && let Some(lifted_pause) = self.cache.store().remove_pause(id).await?
         {
             self.telemetry.record(&TelemetryEvent::Pause {
@@ -226,6 +225,15 @@ impl PauseService {
             });
         }
         self.cache.refresh().await
+    }
+
+    /// Reads a pause from the store, if it is within `tenant_scope`.
+    ///
+    /// # Errors
+    /// As [`Self::set_pause`].
+    pub async fn find(&self, id: PauseId, tenant_scope: Option<&str>) -> Result<Option<PauseRecord>, StoreError> {
+        let pauses = self.cache.store().list_pauses().await?;
+        Ok(pauses.into_iter().find(|stored| stored.id() == id && is_in_scope(tenant_scope, stored)))
     }
 
     /// Lists the pauses within `tenant_scope`, oldest first, each with the number of deliveries it holds.

@@ -74,10 +74,33 @@ impl Cancellations {
     /// # Errors
     /// [`StoreError`]: the cancellation may apply to some of the triggers.
     pub async fn cancel(&self, owner: &Owner, workflow: &str, request: &CancelRequest) -> Result<CancelOutcome> {
+        let selection = self.select(owner, workflow, &request.cancel_key).await?;
+        self.cancel_selected(owner, workflow, request, selection).await
+    }
+
+    /// Returns the newest triggers that have the key, and the position of the older ones.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn select(&self, owner: &Owner, workflow: &str, cancel_key: &str) -> Result<Page<Key>> {
+        list_keys(&self.records, List::triggers_with_cancel_key(owner, workflow, cancel_key), None, MAX_PAGE_SIZE).await
+    }
+
+    /// Like [`Self::cancel`], without the triggers that were accepted after [`Self::select`] returned `page`.
+    ///
+    /// # Errors
+    /// As [`Self::cancel`].
+    pub async fn cancel_selected(
+        &self,
+        owner: &Owner,
+        workflow: &str,
+        request: &CancelRequest,
+        mut page: Page<Key>,
+    ) -> Result<CancelOutcome> {
         let list = List::triggers_with_cancel_key(owner, workflow, &request.cancel_key);
-        let (mut counts, mut pages_left, mut after) = (CancelCounts::default(), MAX_PAGES_PER_REQUEST, None);
+        let mut counts = CancelCounts::default();
+        let mut pages_left = MAX_PAGES_PER_REQUEST;
         loop {
-            let page = list_keys(&self.records, list, after, MAX_PAGE_SIZE).await?;
             for key in page.items {
                 let id = TriggerId(key);
                 let runs: Option<Vec<RunId>> = request
@@ -104,10 +127,10 @@ impl Cancellations {
                     None => self.end_runs_of_trigger(id, &mut pages_left, &mut counts).await?,
                 }
             }
-            after = page.next_cursor;
-            if after.is_none() {
+            if page.next_cursor.is_none() {
                 return Ok(CancelOutcome::Cancelled(counts));
             }
+            page = list_keys(&self.records, list, page.next_cursor, MAX_PAGE_SIZE).await?;
         }
     }
 
@@ -123,37 +146,36 @@ impl Cancellations {
         }
     }
 
-    pub(crate) async fn cancel_all_runs(&self, id: TriggerId) -> Result<()> {
+    /// Cancels all runs of a trigger whose owner is already checked.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn cancel_all_runs(&self, id: TriggerId) -> Result<()> {
         self.mark_cancelled(id, None).await.map(drop)
     }
 
-    /// Cancels the unfinished triggers in one page of a workflow's triggers, and returns their ids. With `dry_run`,
-    /// only returns them.
+    /// Returns the unfinished triggers in one page of a workflow's triggers.
     ///
     /// # Errors
-    /// [`StoreError`]: the cancellation may apply to some of the triggers.
-    pub async fn cancel_workflow_page(
+    /// [`StoreError`].
+    pub async fn find_unfinished(
         &self,
         owner: &Owner,
         workflow: &str,
         after: Option<Cursor>,
-        dry_run: bool,
     ) -> Result<Page<TriggerId>> {
         let page =
             list_keys(&self.records, List::triggers_of_workflow(owner, workflow), after, BULK_CANCEL_PAGE_SIZE).await?;
-        let mut cancellations = Vec::new();
+        let mut checks = Vec::new();
         for record in self.records.get_all::<TriggerState>(page.items).await? {
-            cancellations.push(async move {
+            checks.push(async move {
                 let id = TriggerId(record.key);
                 let is_unfinished = matches!(record.value.phase, Phase::FanOut(_))
                     || count_open_runs(&self.records.store.get_counters(id.0).await?) > 0;
-                if is_unfinished && !dry_run {
-                    self.cancel_all_runs(id).await?;
-                }
                 Ok::<_, StoreError>(is_unfinished.then_some(id))
             });
         }
-        let items = futures::future::try_join_all(cancellations).await?.into_iter().flatten().collect();
+        let items = futures::future::try_join_all(checks).await?.into_iter().flatten().collect();
         Ok(Page { items, next_cursor: page.next_cursor })
     }
 

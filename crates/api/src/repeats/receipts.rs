@@ -1,0 +1,105 @@
+//! The stored receipts of requests with an idempotency key. A request appears in them only as a keyed hash.
+
+use std::collections::BTreeMap;
+
+use belfry_core::crypto::vault::Document;
+use belfry_core::ports::StoreError;
+use belfry_core::store_deadline;
+use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::requester::Requester;
+use crate::problem::Problem;
+use crate::state::Api;
+
+/// A recipient's tokens share one document of this many receipts, so that their holder cannot fill the store.
+const MAX_RECEIPTS: usize = 32;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Receipt {
+    request: Key,
+    until: UnixMs,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub selections: BTreeMap<String, Value>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answer: Option<Answer>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Answer {
+    pub status: u16,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub body: String,
+}
+
+/// Least recently written first.
+#[derive(Default, Serialize, Deserialize)]
+struct Receipts(Vec<Receipt>);
+
+impl Document for Receipts {
+    fn retain_until(&self) -> Option<UnixMs> {
+        self.0.iter().map(|receipt| receipt.until).max()
+    }
+}
+
+/// Where one request's receipt is stored.
+pub(super) struct ReceiptKey {
+    document: Key,
+    pub request: Key,
+}
+
+impl ReceiptKey {
+    pub fn new(api: &Api, requester: &Requester, request_parts: &[&[u8]]) -> Self {
+        let request_hash = api.platform.secret.hash(request_parts);
+        let (scope, name, brand) = match requester {
+            Requester::Key { owner, namespace } => {
+                (owner.document_key("request receipt", &[namespace]), &request_hash[..], "")
+            }
+            Requester::Token { owner, recipient, brand } => {
+                (owner.document_key("token receipts", &[]), recipient.as_bytes(), brand.as_str())
+            }
+        };
+        let document = derive_key(KeyKind::Document, &[scope.as_bytes(), &api.platform.secret.hash(&[name])]);
+        Self {
+            document,
+            request: derive_key(KeyKind::Document, &[document.as_bytes(), brand.as_bytes(), &request_hash]),
+        }
+    }
+
+    /// A receipt whose encryption key is lost counts as absent, so that opt-outs and erasures still work.
+    pub async fn read(&self, api: &Api) -> Result<Option<Receipt>, Problem> {
+        let read = async { api.platform.vault.get(self.document).await.or_else(StoreError::absent_if_missing_key) };
+        let Receipts(receipts) = api.call_store("receipt", read).await?.unwrap_or_default();
+        Ok(receipts.into_iter().find(|receipt| receipt.request == self.request && receipt.until > api.deps.clock.now()))
+    }
+
+    /// Creates or changes the receipt, and returns it. It lasts as long as any send is deduplicated, because a task that
+    /// runs again repeats both.
+    pub async fn update(&self, api: &Api, modify: &(dyn Fn(&mut Receipt) + Sync)) -> Result<Receipt, Problem> {
+        let now = api.deps.clock.now();
+        let window = (api.deps.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
+        let update = |stored: &mut Option<Receipts>| {
+            let Receipts(receipts) = stored.get_or_insert_default();
+            receipts.retain(|receipt| receipt.until > now);
+            let mut receipt = match receipts.iter().position(|receipt| receipt.request == self.request) {
+                Some(index) => receipts.remove(index),
+                None => Receipt {
+                    request: self.request,
+                    until: now.plus(window),
+                    selections: BTreeMap::new(),
+                    answer: None,
+                },
+            };
+            modify(&mut receipt);
+            receipts.push(receipt.clone());
+            receipts.drain(..receipts.len().saturating_sub(MAX_RECEIPTS));
+            receipt
+        };
+        // Each durable write can take a second, if Redis syncs its disk that often.
+        store_deadline::renew();
+        let receipt = api.call_store("receipt", api.platform.vault.replace(self.document.into(), update)).await?;
+        store_deadline::renew();
+        Ok(receipt)
+    }
+}
