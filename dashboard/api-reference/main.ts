@@ -2,7 +2,7 @@
 
 interface Operation {
   "x-order"?: number;
-  parameters?: { name: string; example?: string }[];
+  parameters?: { name: string; required?: boolean; example?: string }[];
 }
 
 interface ApiDocument {
@@ -35,11 +35,11 @@ async function loadDocument(): Promise<ApiDocument> {
   return response.json();
 }
 
-/** Gives each operation its own key until the page is reloaded, so that sending twice shows a duplicate request. */
+/** Gives each operation that needs a key one until the page is reloaded, so that sending twice shows a duplicate. */
 function fillIdempotencyKeys(api: ApiDocument): void {
   const operations = Object.values(api.paths).flatMap((methods) => Object.values(methods));
   for (const parameter of operations.flatMap((operation) => operation.parameters ?? [])) {
-    if (parameter.name !== "Idempotency-Key") continue;
+    if (parameter.name !== "Idempotency-Key" || !parameter.required) continue;
     // crypto.randomUUID is not available over plain HTTP.
     parameter.example = `try-${crypto.getRandomValues(new BigUint64Array(1))[0]?.toString(36)}`;
   }

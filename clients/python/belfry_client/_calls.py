@@ -33,7 +33,7 @@ class Call(Generic[T]):
     query: Mapping[str, Any] | None = None
 
     def request(self, http: httpx.Client | httpx.AsyncClient) -> httpx.Request:
-        headers = {} if self.key is None else {"Idempotency-Key": self.key}
+        headers = {} if self.key is None else {"Idempotency-Key": checked_key(self.key)}
         return http.build_request(self.method, self.path, json=self.body, params=self.query, headers=headers)
 
     def result(self, response: httpx.Response) -> T:

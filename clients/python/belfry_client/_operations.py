@@ -25,10 +25,10 @@ def read(id: str) -> Call[models.Notification]:
     return Call("GET", path("/v1/notifications/{id}", id=id), json_as(models.Notification.from_dict))
 
 
-def cancel(id: str, why: str) -> Call[models.Cancellation]:
+def cancel(id: str, why: str, *, key: str | None = None) -> Call[models.Cancellation]:
     """Cancels the deliveries of a notification that have not been sent yet."""
     url = path("/v1/notifications/{id}/cancel", id=id)
-    return Call("POST", url, json_as(models.Cancellation.from_dict), {"why": why})
+    return Call("POST", url, json_as(models.Cancellation.from_dict), {"why": why}, key=key)
 
 
 def search(filters: Mapping[str, Any]) -> Listing[models.Notification]:
@@ -41,9 +41,9 @@ def paginate(path: str, params: Mapping[str, Any] | None = None) -> Listing[dict
     return Listing(path, dict, params)
 
 
-def reset_test_environment() -> Call[None]:
+def reset_test_environment(*, key: str | None = None) -> Call[None]:
     """Deletes the messages, idempotency keys and recipients of the `test` environment. Needs one of its keys."""
-    return Call("POST", "/v1/test/reset", no_content)
+    return Call("POST", "/v1/test/reset", no_content, key=key)
 
 
 # Brands and categories
@@ -65,9 +65,9 @@ def read_category(name: str) -> Call[models.Category]:
     return Call("GET", path("/v1/categories/{name}", name=name), json_as(models.Category.from_dict))
 
 
-def delete_category(name: str) -> Call[None]:
+def delete_category(name: str, *, key: str | None = None) -> Call[None]:
     """Deletes a category. Recipients' opt-outs are kept."""
-    return Call("DELETE", path("/v1/categories/{name}", name=name), no_content)
+    return Call("DELETE", path("/v1/categories/{name}", name=name), no_content, key=key)
 
 
 def categories() -> Listing[models.Category]:
@@ -96,12 +96,12 @@ def send_workflow_event(workflow: str, key: str, **fields: Unpack[params.NewWork
 
 
 def cancel_workflow(
-    workflow: str, cancel_key: str, recipients: Sequence[str] | None = None
+    workflow: str, cancel_key: str, recipients: Sequence[str] | None = None, *, key: str | None = None
 ) -> Call[models.WorkflowCancellation]:
     """Cancels the runs of the triggers that have `cancel_key`: all of them, or those of `recipients`."""
     url = path("/v1/workflows/{workflow}/cancel", workflow=workflow)
     body = json_body({"cancel_key": cancel_key, "recipients": recipients})
-    return Call("POST", url, json_as(models.WorkflowCancellation.from_dict), body)
+    return Call("POST", url, json_as(models.WorkflowCancellation.from_dict), body, key=key)
 
 
 def withdraw(
@@ -111,11 +111,12 @@ def withdraw(
     idempotency_key: str | None = None,
     workflow: str | None = None,
     cancel_key: str | None = None,
+    key: str | None = None,
 ) -> Call[models.Withdrawal]:
     """Removes one request's messages from every inbox, and cancels its waiting deliveries or runs."""
     ids = {"notification": notification, "trigger": trigger, "idempotency_key": idempotency_key}
     body = json_body({**ids, "workflow": workflow, "cancel_key": cancel_key})
-    return Call("POST", "/v1/withdrawals", json_as(models.Withdrawal.from_dict), body)
+    return Call("POST", "/v1/withdrawals", json_as(models.Withdrawal.from_dict), body, key=key)
 
 
 def read_trigger(id: str) -> Call[models.Trigger]:
@@ -136,16 +137,16 @@ def read_run(id: str) -> Call[models.WorkflowRun]:
 # Topics
 
 
-def subscribe(topic: str, recipients: Sequence[str]) -> Call[int]:
+def subscribe(topic: str, recipients: Sequence[str], *, key: str | None = None) -> Call[int]:
     """Subscribes up to 1,000 recipients, and returns how many were not subscribers before."""
     url = path("/v1/topics/{topic}/subscribers", topic=topic)
-    return Call("POST", url, json_as(lambda body: int(body["added"])), {"add": recipients})
+    return Call("POST", url, json_as(lambda body: int(body["added"])), {"add": recipients}, key=key)
 
 
-def unsubscribe(topic: str, recipients: Sequence[str]) -> Call[int]:
+def unsubscribe(topic: str, recipients: Sequence[str], *, key: str | None = None) -> Call[int]:
     """Unsubscribes up to 1,000 recipients, and returns how many were subscribers."""
     url = path("/v1/topics/{topic}/subscribers", topic=topic)
-    return Call("POST", url, json_as(lambda body: int(body["removed"])), {"remove": recipients})
+    return Call("POST", url, json_as(lambda body: int(body["removed"])), {"remove": recipients}, key=key)
 
 
 def put_topic(topic: str, *, title: str | None = None, brand: str | None = None) -> Call[models.Topic]:
@@ -185,16 +186,16 @@ def recipient_topics(recipient: str) -> Listing[models.RecipientTopic]:
     return Listing(path("/v1/recipients/{recipient}/topics", recipient=recipient), models.RecipientTopic.from_dict)
 
 
-def mute_topic(recipient: str, topic: str) -> Call[None]:
+def mute_topic(recipient: str, topic: str, *, key: str | None = None) -> Call[None]:
     """Stops a topic's notifications to the recipient, even if they are subscribed again."""
     url = path("/v1/recipients/{recipient}/topics/{topic}/mute", recipient=recipient, topic=topic)
-    return Call("PUT", url, no_content)
+    return Call("PUT", url, no_content, key=key)
 
 
-def unmute_topic(recipient: str, topic: str) -> Call[None]:
+def unmute_topic(recipient: str, topic: str, *, key: str | None = None) -> Call[None]:
     """Reverses `mute_topic`."""
     url = path("/v1/recipients/{recipient}/topics/{topic}/mute", recipient=recipient, topic=topic)
-    return Call("DELETE", url, no_content)
+    return Call("DELETE", url, no_content, key=key)
 
 
 # Recipients and devices
@@ -228,9 +229,9 @@ def read_recipient(id: str) -> Call[models.StoredRecipient]:
     return Call("GET", path("/v1/recipients/{id}", id=id), json_as(models.StoredRecipient.from_dict))
 
 
-def delete_recipient(id: str) -> Call[None]:
+def delete_recipient(id: str, *, key: str | None = None) -> Call[None]:
     """Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept."""
-    return Call("DELETE", path("/v1/recipients/{id}", id=id), no_content)
+    return Call("DELETE", path("/v1/recipients/{id}", id=id), no_content, key=key)
 
 
 def register_device(recipient: str, device_id: str, **device: Unpack[params.Device]) -> Call[models.StoredDevice]:
@@ -239,10 +240,10 @@ def register_device(recipient: str, device_id: str, **device: Unpack[params.Devi
     return Call("PUT", url, json_as(models.StoredDevice.from_dict), json_body(device))
 
 
-def remove_device(recipient: str, device_id: str) -> Call[None]:
+def remove_device(recipient: str, device_id: str, *, key: str | None = None) -> Call[None]:
     """Removes a registered device."""
     url = path("/v1/recipients/{recipient}/devices/{device_id}", recipient=recipient, device_id=device_id)
-    return Call("DELETE", url, no_content)
+    return Call("DELETE", url, no_content, key=key)
 
 
 def put_destination(recipient: str, id: str, **destination: Unpack[params.NewDestination]) -> Call[models.Destination]:
@@ -251,9 +252,11 @@ def put_destination(recipient: str, id: str, **destination: Unpack[params.NewDes
     return Call("PUT", url, json_as(models.Destination.from_dict), json_body(destination))
 
 
-def remove_destination(recipient: str, id: str) -> Call[None]:
+def remove_destination(recipient: str, id: str, *, key: str | None = None) -> Call[None]:
     """Removes a destination."""
-    return Call("DELETE", path("/v1/recipients/{recipient}/destinations/{id}", recipient=recipient, id=id), no_content)
+    return Call(
+        "DELETE", path("/v1/recipients/{recipient}/destinations/{id}", recipient=recipient, id=id), no_content, key=key
+    )
 
 
 def destinations(recipient: str) -> Listing[models.Destination]:
@@ -283,30 +286,30 @@ def read_preferences(recipient: str, *, brand: str | None = None) -> Call[models
 
 
 def put_preferences(
-    recipient: str, *, brand: str | None = None, **choices: Unpack[params.Preferences]
+    recipient: str, *, brand: str | None = None, key: str | None = None, **choices: Unpack[params.Preferences]
 ) -> Call[models.StoredPreferences]:
     """Replaces the recipient's general choices, or those in one workspace."""
-    return _preferences_call("PUT", _preferences_path(recipient), brand, _preferences_body(choices))
+    return _preferences_call("PUT", _preferences_path(recipient), brand, _preferences_body(choices), key=key)
 
 
 def update_preferences(
-    recipient: str, *, brand: str | None = None, **changes: Unpack[params.Preferences]
+    recipient: str, *, brand: str | None = None, key: str | None = None, **changes: Unpack[params.Preferences]
 ) -> Call[models.StoredPreferences]:
     """Changes the given choices and keeps the others. `None` removes a category's frequency or the quiet hours."""
-    return _preferences_call("PATCH", _preferences_path(recipient), brand, _preferences_body(changes))
+    return _preferences_call("PATCH", _preferences_path(recipient), brand, _preferences_body(changes), key=key)
 
 
-def reset_preferences(recipient: str, *, brand: str | None = None) -> Call[None]:
+def reset_preferences(recipient: str, *, brand: str | None = None, key: str | None = None) -> Call[None]:
     """Deletes the recipient's choices, so that the defaults apply."""
-    return Call("DELETE", _preferences_path(recipient), no_content, query=json_body({"brand": brand}))
+    return Call("DELETE", _preferences_path(recipient), no_content, query=json_body({"brand": brand}), key=key)
 
 
 def resubscribe(
-    recipient: str, *, category: str, channel: str, brand: str | None = None
+    recipient: str, *, category: str, channel: str, brand: str | None = None, key: str | None = None
 ) -> Call[models.StoredPreferences]:
     """Undoes an unsubscribe from one category, and records the recipient's consent. Call it only at their request."""
     url = f"{_preferences_path(recipient)}/resubscribe"
-    return _preferences_call("POST", url, brand, {"category": category, "channel": channel})
+    return _preferences_call("POST", url, brand, {"category": category, "channel": channel}, key=key)
 
 
 def preferences_link(recipient: str, **options: Unpack[params.NewPreferencesLink]) -> Call[models.PreferencesLink]:
@@ -324,9 +327,11 @@ def _preferences_body(choices: params.Preferences) -> dict[str, Any]:
 
 
 def _preferences_call(
-    method: str, url: str, brand: str | None, body: dict[str, Any] | None = None
+    method: str, url: str, brand: str | None, body: dict[str, Any] | None = None, *, key: str | None = None
 ) -> Call[models.StoredPreferences]:
-    return Call(method, url, json_as(models.StoredPreferences.from_dict), body, query=json_body({"brand": brand}))
+    return Call(
+        method, url, json_as(models.StoredPreferences.from_dict), body, query=json_body({"brand": brand}), key=key
+    )
 
 
 # One-time codes

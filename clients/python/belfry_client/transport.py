@@ -7,13 +7,14 @@ import re
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
+from uuid import uuid4
 
 import httpx
 
 from .errors import NoAnswer, NotFollowed, Refused
 
 MOST_HOPS = 3
-# POSTs that take no key, and of which twice is once.
+# POSTs that are retried even if the caller gives no key.
 REPEATABLE = re.compile(r"/v1/(notifications/(batch|search|[^/]+/cancel)|workflows/[^/]+/(cancel|play)|promotions(/preview)?|topics/[^/]+/subscribers|recipients(/[^/]+/token)?|preferences/[^/]+/(link|resubscribe)|test/reset|withdrawals|inbox/[^/]+/(delete|snooze|complete))")
 
 
@@ -90,6 +91,7 @@ class Course:
         self.path = str(asked.url).removeprefix(home)
         keyed = "idempotency-key" in asked.headers
         self.repeatable = asked.method != "POST" or keyed or bool(REPEATABLE.fullmatch(self.path.partition("?")[0]))
+        self.key = str(uuid4()) if self.repeatable and not keyed and asked.method not in ("GET", "HEAD") else None
         self.hops = self.failures = 0
 
     def request(self) -> httpx.Request:
@@ -97,6 +99,8 @@ class Course:
         for name in ("host", "content-length", "transfer-encoding", "cookie"):
             headers.pop(name, None)
         headers["authorization"] = f"Bearer {self.homes.key(self.home)}"
+        if self.key:
+            headers["idempotency-key"] = self.key
         asked, url = self.asked, self.home + self.path
         return httpx.Request(asked.method, url, headers=headers, content=asked.content, extensions=asked.extensions)
 

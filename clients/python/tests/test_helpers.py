@@ -144,6 +144,14 @@ class HelperTests:
         self.assertEqual(self.result(browser.recipient_topics(self.name)), [])
         self.assertRaisesRegex(Refused, "403", lambda: self.result(browser.read_preferences(self.name)))
 
+    def test_an_action_keeps_a_random_or_given_key_across_retries(self):
+        belfry, requests = self.scripted(*[(503, {}), (200, {"done": True})] * 3)
+        for key in (None, None, "task-7"):
+            self.result(belfry.withdraw(workflow="reminder", cancel_key="b2", key=key))
+        keys = [request.headers["idempotency-key"] for request in requests]
+        self.assertEqual(keys, [keys[0], keys[0], keys[2], keys[2], "task-7", "task-7"])
+        self.assertNotEqual(keys[0], keys[2])
+
     def test_a_token_and_a_code_check_are_retried(self):
         token = {"recipient": "ann", "token": "t", "can": ["inbox"], "expires_at": TAKEN["remembered_until"]}
         checked = {"valid": True, "reason": "ok", "tries_left": 5}

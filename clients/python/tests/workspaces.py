@@ -6,7 +6,7 @@ from belfry_client import Refused, attachment
 from belfry_client.generated.api.recipients import recipient
 from belfry_client.generated.types import UNSET
 
-ID = "auth0|64f/x+y="
+ID = "auth0|64f/x+y='#å"
 
 
 class WorkspaceTests:

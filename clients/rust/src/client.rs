@@ -1,5 +1,6 @@
 //! The HTTP client: sends a request, retries it and follows redirects to its home region.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use serde_json::json;
 
 use crate::regions::{Region, Regions};
+use crate::system::{random_bytes, to_hex};
 use crate::{Accepted, Answer, Cancellation, Error, Intent, Notification, Request, Retry};
 
 /// A Belfry API client. Cheap to clone; clones share their connections. Needs a Tokio runtime.
@@ -20,6 +22,7 @@ pub struct Client {
     pub(crate) start_region: Region,
     pub(crate) retry: Retry,
     pub(crate) timeout: Duration,
+    idempotency_key: Option<String>,
 }
 
 #[must_use]
@@ -98,6 +101,7 @@ impl Builder {
             regions: Arc::new(regions),
             retry: self.retry,
             timeout: self.timeout,
+            idempotency_key: None,
         })
     }
 }
@@ -135,6 +139,13 @@ impl Client {
         Ok(Self { start_region: self.regions.resolve(home)?, ..self.clone() })
     }
 
+    /// Returns a client whose writes carry `key` instead of a random idempotency key, so that a task which runs again does
+    /// not cancel, withdraw or delete what came after its first run. Sends keep their own keys.
+    #[must_use]
+    pub fn with_key(&self, key: &str) -> Self {
+        Self { idempotency_key: Some(key.to_owned()), ..self.clone() }
+    }
+
     /// Sends a notification. `key` identifies the intent, such as `order-42/shipped`, and must be the same on every
     /// retry, from any caller.
     ///
@@ -169,6 +180,7 @@ impl Client {
     /// # Errors
     /// The call did not end in a 2xx response.
     pub async fn call(&self, request: &Request) -> Result<Answer, Error> {
+        let request = &*self.add_key(request)?;
         let mut region = self.start_region.clone();
         let mut redirect_count = 0;
         let mut retry_count = 0;
@@ -188,6 +200,18 @@ impl Client {
             region = self.regions.follow_redirect(target, redirect_count)?;
             redirect_count += 1;
         }
+    }
+
+    /// Gives a write that may be retried one key for all its attempts.
+    fn add_key<'r>(&self, request: &'r Request) -> Result<Cow<'r, Request>, Error> {
+        let key = match &self.idempotency_key {
+            Some(key) if request.is_write_without_key() => key.clone(),
+            None if request.is_write_without_key() && request.is_idempotent => {
+                to_hex(&random_bytes::<16>().map_err(|error| Error::Usage(error.to_string()))?)
+            }
+            _ => return Ok(Cow::Borrowed(request)),
+        };
+        Ok(Cow::Owned(request.clone().key(&key)))
     }
 
     /// Sends a request under your own retry policy, follows no redirect, and returns a response of any status. After

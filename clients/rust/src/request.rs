@@ -69,10 +69,17 @@ impl Request {
         self.repeatable()
     }
 
-    /// Marks a `POST` without a key, such as a search, as idempotent and therefore safe to retry.
+    /// Marks a `POST` without a key, such as a search, as safe to retry. [`Client::call`] gives it a random key.
     pub fn repeatable(mut self) -> Self {
         self.is_idempotent = true;
         self
+    }
+
+    /// Whether the request may change something and has no `Idempotency-Key`.
+    #[must_use]
+    pub fn is_write_without_key(&self) -> bool {
+        let has_header = self.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("idempotency-key"));
+        !self.method.is_safe() && self.idempotency_key.is_none() && !has_header
     }
 
     /// Adds a header. Like the API key, it is also sent to a region that the request is redirected to.

@@ -1,7 +1,7 @@
 // The methods of `Belfry` that define what messages refer to: brands, categories and the details of topics.
 
 import type { components } from "../generated/schema.js";
-import { type CallOptions, inPath, unwrap } from "./calls.js";
+import { type ActionOptions, type CallOptions, inPath, unwrap, withKey } from "./calls.js";
 import { RecipientMethods } from "./recipients.js";
 
 type Schemas = components["schemas"];
@@ -25,8 +25,8 @@ export abstract class CatalogMethods extends RecipientMethods {
   }
 
   /** Deletes a category. Recipients' opt-outs are kept. */
-  async deleteCategory(name: string, { signal }: CallOptions = {}): Promise<void> {
-    unwrap(await this.api.DELETE("/v1/categories/{name}", { params: inPath({ name }), signal }));
+  async deleteCategory(name: string, options: ActionOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/categories/{name}", { params: inPath({ name }), ...withKey(options) }));
   }
 
   /** All categories, by name. */

@@ -2,7 +2,7 @@
 
 import createClient, { type Client } from "openapi-fetch";
 
-import { type CallOptions, checked, inPath, paginate, unwrap } from "./calls.js";
+import { type ActionOptions, type CallOptions, checked, inPath, paginate, unwrap, withKey } from "./calls.js";
 import { BelfryError, NoAnswer, Refused } from "./errors.js";
 import type { components, paths } from "../generated/schema.js";
 import { CatalogMethods } from "./catalog.js";
@@ -11,7 +11,7 @@ import { type Options, Transport, pause } from "./transport.js";
 export { BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
 export type { components, paths } from "../generated/schema.js";
 export type { Options, Retry } from "./transport.js";
-export { type CallOptions, paginate, unwrap } from "./calls.js";
+export { type ActionOptions, type CallOptions, paginate, unwrap } from "./calls.js";
 export { type Attachment, attachment } from "./attachments.js";
 export type { Category, NewBrand, NewCategory } from "./catalog.js";
 export type * from "./recipients.js";
@@ -141,8 +141,8 @@ export class Belfry extends CatalogMethods {
     return unwrap(await this.api.GET("/v1/notifications/{id}", { params: { path: { id } }, signal }));
   }
 
-  async cancel(id: string, why: string, { signal }: CallOptions = {}): Promise<Schemas["Cancellation"]> {
-    return unwrap(await this.api.POST("/v1/notifications/{id}/cancel", { params: { path: { id } }, body: { why }, signal }));
+  async cancel(id: string, why: string, options: ActionOptions = {}): Promise<Schemas["Cancellation"]> {
+    return unwrap(await this.api.POST("/v1/notifications/{id}/cancel", { params: { path: { id } }, body: { why }, ...withKey(options) }));
   }
 
   /** Every notification that matches, newest first. Pages are fetched as they are read. */
@@ -153,15 +153,15 @@ export class Belfry extends CatalogMethods {
   }
 
   /** Subscribes up to 1,000 recipients, and returns how many were not subscribers before. */
-  async subscribe(topic: string, recipients: string[], { signal }: CallOptions = {}): Promise<number> {
+  async subscribe(topic: string, recipients: string[], options: ActionOptions = {}): Promise<number> {
     const params = { path: { topic } };
-    return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { add: recipients }, signal })).added;
+    return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { add: recipients }, ...withKey(options) })).added;
   }
 
   /** Unsubscribes up to 1,000 recipients, and returns how many were subscribers. */
-  async unsubscribe(topic: string, recipients: string[], { signal }: CallOptions = {}): Promise<number> {
+  async unsubscribe(topic: string, recipients: string[], options: ActionOptions = {}): Promise<number> {
     const params = { path: { topic } };
-    return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { remove: recipients }, signal })).removed;
+    return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { remove: recipients }, ...withKey(options) })).removed;
   }
 
   /** The topics that have subscribers, by name. */
@@ -203,15 +203,15 @@ export class Belfry extends CatalogMethods {
   async cancelWorkflow(
     workflow: string,
     cancelKey: string,
-    { recipients, signal }: CallOptions & { recipients?: string[] } = {},
+    { recipients, ...options }: ActionOptions & { recipients?: string[] } = {},
   ): Promise<Schemas["WorkflowCancellation"]> {
     const body = { cancel_key: cancelKey, recipients };
-    return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, signal }));
+    return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, ...withKey(options) }));
   }
 
   /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
-  async withdraw(body: Schemas["NewWithdrawal"], { signal }: CallOptions = {}): Promise<Schemas["Withdrawal"]> {
-    return unwrap(await this.api.POST("/v1/withdrawals", { body, signal }));
+  async withdraw(body: Schemas["NewWithdrawal"], options: ActionOptions = {}): Promise<Schemas["Withdrawal"]> {
+    return unwrap(await this.api.POST("/v1/withdrawals", { body, ...withKey(options) }));
   }
 
   /** Also throws `not_found` if the trigger is in another region: see `at`. */
@@ -231,8 +231,8 @@ export class Belfry extends CatalogMethods {
   }
 
   /** Deletes the messages, idempotency keys and recipients of the `test` environment. Needs a key of that environment. */
-  async resetTestEnvironment({ signal }: CallOptions = {}): Promise<void> {
-    unwrap(await this.api.POST("/v1/test/reset", { signal }));
+  async resetTestEnvironment(options: ActionOptions = {}): Promise<void> {
+    unwrap(await this.api.POST("/v1/test/reset", withKey(options)));
   }
 
   /** For your own tests: what would have been sent to one address. */

@@ -3,7 +3,7 @@
 import type { Client } from "openapi-fetch";
 
 import type { components, paths } from "../generated/schema.js";
-import { type CallOptions, checked, inPath, paginate, unwrap } from "./calls.js";
+import { type ActionOptions, type CallOptions, checked, inPath, paginate, unwrap, withKey } from "./calls.js";
 
 type Schemas = components["schemas"];
 export type Profile = Schemas["Profile"];
@@ -31,7 +31,10 @@ export interface WorkspaceOptions extends CallOptions {
   brand?: string;
 }
 
-const inWorkspace = (id: string, { brand, signal }: WorkspaceOptions) => ({ params: { ...inPath({ id }), query: { brand } }, signal });
+const inWorkspace = (id: string, { brand, ...options }: WorkspaceOptions & ActionOptions) => ({
+  params: { ...inPath({ id }), query: { brand } },
+  ...withKey(options),
+});
 
 export abstract class RecipientMethods {
   abstract readonly api: Client<paths>;
@@ -65,8 +68,8 @@ export abstract class RecipientMethods {
   }
 
   /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
-  async deleteRecipient(id: string, { signal }: CallOptions = {}): Promise<void> {
-    unwrap(await this.api.DELETE("/v1/recipients/{id}", { params: inPath({ id }), signal }));
+  async deleteRecipient(id: string, options: ActionOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/recipients/{id}", { params: inPath({ id }), ...withKey(options) }));
   }
 
   /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
@@ -75,9 +78,9 @@ export abstract class RecipientMethods {
     return unwrap(await this.api.PUT("/v1/recipients/{id}/devices/{device}", { params, body: device, signal }));
   }
 
-  async removeDevice(recipient: string, deviceId: string, { signal }: CallOptions = {}): Promise<void> {
+  async removeDevice(recipient: string, deviceId: string, options: ActionOptions = {}): Promise<void> {
     const params = inPath({ id: recipient, device: deviceId });
-    unwrap(await this.api.DELETE("/v1/recipients/{id}/devices/{device}", { params, signal }));
+    unwrap(await this.api.DELETE("/v1/recipients/{id}/devices/{device}", { params, ...withKey(options) }));
   }
 
   /** Stores a chat or webhook destination, or replaces the one that has `id`. */
@@ -86,9 +89,9 @@ export abstract class RecipientMethods {
     return unwrap(await this.api.PUT("/v1/recipients/{id}/destinations/{destination}", { params, body: destination, signal }));
   }
 
-  async removeDestination(recipient: string, id: string, { signal }: CallOptions = {}): Promise<void> {
+  async removeDestination(recipient: string, id: string, options: ActionOptions = {}): Promise<void> {
     const params = inPath({ id: recipient, destination: id });
-    unwrap(await this.api.DELETE("/v1/recipients/{id}/destinations/{destination}", { params, signal }));
+    unwrap(await this.api.DELETE("/v1/recipients/{id}/destinations/{destination}", { params, ...withKey(options) }));
   }
 
   /** The recipient's destinations, with URLs masked. */
@@ -102,22 +105,22 @@ export abstract class RecipientMethods {
   }
 
   /** Replaces the recipient's general choices, or those in one workspace. */
-  async putPreferences(recipient: string, preferences: Preferences, options: WorkspaceOptions = {}): Promise<StoredPreferences> {
+  async putPreferences(recipient: string, preferences: Preferences, options: WorkspaceOptions & ActionOptions = {}): Promise<StoredPreferences> {
     return unwrap(await this.api.PUT("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: preferences }));
   }
 
   /** Changes the given choices and keeps the others. `null` removes a frequency or the quiet hours. */
-  async updatePreferences(recipient: string, changes: Preferences, options: WorkspaceOptions = {}): Promise<StoredPreferences> {
+  async updatePreferences(recipient: string, changes: Preferences, options: WorkspaceOptions & ActionOptions = {}): Promise<StoredPreferences> {
     return unwrap(await this.api.PATCH("/v1/preferences/{id}", { ...inWorkspace(recipient, options), body: changes }));
   }
 
   /** Deletes the recipient's choices, so that the defaults apply. */
-  async resetPreferences(recipient: string, options: WorkspaceOptions = {}): Promise<void> {
+  async resetPreferences(recipient: string, options: WorkspaceOptions & ActionOptions = {}): Promise<void> {
     unwrap(await this.api.DELETE("/v1/preferences/{id}", inWorkspace(recipient, options)));
   }
 
   /** Undoes the recipient's unsubscribe from one category, and records their consent. Call it only at their request. */
-  async resubscribe(recipient: string, consent: Schemas["NewConsent"], options: WorkspaceOptions = {}): Promise<StoredPreferences> {
+  async resubscribe(recipient: string, consent: Schemas["NewConsent"], options: WorkspaceOptions & ActionOptions = {}): Promise<StoredPreferences> {
     return unwrap(await this.api.POST("/v1/preferences/{id}/resubscribe", { ...inWorkspace(recipient, options), body: consent }));
   }
 
@@ -138,12 +141,12 @@ export abstract class RecipientMethods {
   }
 
   /** Stops a topic's notifications to the recipient, even if they are subscribed again. */
-  async muteTopic(recipient: string, topic: string, { signal }: CallOptions = {}): Promise<void> {
-    unwrap(await this.api.PUT("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), signal }));
+  async muteTopic(recipient: string, topic: string, options: ActionOptions = {}): Promise<void> {
+    unwrap(await this.api.PUT("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), ...withKey(options) }));
   }
 
-  async unmuteTopic(recipient: string, topic: string, { signal }: CallOptions = {}): Promise<void> {
-    unwrap(await this.api.DELETE("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), signal }));
+  async unmuteTopic(recipient: string, topic: string, options: ActionOptions = {}): Promise<void> {
+    unwrap(await this.api.DELETE("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), ...withKey(options) }));
   }
 
   /**

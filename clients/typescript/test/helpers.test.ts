@@ -88,14 +88,15 @@ test("a recipient token reaches only what it was created for", async () => {
   await assert.rejects(belfry.recipientToken("tom", ["topics"], { lasts: "2h" }), /lasts/);
 });
 
-test("a token and a code check are retried, the check with one key", async () => {
+test("a code check, a token and a cancellation are retried, each with one key", async () => {
   const keys: (string | null)[] = [];
   const fetch = async (request: Request) =>
     Response.json({}, { status: keys.push(request.headers.get("idempotency-key")) % 2 === 1 ? 503 : 200 });
   const flaky = new Belfry({ url, apiKey: "key", retry: { baseMs: 1 }, fetch });
   await flaky.checkCode({ recipient: "ann", purpose: "login", code: "123456" });
   await flaky.recipientToken("ann", ["inbox"]);
-  assert.deepEqual(keys, [keys[0] ?? "a key", keys[0], null, null]);
+  await flaky.cancelWorkflow("reminder", "b2", { key: "task-7" });
+  assert.deepEqual(keys, [keys[0] ?? "a key", keys[0], keys[2] ?? "a key", keys[2], "task-7", "task-7"]);
 });
 
 test("a response without a body succeeds when a framework has replaced the global Response", async (context) => {

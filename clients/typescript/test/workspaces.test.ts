@@ -7,7 +7,7 @@ import { Belfry, attachment, unwrap } from "belfry-client";
 
 import { belfry as operator, collect, url } from "./server.js";
 
-const ID = "auth0|64f/x+y=";
+const ID = "auth0|64f/x+y='#å";
 
 async function newTenant(tenant: string): Promise<Belfry> {
   const { key } = unwrap(await operator.api.POST("/v1/keys", { body: { tenant, environment: "test", can: ["send", "read", "templates"] } }));

@@ -127,7 +127,8 @@ impl DeliveryAction {
         let delivery = notification.deliveries.into_iter().find(|candidate| candidate.id == args.id);
         let delivery =
             delivery.ok_or_else(|| CommandError::new(Exit::Failed, "the server returned a different delivery"))?;
-        Ok(Self { client, delivery, idempotency_key: args.key.clone().unwrap_or_else(generate_idempotency_key) })
+        let key = args.key.as_ref().or(client.idempotency_key.as_ref()).cloned();
+        Ok(Self { client, delivery, idempotency_key: key.unwrap_or_else(generate_idempotency_key) })
     }
 
     fn describe_delivery(&self) -> String {

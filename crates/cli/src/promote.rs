@@ -67,7 +67,10 @@ pub async fn run(context: &CommandContext, args: &PromoteArgs) -> anyhow::Result
         if !args.yes && !ask_yes_no(&format!("Promote {changes} to {}?", args.to))? {
             return Err(CommandError::new(Exit::Failed, "nothing was promoted").into());
         }
-        request["expected"] = json!(preview.plan);
+        // A repeat has another plan, with which the server would take it for a new request.
+        if !(args.yes && client.idempotency_key.is_some()) {
+            request["expected"] = json!(preview.plan);
+        }
         response = client.post("/v1/promotions", None, request.to_string()).await?.error_for_status()?;
         format!("promoted {changes} to {}", args.to)
     };

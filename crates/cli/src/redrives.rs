@@ -6,8 +6,6 @@
 
 use std::time::Duration;
 
-use belfry_core::ports::clock::Rng;
-use belfry_core::system::SystemRng;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -62,11 +60,10 @@ pub struct BulkRedriveArgs {
 }
 
 pub async fn create(context: &CommandContext, args: &BulkRedriveArgs) -> anyhow::Result<Exit> {
-    let (client, idempotency_key) =
-        (Client::discover(&args.server, &context.load_config()?)?, format!("{:016x}", SystemRng.next_u64()));
+    let client = Client::discover(&args.server, &context.load_config()?)?;
     let created_redrive = client
         .retrying()
-        .post("/v1/redrives", Some(&idempotency_key), json!(args).to_string())
+        .post("/v1/redrives", None, json!(args).to_string())
         .await?
         .error_for_status_with_flags(&flag_for_pointer)?
         .body;

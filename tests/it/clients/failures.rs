@@ -56,6 +56,25 @@ fn retries_are_identical_and_honour_retry_after() {
 }
 
 #[test]
+fn an_action_keeps_a_random_or_given_key_across_retries() {
+    let mut keys = Vec::new();
+    let reset = async |client: Client| {
+        for client in [&client, &client, &client.with_key("task-7")] {
+            client.reset_test_environment().await.unwrap();
+        }
+    };
+    run_against_mock(reset, |stub| {
+        for status in [502, 200].repeat(3) {
+            let request = stub.next_request();
+            keys.push(request.headers["idempotency-key"].to_str().unwrap().to_owned());
+            request.respond(status, &json!({}));
+        }
+    });
+    assert_eq!(keys, [&*keys[0], &keys[0], &keys[2], &keys[2], "task-7", "task-7"]);
+    assert_ne!(keys[0], keys[2]);
+}
+
+#[test]
 fn a_long_retry_after_is_returned_to_the_caller() {
     let tomorrow = httpdate::fmt_http_date(SystemTime::now() + Duration::from_secs(86_400));
     for retry_after in ["86400", &tomorrow] {

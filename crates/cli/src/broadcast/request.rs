@@ -84,7 +84,7 @@ impl CreateBroadcastArgs {
     /// Returns the idempotency key. By default it is derived from the name, which is hashed if it is long or not
     /// visible ASCII.
     pub fn idempotency_key(&self) -> String {
-        match &self.key {
+        match self.key.as_ref().or(self.server.idempotency_key.as_ref()) {
             Some(key) => key.clone(),
             None => {
                 let name_hash = hex(&sha256(&self.name));

@@ -14,6 +14,7 @@ use serde_json::Value;
 
 use super::exit::{CommandError, Exit};
 use crate::CliConfig;
+use crate::send::generate_idempotency_key;
 use endpoint::Endpoint;
 
 mod endpoint;
@@ -35,6 +36,9 @@ pub struct ServerArgs {
     /// Set only through the environment: on a command line, every user of the machine could read it
     #[arg(long, env = "BELFRY_API_KEY", hide = true, hide_env_values = true)]
     api_key: Option<String>,
+    /// Makes the command's actions safe to repeat: with the same key, they do not undo later changes
+    #[arg(long, value_name = "KEY", hide_short_help = true)]
+    pub(crate) idempotency_key: Option<String>,
 }
 
 impl ServerArgs {
@@ -58,6 +62,8 @@ impl ServerArgs {
 pub struct Client {
     server: Arc<Server>,
     retries: bool,
+    /// The key for writes that have none of their own.
+    pub(crate) idempotency_key: Option<String>,
 }
 
 struct Server {
@@ -145,7 +151,8 @@ impl Client {
         let fallback_url =
             Some(listener_url(config)).filter(|fallback_url| args.server.is_none() && *fallback_url != base_url);
         let fallback = fallback_url.map(|url| Endpoint::new(url, api_key.clone(), timeouts));
-        Ok(Self::with_endpoints(Endpoint::new(base_url, api_key, timeouts), fallback))
+        let client = Self::with_endpoints(Endpoint::new(base_url, api_key, timeouts), fallback);
+        Ok(Self { idempotency_key: args.idempotency_key.clone(), ..client })
     }
 
     pub fn new(base_url: &str, api_key: Option<String>) -> Self {
@@ -154,13 +161,13 @@ impl Client {
 
     fn with_endpoints(primary: Endpoint, fallback: Option<Endpoint>) -> Self {
         let server = Server { primary, fallback, use_fallback: false.into(), retry_notice_printed: false.into() };
-        Self { server: Arc::new(server), retries: false }
+        Self { server: Arc::new(server), retries: false, idempotency_key: None }
     }
 
     /// Returns a client that retries while the server responds with `Retry-After`. For the idempotent calls of commands
     /// that make many, which a rate limit would otherwise interrupt.
     pub fn retrying(&self) -> Self {
-        Self { server: Arc::clone(&self.server), retries: true }
+        Self { server: Arc::clone(&self.server), retries: true, idempotency_key: self.idempotency_key.clone() }
     }
 
     fn endpoint(&self) -> &Endpoint {
@@ -251,7 +258,12 @@ impl Client {
     }
 
     async fn call_endpoint(&self, endpoint: &Endpoint, request: &Request) -> Result<Answer, Error> {
-        let (client, request) = endpoint.prepare(request.clone())?;
+        let (client, mut request) = endpoint.prepare(request.clone())?;
+        if request.is_write_without_key()
+            && let Some(key) = self.idempotency_key.clone().or_else(|| self.retries.then(generate_idempotency_key))
+        {
+            request = request.header("Idempotency-Key", &key);
+        }
         let mut unavailable_count = 0;
         let retry_delay = |attempt: Result<&Answer, &Error>| {
             let answer = attempt.ok().filter(|answer| self.retries && matches!(answer.status, 429 | 503))?;

@@ -144,7 +144,7 @@ pub struct SendArgs {
 pub async fn run(context: &CommandContext, args: &SendArgs) -> anyhow::Result<Exit> {
     let client = Client::discover(&args.server, &context.load_config()?)?;
     let body = build_body(args)?;
-    let (key, is_generated) = match &args.key {
+    let (key, is_generated) = match args.key.as_ref().or(args.server.idempotency_key.as_ref()) {
         Some(key) => (key.clone(), false),
         None => (generate_idempotency_key(), true),
     };

@@ -166,6 +166,7 @@ pub(super) async fn post_with_key(
     body: String,
     describe: fn(&serde_json::Value, bool) -> String,
 ) -> anyhow::Result<Exit> {
+    let given_key = given_key.or(client.idempotency_key.as_ref());
     let key = given_key.cloned().unwrap_or_else(generate_idempotency_key);
     // Printed before the call, because a user who aborts it needs the key to retry.
     if given_key.is_none() && context.output.format == Format::Table {
