@@ -196,7 +196,7 @@ fn reencryptor(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Reencryptor>
     })
 }
 
-fn inboxes(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
+pub fn inboxes(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
     let ServiceDeps { vault, clock, telemetry, .. } = deps.clone();
     Inboxes::new(InboxDeps {
         records: store.clone(),
