@@ -195,14 +195,14 @@ async fn a_token_belongs_to_one_device_and_devices_per_recipient_are_limited() {
 async fn ids_in_paths_allow_only_a_restricted_character_set() {
     let app = TestApp::new().await;
     let longest_name = "n".repeat(255);
-    for name in ["a", "A-z.0_~:@9", "ann%40example.com", &longest_name] {
+    for name in ["a", "A-z.0_~:@9", "%C3%A5'%23", "ann%40example.com", &longest_name] {
         let path = format!("/v1/recipients/{name}/devices/{name}");
         assert_eq!(put(&app, &path, &json!({"kind": "fcm", "token": "t"})).await.status, 201, "{name}");
         assert_eq!(app.get(&path).await.json()["id"], name.replace("%40", "@"));
         assert_eq!(delete(&app, &format!("/v1/recipients/{name}")).await.status, 204);
     }
     let too_long_name = "n".repeat(256);
-    for name in ["a%20b", "a%5Cb", "%C3%A4", "%FF", "a%252Fb", "a%00", "a*", &too_long_name] {
+    for name in ["a%20b", "a%5Cb", "a%C2%A0b", "%FF", "a%252Fb", "a%00", "a*", &too_long_name] {
         for method in [Method::PUT, Method::GET, Method::DELETE] {
             for (path, pointer) in [
                 (format!("/v1/recipients/{name}"), "/path/id"),

@@ -27,6 +27,8 @@ fn is_allowed(character: char) -> bool {
         | '\u{2060}'..='\u{206f}'
         | '\u{feff}'
         | '\u{fffd}' => false,
+        // Marks a masked value, which was copied from a response.
+        '…' => false,
         _ => !character.is_control() && !character.is_whitespace(),
     }
 }
@@ -41,7 +43,18 @@ mod tests {
             assert!(is_valid_id(id) && needs_format_0_4(id), "{id}");
         }
         assert!(!needs_format_0_4("auth0|a+b=/"));
-        for id in ["", "a b", "a%2F", "a\0", "a\u{a0}b", "\u{9b}", "\u{202e}a", "\u{fffd}sa", &"å".repeat(128)] {
+        for id in [
+            "",
+            "a b",
+            "a%2F",
+            "a…@example.com",
+            "a\0",
+            "a\u{a0}b",
+            "\u{9b}",
+            "\u{202e}a",
+            "\u{fffd}sa",
+            &"å".repeat(128),
+        ] {
             assert!(!is_valid_id(id), "{id:?}");
         }
     }
