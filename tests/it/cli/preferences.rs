@@ -114,8 +114,34 @@ fn categories_and_workspaces_are_managed_from_the_command_line() {
             "{command}: {output:?}"
         );
     }
-    assert_eq!(app.get("/v1/preferences/ann")["categories"], json!({"mentions": {}}));
+    assert_eq!(app.get("/v1/preferences/ann")["categories"], json!({}));
     assert_eq!(app.get("/v1/suppressions")["data"], json!([]));
     assert_eq!(app.get("/v1/topics/kept")["brand"], "north");
     assert!(app.get("/v1/topics/replaced")["brand"].is_null());
+}
+
+#[test]
+fn concurrent_and_repeated_commands_keep_other_changes() {
+    let app = LiveServer::start(tokio::runtime::Runtime::new().unwrap(), "", &[]);
+    let url = app.url();
+    let dir = app.dir.path();
+    let run_ok = |command: &str| {
+        let output = run(dir, &Vec::from_iter(command.split(' ')), &[("BELFRY_SERVER", &url), ("BELFRY_API_KEY", KEY)]);
+        assert_eq!(output.code, 0, "{command}: {output:?}");
+    };
+    let opt_in = "preferences set å'#1 marketing email on --idempotency-key task-7";
+    run_ok(opt_in);
+    for command in
+        ["preferences set å'#1 marketing CHANNEL off", "categories set news --class marketing --default CHANNEL=off"]
+    {
+        std::thread::scope(|scope| {
+            for channel in ["email", "sms", "chat", "inbox"] {
+                scope.spawn(move || run_ok(&command.replace("CHANNEL", channel)));
+            }
+        });
+    }
+    run_ok(opt_in);
+    let all_off = json!({"email": false, "sms": false, "chat": false, "inbox": false});
+    assert_eq!(app.get("/v1/preferences/%C3%A5'%231")["categories"]["marketing"], all_off);
+    assert_eq!(app.get("/v1/categories/news")["defaults"], all_off);
 }
