@@ -191,12 +191,13 @@ pub async fn write_or_widen(
     mut on_conflict: OnConflict,
 ) -> Result<suppressions::PutSuppressionResult, StoreError> {
     loop {
-        let result = store.write_suppression(owner, &entry, on_conflict).await?;
+        let mut result = store.write_suppression(owner, &entry, on_conflict).await?;
         // A longer unsubscribe that was kept loses its exceptions, because the new one has none.
-        if let suppressions::PutSuppressionResult::Stored(stored) = &result
+        if let suppressions::PutSuppressionResult::Stored(stored) = &mut result
             && !stored.except.is_empty()
         {
-            return store.put_suppression(owner, &SuppressionEntry { except: Vec::new(), ..(**stored).clone() }).await;
+            update_entry(store, owner, (**stored).clone(), |entry| entry.except.clear()).await?;
+            stored.except.clear();
         }
         let must_widen =
             result == suppressions::PutSuppressionResult::TooMany && entry.kind == SuppressionKind::Unsubscribe;
