@@ -14,8 +14,8 @@ use crate::server::{KEY, LiveServer};
 const TIMEOUT: Duration = Duration::from_secs(60);
 const INBOX: &str = "[channels.inbox]\nproviders = ['p']\n[providers.p]\nkind = 'inbox'\n";
 const TRIGGER: &str = "/v1/workflows/note/trigger";
-const ANN: &str = "auth0|a+b/c=";
-const ANN_IN_PATH: &str = "auth0%7Ca%2Bb%2Fc%3D";
+const ANN: &str = "auth0|a+b/c='#å";
+const ANN_IN_PATH: &str = "auth0%7Ca%2Bb%2Fc%3D'%23%C3%A5";
 const GREETING: &str = "Hi {{ belfry.recipient.name }}, from {{ belfry.actor.name }}";
 
 fn define(server: &LiveServer, text: &str, workflow: &Value) {

@@ -6,6 +6,7 @@ mod copy;
 mod destinations;
 mod lost_key;
 mod names;
+mod receipts;
 mod restore;
 mod rotation;
 mod slack;
