@@ -36,7 +36,7 @@ impl<'a> App<'a> {
     }
 
     fn status(&self, method: &str, path: &str, body: Option<&Value>) -> u16 {
-        self.server.call_with_api_key(&self.key, method, path, (Some("key"), body)).0
+        self.server.call_with_api_key(&self.key, method, path, ((path != RESET).then_some("key"), body)).0
     }
 
     pub fn call(&self, method: &str, path: &str, key: &str, body: Option<&Value>) -> Value {

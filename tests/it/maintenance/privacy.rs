@@ -226,7 +226,7 @@ fn an_erasure_waits_for_an_in_flight_call_and_prevents_retries() {
         &json!({"class": "receipt", "to": {"phone": ANNIKA_PHONE}, "channels": ["sms"], "content": {"sms": "Hello"}}),
     );
     let in_flight_request = twilio_stub.next_request();
-    let run_erasure_step = || server.post("/v1/erasures", "k", &json!({"addresses": [ANNIKA_PHONE]}));
+    let run_erasure_step = || server.post("/v1/erasures", "", &json!({"addresses": [ANNIKA_PHONE]}));
     // Each pass over the records takes one erasure step per spelling of the phone number, and counts the in-flight call
     // again.
     let progress_reports: Vec<_> = (0..16).map(|_| run_erasure_step()).collect();

@@ -121,7 +121,7 @@ impl Player {
             "time out a delivery" => drop(app.claim_and_settle(provider_call_event(unknown)).await),
             "fill the inbox" => self.add_inbox_message().await,
             "fill the outbox" => {
-                drop(app.store.add(samples::outbox_message("acme", "z@example.com"), 9).await.unwrap())
+                app.store.add(samples::outbox_message("acme", "z@example.com"), 9).await.map(drop).unwrap()
             }
             "reject an event" => app
                 .services
