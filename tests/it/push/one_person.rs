@@ -165,12 +165,17 @@ fn a_newer_version_on_a_device_or_in_the_inbox_stops_only_fallbacks() {
         assert_eq!(final_states(server, &direct), ["sms accepted"]);
 
         server.put("/v1/recipients/ann", &json!({"phone": "+46701234567"}));
-        for (version, expected) in [("1", "superseded"), ("2", "accepted")] {
+        for (version, expected) in [(1, "superseded"), (2, "accepted")] {
             let name = format!("v{version}");
-            let step = json!({"channels": ["sms"], "template": "welcome", "collapse": "b", "version": version});
+            let step = json!({"channels": ["sms"], "template": "welcome", "collapse": "{{ data.key }}",
+                "version": "{{ data.version }}"});
             let path = format!("/v1/workflows/{name}");
             server.put(&path, &json!({"class": "transactional", "steps": [{"name": "text", "send": step}]}));
-            server.post(&format!("{path}/trigger"), &name, &json!({"to": {"recipients": ["ann"]}}));
+            server.post(
+                &format!("{path}/trigger"),
+                &name,
+                &json!({"to": {"recipients": ["ann"]}, "data": {"key": "b", "version": version}}),
+            );
             wait_until(expected, TIMEOUT, || {
                 let found = server.post("/v1/notifications/search", "k", &json!({"workflow": name}));
                 (found["data"][0]["state"] == expected).then_some(())
