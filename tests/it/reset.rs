@@ -36,7 +36,7 @@ impl<'a> App<'a> {
     }
 
     fn status(&self, method: &str, path: &str, body: Option<&Value>) -> u16 {
-        self.server.call_with_api_key(&self.key, method, path, ((path != RESET).then_some("key"), body)).0
+        self.server.call_with_api_key(&self.key, method, path, (Some("key"), body)).0
     }
 
     pub fn call(&self, method: &str, path: &str, key: &str, body: Option<&Value>) -> Value {
@@ -122,7 +122,7 @@ fn after_a_reset_the_same_requests_send_again_with_the_same_definitions() {
         app.define();
         for collapse_version in [2, 1] {
             app.run_suite(collapse_version);
-            app.call("POST", RESET, "-", None);
+            app.call("POST", RESET, "", None);
             for path in ["notifications", "topics", "suppressions", "workflows/note/triggers"] {
                 assert_eq!(app.count(&format!("/v1/{path}"), "data"), 0, "{path}");
             }
@@ -140,7 +140,7 @@ fn a_reset_applies_at_once_on_every_node() {
         let second = App { server: &node_b, key: first.key.clone() };
         for address in ["ann@example.com", "bob@example.com", "cat@example.com"] {
             second.post("/v1/notifications", "same", &email(address));
-            first.call("POST", RESET, "-", None);
+            first.call("POST", RESET, "", None);
         }
     });
 }
@@ -211,7 +211,7 @@ fn a_store_copy_keeps_the_generation_its_topics_and_a_waiting_triggers_attachmen
     source.restart_with_roles(CONFIG, "api");
     let app = App::new(&source, "default", "test");
     app.define();
-    app.call("POST", RESET, "-", None);
+    app.call("POST", RESET, "", None);
     app.put("/v1/topics/doc", &json!({"title": "Plan"}));
     app.trigger();
     let key = app.key;
