@@ -202,7 +202,7 @@ impl Positions {
     pub(super) fn append(&mut self, operation: &mut Operation) {
         let count = self.0.entry(operation.tags.clone()).or_default();
         *count += 1;
-        operation.extensions = Some(single_extension("x-order", json!(count)));
+        operation.extensions.get_or_insert_default().insert("x-order".into(), json!(count));
     }
 }
 
