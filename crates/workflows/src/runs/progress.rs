@@ -45,7 +45,10 @@ impl ActiveRun {
     fn departure_time(&mut self, deliveries: &[&Delivery], timeout: Duration, now: UnixMs) -> Option<UnixMs> {
         let sent_at = |delivery: &&Delivery| SendProgress::from_deliveries(std::slice::from_ref(*delivery)).sent_at;
         if let Some(first_sent_at) = deliveries.iter().filter_map(sent_at).min() {
-            return Some(first_sent_at);
+            // A message that leaves at once is not worth a second write of its run.
+            let began_at = self.state().records.last()?.at;
+            let is_prompt = first_sent_at.since(began_at) < (timeout / 100).min(Duration::from_secs(1));
+            return Some(if is_prompt { began_at } else { first_sent_at });
         }
         let estimate = |delivery: &&Delivery| match &delivery.state {
             State::Sending { .. } => Some(now),

@@ -13,9 +13,10 @@ use belfry_core::ports::raw::{Collection, ScanCursor};
 use belfry_core::ports::records::{RecordStore as _, TakeDueRequest, WorkQueue};
 use belfry_core::ports::workflows::RunEraser as _;
 use belfry_core::records::Result;
+use belfry_domain::State;
 use belfry_domain::engagement::Tracked;
+use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 use belfry_domain::workflow::{RunId, TriggerId};
-use belfry_domain::{ChannelKind, State};
 use belfry_inbox::SeenRecorder as _;
 use belfry_request::json::parse;
 use belfry_test_support::policy::DAY;
@@ -106,6 +107,7 @@ async fn a_late_worker_judges_events_and_facts_by_their_own_time() {
         let [events, facts] = [event_harness().await, condition_harness("seen").await];
         let id = events.trigger("k", &to(&["ann"])).await;
         facts.start("k", &to(&["ann"])).await;
+        set_delivery_state(&facts, State::Accepted, NOW).await;
         events.advance_time(NOW).await;
         tokio::time::advance(after).await;
         events.event("1", &paid(1)).await.unwrap();
@@ -320,16 +322,18 @@ async fn a_wait_for_what_is_not_tracked_gets_a_warning() {
     }
 }
 
-async fn set_email_state(harness: &Harness, id: TriggerId, state: State, due_in: Duration) {
+async fn set_delivery_state(harness: &Harness, state: State, due_in: Duration) {
     let now = harness.clock.now();
-    let record = harness.store.read(&owner(), RunId::new(id, "ann").notification_id("mail")).await.unwrap().unwrap();
-    let mut email = record.deliveries.into_iter().find(|delivery| delivery.channel == ChannelKind::Email).unwrap();
-    email.timeline.entries.clear();
-    email.ended_at = (!state.is_waiting()).then_some(now);
-    email.due_at = now.plus(due_in);
-    email.state = state;
-    email.rev += 1;
-    harness.store.apply(vec![email]).await.unwrap();
+    let record = harness.store.read(&owner(), harness.accepted_ids()[0]).await.unwrap().unwrap();
+    let mut delivery = record.deliveries.into_iter().next().unwrap();
+    if state == State::Accepted {
+        delivery.timeline.push(now, TimelineEvent::Receipt { kind: ReceiptKind::Delivered });
+    }
+    delivery.ended_at = (!state.is_waiting()).then_some(now);
+    delivery.due_at = now.plus(due_in);
+    delivery.state = state;
+    delivery.rev += 1;
+    harness.store.apply(vec![delivery]).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -340,10 +344,10 @@ async fn a_wait_for_a_reaction_counts_from_when_the_message_leaves_or_ends() {
         let wait = json!({"name": "wait", "wait_for": {"condition": format!("steps.mail.{fact}"), "timeout": "1h"}});
         let harness = Harness::new(&[send("mail", "email", "welcome"), wait]).await;
         let id = harness.start("k", &to(&["ann"])).await;
-        set_email_state(&harness, id, State::Queued, held_for).await;
+        set_delivery_state(&harness, State::Queued, held_for).await;
         harness.advance_time(DAY).await;
         harness.advance_time(30 * MINUTE).await;
-        set_email_state(&harness, id, end, NOW).await;
+        set_delivery_state(&harness, end, NOW).await;
         harness.advance_time(59 * MINUTE).await;
         assert_eq!(harness.outcomes(id).await[1], "waiting", "{fact}");
         harness.advance_time(MINUTE).await;
