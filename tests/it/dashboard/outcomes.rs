@@ -68,7 +68,7 @@ fn counts_are_exact_by_environment_and_inbox_messages_are_delivered() {
         assert_eq!(app.call("GET", "/v1/engagement?range=1h", None, None).0, 400);
         let test_templates = || test_app.call("GET", "/v1/engagement", "-", None)["templates"].take();
         wait_for_totals(test_templates, stages, &json!([["order_shipped", [2, 1, 0]]]));
-        test_app.call("POST", "/v1/test/reset", "-", None);
+        test_app.call("POST", "/v1/test/reset", "", None);
         assert_eq!(test_templates(), json!([]));
     });
 }

@@ -130,7 +130,7 @@ fn a_source_and_a_sink_of_the_test_environment_follow_its_resets() {
         publish(&broker.url(), [login_event(0)]);
         app.wait_for("/v1/outbox", "messages", 1);
         wait_for("the sink has the event", || broker.query::<usize>(&["XLEN", "o"]) >= count);
-        app.call("POST", "/v1/test/reset", "-", None);
+        app.call("POST", "/v1/test/reset", "", None);
     }
     assert!(!format!("{:?}", broker.query::<redis::Value>(&["XRANGE", "o", "-", "+"])).contains("test#"));
 }

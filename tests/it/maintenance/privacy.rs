@@ -152,7 +152,7 @@ fn a_recipient_is_exported_and_erased_everywhere_and_duplicates_send_nothing() {
 fn an_erasure_resumes_after_a_restart_at_every_step() {
     let mut server = LiveServer::start_persistent(Runtime::new().unwrap(), CONFIG, &[]);
     let annika_ids = seed_annika(&server);
-    let run_erasure_step = |server: &LiveServer| server.post("/v1/erasures", "k", &json!({"recipient": "annika"}));
+    let run_erasure_step = |server: &LiveServer| server.post("/v1/erasures", "", &json!({"recipient": "annika"}));
     // The first step deletes the profile. After that, only the erasure's stored state can find the email that was sent
     // to her address without her recipient id.
     run_erasure_step(&server);

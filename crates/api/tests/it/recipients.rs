@@ -198,7 +198,7 @@ async fn ids_in_paths_allow_only_a_restricted_character_set() {
     for name in ["a", "A-z.0_~:@9", "%C3%A5'%23", "ann%40example.com", &longest_name] {
         let path = format!("/v1/recipients/{name}/devices/{name}");
         assert_eq!(put(&app, &path, &json!({"kind": "fcm", "token": "t"})).await.status, 201, "{name}");
-        assert_eq!(app.get(&path).await.json()["id"], name.replace("%40", "@"));
+        assert_eq!(app.get(&path).await.json()["id"], *percent_encoding::percent_decode_str(name).decode_utf8_lossy());
         assert_eq!(delete(&app, &format!("/v1/recipients/{name}")).await.status, 204);
     }
     let too_long_name = "n".repeat(256);

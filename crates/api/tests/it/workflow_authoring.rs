@@ -31,7 +31,9 @@ impl<'a> Author<'a> {
     pub async fn call(&self, route: &str, body: Value) -> TestResponse {
         let (method, path) = route.split_once(' ').unwrap();
         let request = self.app.anonymous_request(method.parse().unwrap(), &format!("/v1/{path}"));
-        let request = request.header("authorization", &format!("Bearer {}", self.key)).idempotency_key("k");
+        let request = request.header("authorization", &format!("Bearer {}", self.key));
+        let needs_key = ["/test", "/trigger", "/events", "notifications"].iter().any(|suffix| path.ends_with(suffix));
+        let request = if needs_key { request.idempotency_key("k") } else { request };
         if body.is_null() { request } else { request.json(&body) }.send().await
     }
 
