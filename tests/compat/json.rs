@@ -31,10 +31,11 @@ pub fn stable_part(first: &Value, second: &Value) -> Value {
     }
 }
 
-/// Describes each recorded value that `actual` lacks or has changed. New members are allowed.
+/// Describes each recorded value that `actual` lacks or has changed. New members and warnings are allowed.
 pub fn differences(path: &str, recorded: &Value, actual: &Value) -> Vec<String> {
     match (recorded, actual) {
         (Value::Null, _) => Vec::new(),
+        (Value::Array(warnings), Value::Array(_)) if warnings.is_empty() && path.ends_with("/warnings") => Vec::new(),
         (Value::Object(members), Value::Object(_)) => {
             members.iter().flat_map(|(key, value)| differences(&format!("{path}/{key}"), value, &actual[key])).collect()
         }

@@ -120,8 +120,9 @@ fn a_recipient_is_exported_and_erased_everywhere_and_duplicates_send_nothing() {
         );
         assert!(annika_ids.iter().all(|id| !record_exists(server, id)) && record_exists(server, &bob_id));
         assert_eq!(server.get(&format!("/v1/notifications/{son_id}"))["state"], "scheduled");
+        let opt_outs = json!({"every": {"chat": false}});
         let empty_export =
-            json!({"recipient": null, "preferences": null, "inbox": [], "suppressions": [], "notifications": []});
+            json!({"recipient": null, "preferences": opt_outs, "inbox": [], "suppressions": [], "notifications": []});
         assert_eq!(run_cli_json(server, &["export", "--recipient", "annika"]).1, empty_export);
         assert_eq!(
             (server.get("/v1/schedules")["data"].clone(), outbox_recipients(server)),

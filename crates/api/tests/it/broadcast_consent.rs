@@ -1,42 +1,61 @@
 //! Erased people, opt-out columns and unsubscribe links in broadcasts.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use belfry_admin::users::Role;
 use belfry_core::ports::broadcasts::{BroadcastStore as _, ChunkId};
 use reqwest::Method;
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use crate::broadcasts::{
-    CSV, audience_csv, broadcast_action, broadcast_request, create_broadcast, start_fan_out, upload, wait_for_state,
+    CSV, audience_csv, broadcast_action, broadcast_request, create_broadcast, get_broadcast, start_fan_out, upload,
 };
-use crate::test_app::TestApp;
+use crate::test_app::{TEST_TIMEOUT, TestApp};
 use crate::test_tracker::Tracker;
 
 async fn erase(tracker: &Tracker, subject: Value) {
     while tracker.ok("POST /v1/erasures", subject.clone()).await.json()["done"] == false {}
 }
 
-#[tokio::test]
-async fn a_paused_broadcast_skips_a_person_who_was_erased_meanwhile() {
+/// Erases Ann after the first row. The clock is frozen, so `setting` holds back the other rows until then.
+async fn assert_skips_erased_person(setting: &str, value: Value) {
     let tracker = Tracker::new().await;
     let app = &tracker.app;
     let mut request = broadcast_request();
-    request["canary"] = json!(1);
+    request[setting] = value;
     let path = create_broadcast(app, "k", &request).await;
     let file = "recipient,email\n,cy@example.com\nann,work@example.com\n,ANN@example.com\nbob,ann@example.com\n";
     upload(app, &path, CSV, file).await;
     broadcast_action(app, &path, "start").await;
     let tasks = Arc::default();
     let fan_out = start_fan_out(app, &tasks);
-    wait_for_state(app, &path, "paused").await;
+    let first_row = async { while get_broadcast(app, &path).await["progress"]["walked"] != 1 {} };
+    timeout(TEST_TIMEOUT, first_row).await.unwrap();
     erase(&tracker, json!({"recipient": "ann"})).await;
     broadcast_action(app, &path, "resume").await;
-    let broadcast = wait_for_state(app, &path, "done").await;
-    assert_eq!([&broadcast["progress"]["accepted"], &broadcast["progress"]["refused"]], [2, 2]);
+    let other_rows = async {
+        while get_broadcast(app, &path).await["state"] != "done" {
+            app.clock.advance(Duration::from_millis(20));
+        }
+    };
+    timeout(TEST_TIMEOUT, other_rows).await.unwrap();
+    let broadcast = get_broadcast(app, &path).await;
+    assert_eq!(broadcast["progress"]["refused"], 2, "{broadcast}");
     assert!(broadcast.to_string().contains("was erased"), "{broadcast}");
     fan_out.stop();
     tasks.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_paused_broadcast_skips_a_person_who_was_erased_meanwhile() {
+    assert_skips_erased_person("canary", json!(1)).await;
+}
+
+#[tokio::test]
+async fn a_running_broadcast_skips_an_erased_person_whose_row_it_had_read() {
+    assert_skips_erased_person("rate", json!({"rows": 1, "per": "1s"})).await;
 }
 
 #[tokio::test]

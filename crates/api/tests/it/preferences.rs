@@ -60,8 +60,10 @@ async fn preferences_are_set_read_and_deleted() {
         (&effective_for("marketing")["channels"], &effective_for("marketing")["required"]),
         (&marketing_channels, &json!(false))
     );
-    let (code_channels, transactional_channels) =
-        (json!({"email": true, "sms": true}), json!({"apns": true, "email": true, "fcm": true}));
+    let (code_channels, transactional_channels) = (
+        json!({"email": true, "sms": true}),
+        json!({"apns": true, "email": true, "fcm": true, "web_push": true, "expo": true}),
+    );
     assert_eq!(
         (&effective_for("code")["channels"], &effective_for("code")["required"]),
         (&code_channels, &json!(true))

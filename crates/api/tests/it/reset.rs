@@ -93,12 +93,12 @@ async fn a_reset_or_a_later_erasure_deletes_the_settings_of_ids_without_a_profil
     opt_out("erased").await;
     erase("erased").await;
     assert_eq!(app.request(Method::PUT, "/v1/recipients/bob/topics/doc/mute").send().await.status, 204);
-    assert_eq!(index_size().await, 2);
+    assert_eq!(index_size().await, 3, "the erased id is replaced by the hash of its opt-outs");
 
     reset(&app).await;
     erase("early").await;
     return_to_first_generation(&app).await;
-    for id in ["early", "ann"] {
+    for id in ["early", "ann", "erased"] {
         assert_eq!(app.get(&format!("/v1/preferences/{id}")).await.json().get("changed_at"), None, "{id}");
     }
     assert_eq!(app.get("/v1/recipients/bob/topics").await.json()["data"], json!([]));

@@ -56,9 +56,8 @@ pub struct UsageStore {
     next_writes: Mutex<HashMap<u64, UnixMs>>,
 }
 
-/// A test reset keeps the document, as it keeps the categories.
 fn document_key(owner: &Owner) -> Key {
-    owner.in_generation(0).document_key("category usage", &[])
+    owner.document_key("category usage", &[])
 }
 
 impl UsageStore {
@@ -106,6 +105,11 @@ impl UsageStore {
         if with_timeout(&**clock, WRITE_TIMEOUT, write).await == Some(Ok(())) {
             self.next_writes().extend(entries.iter().map(|entry| (entry.cache_key, now.plus(RENEWAL_INTERVAL))));
         }
+    }
+
+    /// Deletes the usage of an owner that sends no more.
+    pub async fn delete(&self, owner: &Owner) -> Result<()> {
+        self.platform.vault.remove(document_key(owner).into()).await
     }
 
     pub(super) async fn load(&self, owner: &Owner) -> Result<Usage> {

@@ -46,6 +46,7 @@ impl PrivacyService {
         }
         each_page(|after| self.delete_suppressions(owner, after)).await?;
         store_deadline::renew();
+        self.directory.preferences.usage.delete(owner).await?;
         self.outbox.clear(owner, None).await.map(drop)
     }
 
