@@ -86,11 +86,9 @@ impl Config {
 
     /// Warns about classes whose email is sent without the tracking that they ask for.
     fn tracking_warnings(&self) -> impl Iterator<Item = ConfigWarning> {
-        let obstacle = if self.are_links_unreachable() {
-            Some("has no effect: set http.public_url, so that recipients can reach tracked links")
-        } else {
-            self.store.keep_rollback.then_some("has no effect if store.keep_rollback keeps the store in format 0.2")
-        };
+        let obstacle = self
+            .are_links_unreachable()
+            .then_some("has no effect: set http.public_url, so that recipients can reach tracked links");
         self.classes.iter().filter(|(_, class)| !class.track.is_empty()).filter_map(move |(name, _)| {
             let key = format!("classes.{name}.track");
             Some(ConfigWarning { key, message: obstacle?.to_owned(), affects_recipients: false })
