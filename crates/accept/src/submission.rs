@@ -222,9 +222,7 @@ pub(super) async fn validate_in_any_region<'a>(
     context: ValidationContext<'a>,
 ) -> Result<Submission<'a>, Refusal> {
     let mut problems = Problems::default();
-    let extended_names = extra_member.map(|name| [NewNotification::field_names(), &[name]].concat());
-    let known_names = extended_names.as_deref().unwrap_or(NewNotification::field_names());
-    let Some(request) = NewNotification::read_known(node, known_names, &mut problems) else {
+    let Some(request) = read_request(node, extra_member, &mut problems) else {
         return Err(to_refusal(problems, false, false));
     };
     let context = context.for_template(node.member("template").and_then(Node::text));
@@ -235,8 +233,8 @@ pub(super) async fn validate_in_any_region<'a>(
     let mut skipped_devices = context.request_context.recipients.fill_from_profile(&mut parsed_to);
     let ParsedRecipient { to, locale, time_zone } = parsed_to;
     let names_recipient = to.recipient.is_some();
-    let (source, cc_and_bcc) = validator.read_source(locale.as_deref(), is_digest_class);
-    let mut to = belfry_templates::inputs::Destinations { cc: cc_and_bcc.0, bcc: cc_and_bcc.1, ..to };
+    let (source, (cc, bcc)) = validator.read_source(locale.as_deref(), is_digest_class);
+    let mut to = belfry_templates::inputs::Destinations { cc, bcc, ..to };
     let escalation = validator.resolve_escalation(class);
     let selection = validator.select_channels(class, escalation.as_ref(), &mut to).await;
     skipped_devices.retain(|device| selection.considered.contains(&device.channel));
@@ -280,6 +278,15 @@ pub(super) async fn validate_in_any_region<'a>(
         }
     }
     Err(to_refusal(validator.problems, is_too_old, names_recipient))
+}
+
+fn read_request<'a>(
+    node: &Node<'a>,
+    extra_member: Option<&str>,
+    problems: &mut Problems,
+) -> Option<NewNotification<'a>> {
+    let extended_names = extra_member.map(|name| [NewNotification::field_names(), &[name]].concat());
+    NewNotification::read_known(node, extended_names.as_deref().unwrap_or(NewNotification::field_names()), problems)
 }
 
 /// Returns the push format to store. A notification without push gets the default, which takes no space in a store.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use belfry_test_support::redis::RedisServer;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
+use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 use self::rules::Rule;
@@ -19,7 +20,9 @@ use crate::server::LiveServer;
 
 /// A schedule runs at the start of a minute.
 const TIMEOUT: Duration = Duration::from_secs(150);
-const CLASSES: &str = "
+const CONFIG: &str = "
+[templates]
+path = '{dir}/templates'
 [http]
 public_url = 'https://notify.example.com'
 [caps.two]
@@ -117,7 +120,7 @@ fn wait_until_decided(server: &LiveServer, id: &str) {
     }
 }
 
-fn define_content(server: &LiveServer) {
+fn write_template(dir: &TempDir) {
     let files = json!({
         "meta.toml": "description = 'News'\nchannels = ['email', 'fcm']\nlocale = 'en'\n",
         "subject.txt": "News",
@@ -125,8 +128,14 @@ fn define_content(server: &LiveServer) {
         "push.json": r#"{"title": "News"}"#,
         "sample.json": "{}",
     });
-    let (_, draft) = server.call_with_retries("PUT", "/v1/templates/news", None, Some(&json!({"files": files})));
-    server.post("/v1/templates/news/publish", "-", &json!({"version": draft["version"]}));
+    let folder = dir.path().join("templates/news");
+    std::fs::create_dir_all(&folder).unwrap();
+    for (name, text) in files.as_object().unwrap() {
+        std::fs::write(folder.join(name), text.as_str().unwrap()).unwrap();
+    }
+}
+
+fn create_brands(server: &LiveServer) {
     server.put("/v1/brands/shop", &json!({"name": "Shop"}));
     server.put("/v1/brands/acme", &json!({"name": "Acme", "workspace": true}));
 }
@@ -136,9 +145,9 @@ fn check_every_cell(store_config: Option<&str>) {
     let cells = Vec::from_iter(cells.filter(|cell| cell.why_inapplicable().is_none()));
     let broker = RedisServer::start_default();
     let routes: String = cells.iter().filter_map(|cell| cell.event_route()).collect();
-    let config = source_config(&broker.url(), "") + SMTP_CONFIG + CLASSES + &routes;
-    let server = &LiveServer::start_with(Runtime::new().unwrap(), store_config, &config, |_| ());
-    define_content(server);
+    let config = source_config(&broker.url(), "") + SMTP_CONFIG + CONFIG + &routes;
+    let server = &LiveServer::start_with(Runtime::new().unwrap(), store_config, &config, write_template);
+    create_brands(server);
 
     cells.iter().for_each(|cell| cell.prepare(server));
     let earlier_counts = Vec::from_iter(cells.iter().map(|cell| cell.outbox(server, "email").len()));

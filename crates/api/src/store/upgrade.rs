@@ -14,7 +14,7 @@ use crate::state::SharedApi;
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct StoreUpgraded {
     /// The store's format, named after the oldest release that can open it.
-    #[schema(example = "0.3")]
+    #[schema(example = "0.4")]
     pub format: String,
 }
 
