@@ -1,6 +1,15 @@
 export interface CallOptions {
     signal?: AbortSignal;
 }
+export interface ActionOptions extends CallOptions {
+    /** An idempotency key, with which a task that runs again does not undo later changes. By default, a random one. */
+    key?: string;
+}
+/** Returns the request options that carry `key` and `signal`. */
+export declare function withKey({ key, signal }: ActionOptions): {
+    headers: Record<string, string>;
+    signal?: AbortSignal;
+};
 /** Yields the items of a list, following `next_cursor` to the end. A page may be empty although later ones are not. */
 export declare function paginate<T>(fetchPage: (cursor: string | undefined) => Promise<{
     data: T[];

@@ -1,5 +1,9 @@
 // What every SDK method shares: checking arguments, reading a response and following cursors.
 import { Refused } from "./errors.js";
+/** Returns the request options that carry `key` and `signal`. */
+export function withKey({ key, signal }) {
+    return { headers: key === undefined ? {} : { "Idempotency-Key": checked(key) }, signal };
+}
 /** Yields the items of a list, following `next_cursor` to the end. A page may be empty although later ones are not. */
 export async function* paginate(fetchPage) {
     let cursor;

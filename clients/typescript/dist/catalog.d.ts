@@ -1,5 +1,5 @@
 import type { components } from "../generated/schema.js";
-import { type CallOptions } from "./calls.js";
+import { type ActionOptions, type CallOptions } from "./calls.js";
 import { RecipientMethods } from "./recipients.js";
 type Schemas = components["schemas"];
 export type NewBrand = Schemas["NewBrand"];
@@ -12,7 +12,7 @@ export declare abstract class CatalogMethods extends RecipientMethods {
     putCategory(name: string, category: NewCategory, { signal }?: CallOptions): Promise<Category>;
     readCategory(name: string, { signal }?: CallOptions): Promise<Category>;
     /** Deletes a category. Recipients' opt-outs are kept. */
-    deleteCategory(name: string, { signal }?: CallOptions): Promise<void>;
+    deleteCategory(name: string, options?: ActionOptions): Promise<void>;
     /** All categories, by name. */
     categories({ signal }?: CallOptions): AsyncGenerator<Category>;
     /** Replaces a topic's title and brand. Its subscribers are kept. */

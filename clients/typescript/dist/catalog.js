@@ -1,5 +1,5 @@
 // The methods of `Belfry` that define what messages refer to: brands, categories and the details of topics.
-import { inPath, unwrap } from "./calls.js";
+import { inPath, unwrap, withKey } from "./calls.js";
 import { RecipientMethods } from "./recipients.js";
 export class CatalogMethods extends RecipientMethods {
     /** Creates or replaces a brand. `workspace` and `defaults` stay as they are if omitted. */
@@ -14,8 +14,8 @@ export class CatalogMethods extends RecipientMethods {
         return unwrap(await this.api.GET("/v1/categories/{name}", { params: inPath({ name }), signal }));
     }
     /** Deletes a category. Recipients' opt-outs are kept. */
-    async deleteCategory(name, { signal } = {}) {
-        unwrap(await this.api.DELETE("/v1/categories/{name}", { params: inPath({ name }), signal }));
+    async deleteCategory(name, options = {}) {
+        unwrap(await this.api.DELETE("/v1/categories/{name}", { params: inPath({ name }), ...withKey(options) }));
     }
     /** All categories, by name. */
     async *categories({ signal } = {}) {

@@ -1,5 +1,5 @@
 import { type Client } from "openapi-fetch";
-import { type CallOptions } from "./calls.js";
+import { type ActionOptions, type CallOptions } from "./calls.js";
 import { BelfryError } from "./errors.js";
 import type { components, paths } from "../generated/schema.js";
 import { CatalogMethods } from "./catalog.js";
@@ -7,7 +7,7 @@ import { type Options } from "./transport.js";
 export { BelfryError, NoAnswer, NotFollowed, type Problem, Refused } from "./errors.js";
 export type { components, paths } from "../generated/schema.js";
 export type { Options, Retry } from "./transport.js";
-export { type CallOptions, paginate, unwrap } from "./calls.js";
+export { type ActionOptions, type CallOptions, paginate, unwrap } from "./calls.js";
 export { type Attachment, attachment } from "./attachments.js";
 export type { Category, NewBrand, NewCategory } from "./catalog.js";
 export type * from "./recipients.js";
@@ -56,13 +56,13 @@ export declare class Belfry extends CatalogMethods {
     sendBatch(items: BatchItem[], { signal }?: CallOptions): Promise<(Accepted | BelfryError)[]>;
     /** `not_found` also where it is another region's: see `at`. */
     read(id: string, { signal }?: CallOptions): Promise<Notification>;
-    cancel(id: string, why: string, { signal }?: CallOptions): Promise<Schemas["Cancellation"]>;
+    cancel(id: string, why: string, options?: ActionOptions): Promise<Schemas["Cancellation"]>;
     /** Every notification that matches, newest first. Pages are fetched as they are read. */
     search(filter: Schemas["Search"], { signal }?: CallOptions): AsyncGenerator<Notification>;
     /** Subscribes up to 1,000 recipients, and returns how many were not subscribers before. */
-    subscribe(topic: string, recipients: string[], { signal }?: CallOptions): Promise<number>;
+    subscribe(topic: string, recipients: string[], options?: ActionOptions): Promise<number>;
     /** Unsubscribes up to 1,000 recipients, and returns how many were subscribers. */
-    unsubscribe(topic: string, recipients: string[], { signal }?: CallOptions): Promise<number>;
+    unsubscribe(topic: string, recipients: string[], options?: ActionOptions): Promise<number>;
     /** The topics that have subscribers, by name. */
     topics({ signal }?: CallOptions): AsyncGenerator<Schemas["TopicList"]["data"][number]>;
     /** A topic's subscribers, by id. */
@@ -74,18 +74,18 @@ export declare class Belfry extends CatalogMethods {
     /** Ends the `wait_for` steps that name the event, in the recipient's runs. `key` must be the same on every retry. */
     sendWorkflowEvent(workflow: string, key: string, event: NewWorkflowEvent, { signal }?: CallOptions): Promise<WorkflowEventSent>;
     /** Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. */
-    cancelWorkflow(workflow: string, cancelKey: string, { recipients, signal }?: CallOptions & {
+    cancelWorkflow(workflow: string, cancelKey: string, { recipients, ...options }?: ActionOptions & {
         recipients?: string[];
     }): Promise<Schemas["WorkflowCancellation"]>;
     /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
-    withdraw(body: Schemas["NewWithdrawal"], { signal }?: CallOptions): Promise<Schemas["Withdrawal"]>;
+    withdraw(body: Schemas["NewWithdrawal"], options?: ActionOptions): Promise<Schemas["Withdrawal"]>;
     /** Also throws `not_found` if the trigger is in another region: see `at`. */
     readTrigger(id: string, { signal }?: CallOptions): Promise<Trigger>;
     /** A trigger's runs. */
     runs(id: string, { signal }?: CallOptions): AsyncGenerator<WorkflowRun>;
     readRun(id: string, { signal }?: CallOptions): Promise<WorkflowRun>;
     /** Deletes the messages, idempotency keys and recipients of the `test` environment. Needs a key of that environment. */
-    resetTestEnvironment({ signal }?: CallOptions): Promise<void>;
+    resetTestEnvironment(options?: ActionOptions): Promise<void>;
     /** For your own tests: what would have been sent to one address. */
     mailbox(to: string): Mailbox;
 }

@@ -1,6 +1,6 @@
 // A client of Belfry. Every send has one key, which stays the same through retries and on the way to another region.
 import createClient from "openapi-fetch";
-import { checked, inPath, paginate, unwrap } from "./calls.js";
+import { checked, inPath, paginate, unwrap, withKey } from "./calls.js";
 import { BelfryError, NoAnswer, Refused } from "./errors.js";
 import { CatalogMethods } from "./catalog.js";
 import { Transport, pause } from "./transport.js";
@@ -94,22 +94,22 @@ export class Belfry extends CatalogMethods {
     async read(id, { signal } = {}) {
         return unwrap(await this.api.GET("/v1/notifications/{id}", { params: { path: { id } }, signal }));
     }
-    async cancel(id, why, { signal } = {}) {
-        return unwrap(await this.api.POST("/v1/notifications/{id}/cancel", { params: { path: { id } }, body: { why }, signal }));
+    async cancel(id, why, options = {}) {
+        return unwrap(await this.api.POST("/v1/notifications/{id}/cancel", { params: { path: { id } }, body: { why }, ...withKey(options) }));
     }
     /** Every notification that matches, newest first. Pages are fetched as they are read. */
     search(filter, { signal } = {}) {
         return paginate(async (cursor) => unwrap(await this.api.POST("/v1/notifications/search", { body: { ...filter, cursor: cursor ?? filter.cursor }, signal })));
     }
     /** Subscribes up to 1,000 recipients, and returns how many were not subscribers before. */
-    async subscribe(topic, recipients, { signal } = {}) {
+    async subscribe(topic, recipients, options = {}) {
         const params = { path: { topic } };
-        return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { add: recipients }, signal })).added;
+        return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { add: recipients }, ...withKey(options) })).added;
     }
     /** Unsubscribes up to 1,000 recipients, and returns how many were subscribers. */
-    async unsubscribe(topic, recipients, { signal } = {}) {
+    async unsubscribe(topic, recipients, options = {}) {
         const params = { path: { topic } };
-        return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { remove: recipients }, signal })).removed;
+        return unwrap(await this.api.POST("/v1/topics/{topic}/subscribers", { params, body: { remove: recipients }, ...withKey(options) })).removed;
     }
     /** The topics that have subscribers, by name. */
     topics({ signal } = {}) {
@@ -139,13 +139,13 @@ export class Belfry extends CatalogMethods {
         return { ...unwrap(answer), replayed, home: this.#transport.answeredBy.get(answer.response) };
     }
     /** Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. */
-    async cancelWorkflow(workflow, cancelKey, { recipients, signal } = {}) {
+    async cancelWorkflow(workflow, cancelKey, { recipients, ...options } = {}) {
         const body = { cancel_key: cancelKey, recipients };
-        return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, signal }));
+        return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, ...withKey(options) }));
     }
     /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
-    async withdraw(body, { signal } = {}) {
-        return unwrap(await this.api.POST("/v1/withdrawals", { body, signal }));
+    async withdraw(body, options = {}) {
+        return unwrap(await this.api.POST("/v1/withdrawals", { body, ...withKey(options) }));
     }
     /** Also throws `not_found` if the trigger is in another region: see `at`. */
     async readTrigger(id, { signal } = {}) {
@@ -159,8 +159,8 @@ export class Belfry extends CatalogMethods {
         return unwrap(await this.api.GET("/v1/runs/{id}", { params: { path: { id } }, signal }));
     }
     /** Deletes the messages, idempotency keys and recipients of the `test` environment. Needs a key of that environment. */
-    async resetTestEnvironment({ signal } = {}) {
-        unwrap(await this.api.POST("/v1/test/reset", { signal }));
+    async resetTestEnvironment(options = {}) {
+        unwrap(await this.api.POST("/v1/test/reset", withKey(options)));
     }
     /** For your own tests: what would have been sent to one address. */
     mailbox(to) {

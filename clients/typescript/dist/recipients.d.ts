@@ -1,6 +1,6 @@
 import type { Client } from "openapi-fetch";
 import type { components, paths } from "../generated/schema.js";
-import { type CallOptions } from "./calls.js";
+import { type ActionOptions, type CallOptions } from "./calls.js";
 type Schemas = components["schemas"];
 export type Profile = Schemas["Profile"];
 export type ProfilePatch = Schemas["ProfilePatch"];
@@ -42,32 +42,32 @@ export declare abstract class RecipientMethods {
     /** Returns the profile and the devices, with addresses masked. Throws `not_found` for an unknown recipient. */
     readRecipient(id: string, { signal }?: CallOptions): Promise<StoredRecipient>;
     /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
-    deleteRecipient(id: string, { signal }?: CallOptions): Promise<void>;
+    deleteRecipient(id: string, options?: ActionOptions): Promise<void>;
     /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
     registerDevice(recipient: string, deviceId: string, device: Device, { signal }?: CallOptions): Promise<StoredDevice>;
-    removeDevice(recipient: string, deviceId: string, { signal }?: CallOptions): Promise<void>;
+    removeDevice(recipient: string, deviceId: string, options?: ActionOptions): Promise<void>;
     /** Stores a chat or webhook destination, or replaces the one that has `id`. */
     putDestination(recipient: string, id: string, destination: NewDestination, { signal }?: CallOptions): Promise<Destination>;
-    removeDestination(recipient: string, id: string, { signal }?: CallOptions): Promise<void>;
+    removeDestination(recipient: string, id: string, options?: ActionOptions): Promise<void>;
     /** The recipient's destinations, with URLs masked. */
     destinations(recipient: string, { signal }?: CallOptions): AsyncGenerator<Destination>;
     /** Returns the recipient's own choices and, in `effective`, the result for each class and category. */
     readPreferences(recipient: string, options?: WorkspaceOptions): Promise<StoredPreferences>;
     /** Replaces the recipient's general choices, or those in one workspace. */
-    putPreferences(recipient: string, preferences: Preferences, options?: WorkspaceOptions): Promise<StoredPreferences>;
+    putPreferences(recipient: string, preferences: Preferences, options?: WorkspaceOptions & ActionOptions): Promise<StoredPreferences>;
     /** Changes the given choices and keeps the others. `null` removes a frequency or the quiet hours. */
-    updatePreferences(recipient: string, changes: Preferences, options?: WorkspaceOptions): Promise<StoredPreferences>;
+    updatePreferences(recipient: string, changes: Preferences, options?: WorkspaceOptions & ActionOptions): Promise<StoredPreferences>;
     /** Deletes the recipient's choices, so that the defaults apply. */
-    resetPreferences(recipient: string, options?: WorkspaceOptions): Promise<void>;
+    resetPreferences(recipient: string, options?: WorkspaceOptions & ActionOptions): Promise<void>;
     /** Undoes the recipient's unsubscribe from one category, and records their consent. Call it only at their request. */
-    resubscribe(recipient: string, consent: Schemas["NewConsent"], options?: WorkspaceOptions): Promise<StoredPreferences>;
+    resubscribe(recipient: string, consent: Schemas["NewConsent"], options?: WorkspaceOptions & ActionOptions): Promise<StoredPreferences>;
     /** Creates a link to the hosted preferences page. */
     preferencesLink(recipient: string, { signal, ...body }?: Schemas["NewPreferencesLink"] & CallOptions): Promise<Schemas["PreferencesLink"]>;
     /** The topics that the recipient subscribes to or has muted. */
     recipientTopics(recipient: string, { signal }?: CallOptions): AsyncGenerator<RecipientTopic>;
     /** Stops a topic's notifications to the recipient, even if they are subscribed again. */
-    muteTopic(recipient: string, topic: string, { signal }?: CallOptions): Promise<void>;
-    unmuteTopic(recipient: string, topic: string, { signal }?: CallOptions): Promise<void>;
+    muteTopic(recipient: string, topic: string, options?: ActionOptions): Promise<void>;
+    unmuteTopic(recipient: string, topic: string, options?: ActionOptions): Promise<void>;
     /**
      * Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`.
      * With `brand`, the token reaches nothing of other brands.

@@ -1,6 +1,9 @@
 // The methods of `Belfry` that concern one recipient: profile, devices, destinations, preferences, topics, tokens and one-time codes.
-import { checked, inPath, paginate, unwrap } from "./calls.js";
-const inWorkspace = (id, { brand, signal }) => ({ params: { ...inPath({ id }), query: { brand } }, signal });
+import { checked, inPath, paginate, unwrap, withKey } from "./calls.js";
+const inWorkspace = (id, { brand, ...options }) => ({
+    params: { ...inPath({ id }), query: { brand } },
+    ...withKey(options),
+});
 export class RecipientMethods {
     /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
     async putRecipient(id, profile, { signal } = {}) {
@@ -23,26 +26,26 @@ export class RecipientMethods {
         return unwrap(await this.api.GET("/v1/recipients/{id}", { params: inPath({ id }), signal }));
     }
     /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
-    async deleteRecipient(id, { signal } = {}) {
-        unwrap(await this.api.DELETE("/v1/recipients/{id}", { params: inPath({ id }), signal }));
+    async deleteRecipient(id, options = {}) {
+        unwrap(await this.api.DELETE("/v1/recipients/{id}", { params: inPath({ id }), ...withKey(options) }));
     }
     /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
     async registerDevice(recipient, deviceId, device, { signal } = {}) {
         const params = inPath({ id: recipient, device: deviceId });
         return unwrap(await this.api.PUT("/v1/recipients/{id}/devices/{device}", { params, body: device, signal }));
     }
-    async removeDevice(recipient, deviceId, { signal } = {}) {
+    async removeDevice(recipient, deviceId, options = {}) {
         const params = inPath({ id: recipient, device: deviceId });
-        unwrap(await this.api.DELETE("/v1/recipients/{id}/devices/{device}", { params, signal }));
+        unwrap(await this.api.DELETE("/v1/recipients/{id}/devices/{device}", { params, ...withKey(options) }));
     }
     /** Stores a chat or webhook destination, or replaces the one that has `id`. */
     async putDestination(recipient, id, destination, { signal } = {}) {
         const params = inPath({ id: recipient, destination: id });
         return unwrap(await this.api.PUT("/v1/recipients/{id}/destinations/{destination}", { params, body: destination, signal }));
     }
-    async removeDestination(recipient, id, { signal } = {}) {
+    async removeDestination(recipient, id, options = {}) {
         const params = inPath({ id: recipient, destination: id });
-        unwrap(await this.api.DELETE("/v1/recipients/{id}/destinations/{destination}", { params, signal }));
+        unwrap(await this.api.DELETE("/v1/recipients/{id}/destinations/{destination}", { params, ...withKey(options) }));
     }
     /** The recipient's destinations, with URLs masked. */
     async *destinations(recipient, { signal } = {}) {
@@ -78,11 +81,11 @@ export class RecipientMethods {
         return paginate(async (cursor) => unwrap(await this.api.GET("/v1/recipients/{id}/topics", { params: { ...params, query: { cursor } }, signal })));
     }
     /** Stops a topic's notifications to the recipient, even if they are subscribed again. */
-    async muteTopic(recipient, topic, { signal } = {}) {
-        unwrap(await this.api.PUT("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), signal }));
+    async muteTopic(recipient, topic, options = {}) {
+        unwrap(await this.api.PUT("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), ...withKey(options) }));
     }
-    async unmuteTopic(recipient, topic, { signal } = {}) {
-        unwrap(await this.api.DELETE("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), signal }));
+    async unmuteTopic(recipient, topic, options = {}) {
+        unwrap(await this.api.DELETE("/v1/recipients/{id}/topics/{topic}/mute", { params: inPath({ id: recipient, topic }), ...withKey(options) }));
     }
     /**
      * Creates a short-lived token for the recipient's browser or app. `lasts` is from `1s` to `1h`, by default `15m`.

@@ -2,7 +2,7 @@
 import { NoAnswer, NotFollowed, Refused } from "./errors.js";
 const MOST_HOPS = 3;
 const RETRY = { attempts: 6, baseMs: 250, capMs: 10_000, longestWaitMs: 60_000 };
-/** POSTs that take no key, and of which twice is once. */
+/** POSTs that are retried even if the caller gives no key. */
 const REPEATABLE = /^\/v1\/(notifications\/(batch|search|[^/]+\/cancel)|workflows\/[^/]+\/(cancel|play)|promotions(\/preview)?|topics\/[^/]+\/subscribers|recipients(\/[^/]+\/token)?|preferences\/[^/]+\/(link|resubscribe)|test\/reset|withdrawals|inbox\/[^/]+\/(delete|snooze|complete))(\?|$)/;
 export class Transport {
     first;
@@ -63,6 +63,9 @@ export class Transport {
         const path = request.url.slice(home.length);
         const body = request.body ? await request.arrayBuffer() : undefined;
         const repeatable = request.method !== "POST" || request.headers.has("idempotency-key") || REPEATABLE.test(path);
+        if (repeatable && !["GET", "HEAD"].includes(request.method) && !request.headers.has("idempotency-key")) {
+            request.headers.set("idempotency-key", crypto.randomUUID());
+        }
         for (let hops = 0, failures = 0;;) {
             const got = await this.#attempt(home, path, request, body);
             // Not `instanceof Response`: frameworks such as Hono replace that global, and fetch still returns the original.

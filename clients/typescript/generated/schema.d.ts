@@ -1085,8 +1085,8 @@ export interface paths {
         put?: never;
         /**
          * Complete an action
-         * @description Records whether one of a message's action buttons is done. Completing it marks an unread message as read. Safe to
-         *     repeat.
+         * @description Records whether one of a message's action buttons is done. Completing it marks an unread message as read. While one
+         *     action is completed, completing another gets 409.
          */
         post: operations["complete_inbox_action"];
         delete?: never;
@@ -1147,7 +1147,7 @@ export interface paths {
         /**
          * Mark all messages
          * @description Marks the matching messages that are neither archived nor snoozed. The newest 200 are marked before the response.
-         *     Safe to repeat with `up_to`; without it, a repeat also marks what has arrived since.
+         *     Without `up_to` or an `Idempotency-Key`, a repeat also marks what has arrived since.
          */
         post: operations["mark_all_inbox"];
         delete?: never;
@@ -1259,8 +1259,8 @@ export interface paths {
         put?: never;
         /**
          * Create an API key
-         * @description The response contains the secret key, which is shown only once. If the response is lost, the key still exists
-         *     although nobody knows its secret; it appears in the list and can be revoked.
+         * @description The response contains the secret key, which is not stored. Only a repeat by the same API key, with the same
+         *     `Idempotency-Key`, shows it again.
          */
         post: operations["create_key"];
         delete?: never;
@@ -1528,6 +1528,9 @@ export interface paths {
          * Change some of a recipient's preferences
          * @description Stores the settings in the request and keeps all others, so concurrent changes to different settings do not
          *     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
+         *
+         *     With a token, a channel under `categories` is a switch on a screen: a class's does not change its categories, and
+         *     turning one back on restores what was there.
          */
         patch: operations["update_preferences"];
         trace?: never;
@@ -2773,7 +2776,7 @@ export interface paths {
          * @description For API keys only. Removes a request's messages from every inbox, and keeps out those that have not arrived. Also
          *     cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed only if the
          *     withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is accepted within
-         *     the next hour. Safe to repeat.
+         *     the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
          */
         post: operations["withdraw_messages"];
         delete?: never;
@@ -2848,7 +2851,7 @@ export interface paths {
          * Cancel a workflow's runs
          * @description Cancels the runs of every trigger of this workflow that was accepted with the `cancel_key` before this request: runs
          *     that wait, items of open batches, and runs that do not exist yet. Notifications that a step has already created are
-         *     not affected. An unknown key gives counts of zero. Safe to repeat.
+         *     not affected. An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later triggers.
          */
         post: operations["cancel_workflow"];
         delete?: never;
@@ -3195,6 +3198,11 @@ export interface components {
             key: string;
             /** @description Your own metadata; at most 4 KiB of JSON. */
             metadata?: Record<string, any>;
+            /**
+             * @description Skips those of `channels` on which the recipient has no address, instead of refusing the request. The response
+             *     lists them in `skipped_channels`. At least one channel must remain.
+             */
+            partial?: boolean;
             /** @description Your own identifier for the notification, for searching. */
             reference?: string;
             /** @description What the notification is about, such as `order:42`. Used by caps. */
@@ -3340,6 +3348,7 @@ export interface components {
             expires_at?: string;
             group?: string;
             metadata?: Record<string, any>;
+            partial?: boolean;
             reference?: string;
             scope?: string;
             template?: string;
@@ -3356,6 +3365,8 @@ export interface components {
             /** @description How each column of the audience was understood. Only on the first page. */
             columns?: components["schemas"]["AudienceColumn"][];
             has_more: boolean;
+            /** @description True if recipients can unsubscribe from the class, but the template's email does not show the link. */
+            missing_unsubscribe?: boolean;
             /** @description The template variables for whose absence the rows in `problems` were refused. */
             missing_variables?: string[];
             /** @description Cursor for the next page. Present if `has_more` is true. */
@@ -3861,8 +3872,8 @@ export interface components {
                 whatsapp?: boolean;
             } & Record<string, unknown>;
             /**
-             * @description The channels to offer on a settings page: those that the class, its escalation or a workflow uses and that have a
-             *     provider.
+             * @description The channels to offer on a settings page: those on which it was sent, and those with a provider that the class,
+             *     its escalation or a workflow uses.
              */
             channels_in_use: components["schemas"]["Channel"][];
             /** @description Equal to `category` for a class. */
@@ -3870,6 +3881,8 @@ export interface components {
             /** @description The frequencies to offer, if any. */
             frequencies: components["schemas"]["Frequency"][];
             frequency: components["schemas"]["Frequency"];
+            /** @description Whether a settings page should list it: false for a class that the tenant does not send without a category. */
+            in_use?: boolean;
             receives: {
                 apns?: boolean;
                 chat?: boolean;
@@ -4712,6 +4725,8 @@ export interface components {
              *     all rows; a row's own values take precedence. `group` defaults to the broadcast's id.
              */
             notification: components["schemas"]["BroadcastNotification"];
+            /** @description The same as `notification.partial`: a row without an address on some channels is sent on the others. */
+            partial?: boolean;
             /** @description Maximum rate. If omitted, rows are accepted as fast as they can be sent. */
             rate?: components["schemas"]["BroadcastRate"];
             /**
@@ -4908,6 +4923,11 @@ export interface components {
             intent_at?: string;
             /** @description Your own metadata; at most 4 KiB of JSON. */
             metadata?: Record<string, any>;
+            /**
+             * @description Skips those of `channels` on which the recipient has no address, instead of refusing the request. The response
+             *     lists them in `skipped_channels`. At least one channel must remain.
+             */
+            partial?: boolean;
             /** @description Your own identifier for the notification, for searching. */
             reference?: string;
             /** @description What the notification is about, such as `order:42`. Used by caps. */
@@ -5214,6 +5234,11 @@ export interface components {
             group?: string;
             /** @description Your own metadata; at most 4 KiB of JSON. */
             metadata?: Record<string, any>;
+            /**
+             * @description Skips those of `channels` on which the recipient has no address, instead of refusing the request. The response
+             *     lists them in `skipped_channels`. At least one channel must remain.
+             */
+            partial?: boolean;
             /** @description Your own identifier for the notification, for searching. */
             reference?: string;
             /** @description What the notification is about, such as `order:42`. Used by caps. */
@@ -5248,6 +5273,11 @@ export interface components {
             data?: Record<string, any>;
             /** @description Other recipients who get no run. */
             exclude?: string[];
+            /**
+             * @description Skips the recipients whose inline profile is invalid, and ignores an actor's invalid profile, instead of
+             *     refusing the trigger. The response lists them in `invalid_profiles`.
+             */
+            partial?: boolean;
             to: components["schemas"]["TriggerAudience"];
         };
         /** @description Needs exactly one of `notification`, `trigger`, `idempotency_key`, and `workflow` with `cancel_key`. */
@@ -5344,7 +5374,8 @@ export interface components {
             digest?: string;
             /**
              * @description `in_digest` if `state` is `cancelled` because the notification was merged into a digest; `accepted` or
-             *     `delivered` if `state` is `suppressed` but another delivery was sent. Show it to people instead of `state`.
+             *     `delivered` if `state` is `suppressed`, or `bounced` for a dead device, but another delivery was sent.
+             *     Show it to people instead of `state`.
              * @example in_digest
              */
             display_state?: string;
@@ -5381,6 +5412,10 @@ export interface components {
             scope?: string;
             /** Format: date-time */
             send_at?: string;
+            /** @description With `partial`: the channels that were left out, each with the reason `no_address`. */
+            skipped_channels?: {
+                [key: string]: string;
+            };
             /** @description The state of the notification's least finished delivery. */
             state: components["schemas"]["State"];
             template?: components["schemas"]["Template"];
@@ -5475,6 +5510,8 @@ export interface components {
             };
             /** @description A daily period in which messages wait, except those of required classes and the inbox. `null` removes it. */
             quiet_hours?: components["schemas"]["QuietHours"] | null;
+            /** @description Stored switches to remove, so that they fall back to more general ones. Applied before the other fields. */
+            unset?: components["schemas"]["SwitchName"][];
         };
         /** @description The form sent by the preferences page. */
         PreferencesForm: {
@@ -5782,6 +5819,10 @@ export interface components {
              * @description Duplicate requests are recognized until this time.
              */
             remembered_until: string;
+            /** @description With `partial`: the channels that were left out, each with the reason `no_address`. */
+            skipped_channels?: {
+                [key: string]: string;
+            };
             /**
              * @description `scheduled`, `queued`, `deferred` while it is being batched into a digest or a later channel is waiting, or
              *     `suppressed` if none of its deliveries may be sent.
@@ -6117,6 +6158,11 @@ export interface components {
             group?: string;
             /** @description Your own metadata; at most 4 KiB of JSON. */
             metadata?: Record<string, any>;
+            /**
+             * @description Skips those of `channels` on which the recipient has no address, instead of refusing the request. The response
+             *     lists them in `skipped_channels`. At least one channel must remain.
+             */
+            partial?: boolean;
             /** @description Your own identifier for the notification, for searching. */
             reference?: string;
             /** @description What the notification is about, such as `order:42`. Used by caps. */
@@ -6239,7 +6285,7 @@ export interface components {
              * @description The actor, and those in `exclude`.
              */
             excluded: number;
-            /** @description The indexes in `to.recipients` of values that are not recipient ids. */
+            /** @description The indexes in `to.recipients` of values that are not recipient ids or, with `partial`, valid profiles. */
             invalid_recipients: number[];
             /**
              * Format: int64
@@ -6319,7 +6365,7 @@ export interface components {
         StoreUpgraded: {
             /**
              * @description The store's format, named after the oldest release that can open it.
-             * @example 0.3
+             * @example 0.4
              */
             format: string;
         };
@@ -6359,7 +6405,8 @@ export interface components {
             changed_at?: string;
             /**
              * @description The public name of the API key that made the change, `page` if the recipient made it on the preferences page, or
-             *     `recipient` if they made it with their token. Not shown to the holder of a token.
+             *     `recipient` if they made it with their token. `erasure` marks the opt-outs that an erasure kept.
+             *     Not shown to the holder of a token.
              */
             changed_by?: string;
             /** @description The latest 50, oldest first. */
@@ -6485,6 +6532,13 @@ export interface components {
         SuppressionsFound: {
             /** @description Oldest first; empty if the address is not suppressed. */
             data: components["schemas"]["Suppression"][];
+        };
+        /** @description One of a recipient's switches. */
+        SwitchName: {
+            /** @description A category or class. Omit it for a switch in `every`. */
+            category?: string;
+            /** @description A channel, `push` or `all`. */
+            channel: string;
         };
         /**
          * @description On/off settings by channel. A more specific setting takes precedence, and an omitted one falls back to a more
@@ -6696,6 +6750,10 @@ export interface components {
             /** Format: date-time */
             created_at: string;
             id: string;
+            /** @description With `partial`: the first 20 problems of the inline profiles that were left out, by JSON pointer. */
+            invalid_profiles?: {
+                [key: string]: string;
+            };
             /** @description Public name of the API key, event source or schedule that triggered the workflow. */
             requested_by: string;
             /** @description Their runs by state. States without runs are omitted. */
@@ -6746,6 +6804,10 @@ export interface components {
             /** Format: date-time */
             created_at: string;
             id: string;
+            /** @description With `partial`: the first 20 problems of the inline profiles that were left out, by JSON pointer. */
+            invalid_profiles?: {
+                [key: string]: string;
+            };
             /** @description The version of the workflow that all the trigger's runs use. */
             version: string;
             /** @description The workflow's name, or `@topic` for a topic notification. */
@@ -6874,7 +6936,10 @@ export interface components {
             warnings: components["schemas"]["WorkflowDraftProblem"][];
         };
         WorkflowDraftProblem: {
-            /** @description `not_tracked` if a step depends on opens or clicks that are not tracked. More codes may be added. */
+            /**
+             * @description `not_tracked` if a step depends on opens or clicks that are not tracked, or `missing_unsubscribe` if its email
+             *     lacks that link. More codes may be added.
+             */
             code?: string;
             /** @description A JSON pointer into the definition. */
             field: string;
@@ -7380,6 +7445,17 @@ export interface components {
                 "application/problem+json": components["schemas"]["Problem"];
             };
         };
+        /** @description `precondition_failed`: The resource has changed. */
+        "precondition_failed.metered": {
+            headers: {
+                RateLimit: components["headers"]["RateLimit"];
+                "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                [name: string]: unknown;
+            };
+            content: {
+                "application/problem+json": components["schemas"]["Problem"];
+            };
+        };
         /** @description `rate_limited`: Too many requests. `too_many_codes`: Too many codes. `codes_locked`: Codes are locked. */
         "rate_limited-too_many_codes-codes_locked.metered": {
             headers: {
@@ -7600,7 +7676,7 @@ export interface components {
                 "application/problem+json": components["schemas"]["Problem"];
             };
         };
-        /** @description `version_conflict`: The template has changed. `too_many_templates`: Too many templates. */
+        /** @description `version_conflict`: The version has changed. `too_many_templates`: Too many templates. */
         "version_conflict-too_many_templates.metered": {
             headers: {
                 RateLimit: components["headers"]["RateLimit"];
@@ -7611,7 +7687,7 @@ export interface components {
                 "application/problem+json": components["schemas"]["Problem"];
             };
         };
-        /** @description `version_conflict`: The template has changed. `too_many_workflows`: Too many workflows. `not_in_this_state`: Not allowed in the current state. */
+        /** @description `version_conflict`: The version has changed. `too_many_workflows`: Too many workflows. `not_in_this_state`: Not allowed in the current state. */
         "version_conflict-too_many_workflows-not_in_this_state.metered": {
             headers: {
                 RateLimit: components["headers"]["RateLimit"];
@@ -7622,7 +7698,7 @@ export interface components {
                 "application/problem+json": components["schemas"]["Problem"];
             };
         };
-        /** @description `version_conflict`: The template has changed. */
+        /** @description `version_conflict`: The version has changed. */
         "version_conflict.metered": {
             headers: {
                 RateLimit: components["headers"]["RateLimit"];
@@ -8209,6 +8285,7 @@ export interface operations {
             /** @description The brand. */
             200: {
                 headers: {
+                    ETag?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8233,7 +8310,12 @@ export interface operations {
     put_brand: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description The `ETag` of a GET. Nothing is written if the resource has changed since. */
+                "If-Match"?: string;
+                /** @description With `*`, nothing is written if the resource exists. */
+                "If-None-Match"?: string;
+            };
             path: {
                 id: string;
             };
@@ -8274,6 +8356,7 @@ export interface operations {
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
             409: components["responses"]["not_in_this_state.metered"];
+            412: components["responses"]["precondition_failed.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
@@ -8285,7 +8368,10 @@ export interface operations {
     remove_brand: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -8296,6 +8382,8 @@ export interface operations {
             /** @description The brand was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8307,6 +8395,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
             429: components["responses"]["rate_limited.metered"];
@@ -8394,7 +8483,10 @@ export interface operations {
     remove_slack_connection: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -8405,6 +8497,8 @@ export interface operations {
             /** @description The token was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8416,6 +8510,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
             429: components["responses"]["rate_limited.metered"];
@@ -8738,7 +8833,10 @@ export interface operations {
     pause_broadcast: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description The broadcast ID (`brc_…`). */
                 id: string;
@@ -8750,6 +8848,8 @@ export interface operations {
             /** @description The broadcast's state after the action. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8820,7 +8920,10 @@ export interface operations {
     resume_broadcast: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description The broadcast ID (`brc_…`). */
                 id: string;
@@ -8832,6 +8935,8 @@ export interface operations {
             /** @description The broadcast's state after the action. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8857,7 +8962,10 @@ export interface operations {
     start_broadcast: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description The broadcast ID (`brc_…`). */
                 id: string;
@@ -8869,6 +8977,8 @@ export interface operations {
             /** @description The broadcast's state after the action. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8894,7 +9004,10 @@ export interface operations {
     cancel_many: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -8907,6 +9020,8 @@ export interface operations {
             /** @description What was cancelled or, with `dry_run`, what would be cancelled. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8921,6 +9036,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -8975,6 +9091,7 @@ export interface operations {
             /** @description The category. */
             200: {
                 headers: {
+                    ETag?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8999,7 +9116,12 @@ export interface operations {
     put_category: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description The `ETag` of a GET. Nothing is written if the resource has changed since. */
+                "If-Match"?: string;
+                /** @description With `*`, nothing is written if the resource exists. */
+                "If-None-Match"?: string;
+            };
             path: {
                 name: string;
             };
@@ -9040,6 +9162,7 @@ export interface operations {
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
             409: components["responses"]["not_in_this_state.metered"];
+            412: components["responses"]["precondition_failed.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
@@ -9051,7 +9174,10 @@ export interface operations {
     remove_category: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -9062,6 +9188,8 @@ export interface operations {
             /** @description The category was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9073,6 +9201,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
             429: components["responses"]["rate_limited.metered"];
@@ -9228,7 +9357,10 @@ export interface operations {
     codes_unlock: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -9241,6 +9373,8 @@ export interface operations {
             /** @description The recipient can request a code again. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9253,6 +9387,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -9337,7 +9472,10 @@ export interface operations {
     drop_dead_letter: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -9348,6 +9486,8 @@ export interface operations {
             /** @description The dead event was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9759,7 +9899,10 @@ export interface operations {
     remove_endpoint: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
             };
@@ -9770,6 +9913,8 @@ export interface operations {
             /** @description The endpoint was removed or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9781,6 +9926,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -9792,7 +9938,10 @@ export interface operations {
     disable_endpoint: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
             };
@@ -9803,6 +9952,8 @@ export interface operations {
             /** @description The endpoint's current status. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9817,6 +9968,7 @@ export interface operations {
             404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -9828,7 +9980,10 @@ export interface operations {
     enable_endpoint: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
             };
@@ -9839,6 +9994,8 @@ export interface operations {
             /** @description The endpoint's current status. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9853,6 +10010,7 @@ export interface operations {
             404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -10038,7 +10196,10 @@ export interface operations {
     erase_person: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -10051,6 +10212,8 @@ export interface operations {
             /** @description The erasure's progress. Repeat the request until `done` is true. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10065,6 +10228,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
@@ -10205,7 +10369,10 @@ export interface operations {
     empty_inbox: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 recipient: string;
@@ -10217,6 +10384,8 @@ export interface operations {
             /** @description The inbox was emptied. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10243,7 +10412,10 @@ export interface operations {
     complete_inbox_action: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 recipient: string;
@@ -10259,6 +10431,8 @@ export interface operations {
             /** @description The action has the requested state. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10378,7 +10552,10 @@ export interface operations {
     mark_all_inbox: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 recipient: string;
@@ -10394,6 +10571,8 @@ export interface operations {
             /** @description The request is stored. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10422,7 +10601,10 @@ export interface operations {
     snooze_inbox_messages: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 recipient: string;
@@ -10438,6 +10620,8 @@ export interface operations {
             /** @description The messages are snoozed. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10636,7 +10820,10 @@ export interface operations {
     create_key: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -10649,6 +10836,8 @@ export interface operations {
             /** @description The API key was created and can be used immediately. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10663,6 +10852,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
@@ -10979,7 +11169,10 @@ export interface operations {
     cancel: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description The notification ID (`ntf_…`). */
                 id: string;
@@ -10996,6 +11189,8 @@ export interface operations {
             /** @description The deliveries, grouped into cancelled, in flight and already ended. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11011,6 +11206,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -11068,7 +11264,10 @@ export interface operations {
                 /** @description Only delete messages sent to this address. */
                 to?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -11077,6 +11276,8 @@ export interface operations {
             /** @description The messages were deleted. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11090,6 +11291,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             429: components["responses"]["rate_limited.metered"];
             500: components["responses"]["internal.metered"];
@@ -11199,7 +11401,10 @@ export interface operations {
     pause: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -11212,6 +11417,8 @@ export interface operations {
             /** @description The pause already existed and was updated. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11223,6 +11430,8 @@ export interface operations {
             /** @description The pause was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11249,7 +11458,10 @@ export interface operations {
     resume: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -11260,6 +11472,8 @@ export interface operations {
             /** @description The pause was lifted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11271,6 +11485,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
             429: components["responses"]["rate_limited.metered"];
@@ -11322,7 +11537,10 @@ export interface operations {
                 /** @description A workspace. Omit it for the general settings. */
                 brand?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 id: components["schemas"]["Identifier"];
@@ -11338,6 +11556,8 @@ export interface operations {
             /** @description The preferences were replaced. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11349,6 +11569,8 @@ export interface operations {
             /** @description The preferences were created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11379,7 +11601,10 @@ export interface operations {
                 /** @description A workspace. Omit it for the general settings. */
                 brand?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
             };
@@ -11390,6 +11615,8 @@ export interface operations {
             /** @description The preferences were deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11401,6 +11628,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -11415,7 +11643,10 @@ export interface operations {
                 /** @description A workspace. Omit it for the general settings. */
                 brand?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 id: components["schemas"]["Identifier"];
@@ -11431,6 +11662,8 @@ export interface operations {
             /** @description The new preferences. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11502,7 +11735,10 @@ export interface operations {
                 /** @description A workspace. Omit it for the general settings. */
                 brand?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
             };
@@ -11517,6 +11753,8 @@ export interface operations {
             /** @description The new preferences. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11544,7 +11782,10 @@ export interface operations {
     promote: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -11557,6 +11798,8 @@ export interface operations {
             /** @description What was copied, or would be. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11869,7 +12112,10 @@ export interface operations {
     remove_recipient: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
             };
@@ -11880,6 +12126,8 @@ export interface operations {
             /** @description The recipient was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11891,6 +12139,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -12087,7 +12336,10 @@ export interface operations {
     remove_destination: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
                 destination: components["schemas"]["Identifier"];
@@ -12099,6 +12351,8 @@ export interface operations {
             /** @description The destination was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12110,6 +12364,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -12214,7 +12469,10 @@ export interface operations {
     remove_device: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
                 device: components["schemas"]["Identifier"];
@@ -12226,6 +12484,8 @@ export interface operations {
             /** @description The device was removed or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12237,6 +12497,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -12328,7 +12589,10 @@ export interface operations {
     remove_recipient_slack_connection: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 id: components["schemas"]["Identifier"];
@@ -12340,6 +12604,8 @@ export interface operations {
             /** @description The token was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12351,6 +12617,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -12541,7 +12808,10 @@ export interface operations {
     leave_topic: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 id: components["schemas"]["Identifier"];
@@ -12555,6 +12825,8 @@ export interface operations {
             /** @description The recipient is not subscribed. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12566,6 +12838,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -12577,7 +12850,10 @@ export interface operations {
     mute_topic: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 id: components["schemas"]["Identifier"];
@@ -12591,6 +12867,8 @@ export interface operations {
             /** @description The topic is muted. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12603,6 +12881,7 @@ export interface operations {
             404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -12614,7 +12893,10 @@ export interface operations {
     unmute_topic: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 id: components["schemas"]["Identifier"];
@@ -12628,6 +12910,8 @@ export interface operations {
             /** @description The topic is not muted. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12639,6 +12923,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -13051,7 +13336,10 @@ export interface operations {
     redrive_run: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -13062,6 +13350,8 @@ export interface operations {
             /** @description The run goes on. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13215,7 +13505,10 @@ export interface operations {
     remove_schedule: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -13226,6 +13519,8 @@ export interface operations {
             /** @description The schedule was removed or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13237,6 +13532,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -13248,7 +13544,10 @@ export interface operations {
     pause_schedule: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -13259,6 +13558,8 @@ export interface operations {
             /** @description The schedule is paused. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13273,6 +13574,7 @@ export interface operations {
             404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -13284,7 +13586,10 @@ export interface operations {
     resume_schedule: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -13295,6 +13600,8 @@ export interface operations {
             /** @description The schedule is no longer paused. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13309,6 +13616,7 @@ export interface operations {
             404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -13351,7 +13659,10 @@ export interface operations {
     pause_source: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -13362,6 +13673,8 @@ export interface operations {
             /** @description The source's current state. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13376,6 +13689,7 @@ export interface operations {
             404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             429: components["responses"]["rate_limited.metered"];
             500: components["responses"]["internal.metered"];
@@ -13385,7 +13699,10 @@ export interface operations {
     resume_source: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -13396,6 +13713,8 @@ export interface operations {
             /** @description The source's current state. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13410,6 +13729,7 @@ export interface operations {
             404: components["responses"]["not_found.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             429: components["responses"]["rate_limited.metered"];
             500: components["responses"]["internal.metered"];
@@ -13616,7 +13936,10 @@ export interface operations {
     lift_suppression: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -13627,6 +13950,8 @@ export interface operations {
             /** @description The suppression was lifted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13638,6 +13963,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -13768,7 +14094,10 @@ export interface operations {
                 /** @description If true, also deletes all versions and the history. */
                 purge?: boolean;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -13779,6 +14108,8 @@ export interface operations {
             /** @description No stored version is live. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13790,6 +14121,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
             429: components["responses"]["rate_limited.metered"];
@@ -13842,7 +14174,10 @@ export interface operations {
     publish_template: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -13857,6 +14192,8 @@ export interface operations {
             /** @description The version is live. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13966,7 +14303,10 @@ export interface operations {
     reset_test_environment: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -13975,6 +14315,8 @@ export interface operations {
             /** @description The environment is empty on every node. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14045,6 +14387,7 @@ export interface operations {
             /** @description The topic. */
             200: {
                 headers: {
+                    ETag?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14070,7 +14413,12 @@ export interface operations {
     put_topic: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description The `ETag` of a GET. Nothing is written if the resource has changed since. */
+                "If-Match"?: string;
+                /** @description With `*`, nothing is written if the resource exists. */
+                "If-None-Match"?: string;
+            };
             path: {
                 /** @description The topic's name. */
                 topic: components["schemas"]["Identifier"];
@@ -14101,6 +14449,7 @@ export interface operations {
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
             409: components["responses"]["not_in_this_state.metered"];
+            412: components["responses"]["precondition_failed.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -14113,7 +14462,10 @@ export interface operations {
     delete_topic: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description The topic's name. */
                 topic: components["schemas"]["Identifier"];
@@ -14125,6 +14477,8 @@ export interface operations {
             /** @description The topic was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14136,6 +14490,7 @@ export interface operations {
             403: components["responses"]["forbidden.metered"];
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
+            409: components["responses"]["version_conflict.metered"];
             415: components["responses"]["unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
             422: components["responses"]["invalid.metered"];
@@ -14255,7 +14610,10 @@ export interface operations {
     update_subscribers: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /**
                  * @description The topic's name.
@@ -14282,6 +14640,8 @@ export interface operations {
             /** @description The changes were stored. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14296,6 +14656,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -14420,7 +14781,10 @@ export interface operations {
     withdraw_messages: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -14433,6 +14797,8 @@ export interface operations {
             /** @description The withdrawal is stored. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14618,7 +14984,10 @@ export interface operations {
     remove_workflow: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -14629,6 +14998,8 @@ export interface operations {
             /** @description The workflow was deleted or did not exist. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14651,7 +15022,10 @@ export interface operations {
     cancel_workflow: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -14666,6 +15040,8 @@ export interface operations {
             /** @description The cancellation is stored. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14680,6 +15056,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -14774,7 +15151,10 @@ export interface operations {
                 /** @description The `revision` last seen. */
                 expected?: string;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -14785,6 +15165,8 @@ export interface operations {
             /** @description The workflow has no draft. */
             204: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14905,7 +15287,10 @@ export interface operations {
     publish_workflow: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -14920,6 +15305,8 @@ export interface operations {
             /** @description The live workflow. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;

@@ -205,6 +205,7 @@ from .next_run import NextRun
 from .notification import Notification
 from .notification_list import NotificationList
 from .notification_metadata import NotificationMetadata
+from .notification_skipped_channels import NotificationSkippedChannels
 from .outbox_message import OutboxMessage
 from .outbox_messages import OutboxMessages
 from .pause import Pause
@@ -241,6 +242,7 @@ from .raw_header import RawHeader
 from .readiness import Readiness
 from .receipt import Receipt
 from .receipt_delivery import ReceiptDelivery
+from .receipt_skipped_channels import ReceiptSkippedChannels
 from .recipient import Recipient
 from .recipient_changes import RecipientChanges
 from .recipient_token import RecipientToken
@@ -305,6 +307,7 @@ from .suppression_asked import SuppressionAsked
 from .suppression_query import SuppressionQuery
 from .suppressions import Suppressions
 from .suppressions_found import SuppressionsFound
+from .switch_name import SwitchName
 from .switches import Switches
 from .template import Template
 from .template_detail import TemplateDetail
@@ -325,8 +328,10 @@ from .trigger import Trigger
 from .trigger_audience import TriggerAudience
 from .trigger_data import TriggerData
 from .trigger_data_data import TriggerDataData
+from .trigger_invalid_profiles import TriggerInvalidProfiles
 from .trigger_list import TriggerList
 from .trigger_receipt import TriggerReceipt
+from .trigger_receipt_invalid_profiles import TriggerReceiptInvalidProfiles
 from .trigger_runs import TriggerRuns
 from .unread import Unread
 from .withdrawal import Withdrawal
@@ -567,6 +572,7 @@ __all__ = (
     "Notification",
     "NotificationList",
     "NotificationMetadata",
+    "NotificationSkippedChannels",
     "OutboxMessage",
     "OutboxMessages",
     "Pause",
@@ -603,6 +609,7 @@ __all__ = (
     "Readiness",
     "Receipt",
     "ReceiptDelivery",
+    "ReceiptSkippedChannels",
     "Recipient",
     "RecipientChanges",
     "RecipientsAudience",
@@ -668,6 +675,7 @@ __all__ = (
     "Suppressions",
     "SuppressionsFound",
     "Switches",
+    "SwitchName",
     "Template",
     "TemplateDetail",
     "TemplateDetailFiles",
@@ -687,8 +695,10 @@ __all__ = (
     "TriggerAudience",
     "TriggerData",
     "TriggerDataData",
+    "TriggerInvalidProfiles",
     "TriggerList",
     "TriggerReceipt",
+    "TriggerReceiptInvalidProfiles",
     "TriggerRuns",
     "Unread",
     "Withdrawal",

@@ -50,6 +50,9 @@ class BatchItem:
             deduplication window.
         key (str | Unset): The item's idempotency key, equivalent to a single request's `Idempotency-Key`.
         metadata (BatchItemMetadata | Unset): Your own metadata; at most 4 KiB of JSON.
+        partial (bool | Unset): Skips those of `channels` on which the recipient has no address, instead of refusing the
+            request. The response
+            lists them in `skipped_channels`. At least one channel must remain.
         reference (str | Unset): Your own identifier for the notification, for searching.
         scope (str | Unset): What the notification is about, such as `order:42`. Used by caps.
         send_at (datetime.datetime | LocalSendAt | Unset): The earliest time to send: a timestamp, or a local time in
@@ -83,6 +86,7 @@ class BatchItem:
     version: int | Unset = UNSET
     brand: str | Unset = UNSET
     category: str | Unset = UNSET
+    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         brand = self.brand
@@ -125,6 +129,8 @@ class BatchItem:
         metadata: dict[str, Any] | Unset = UNSET
         if not isinstance(self.metadata, Unset):
             metadata = self.metadata.to_dict()
+
+        partial = self.partial
 
         reference = self.reference
 
@@ -177,6 +183,8 @@ class BatchItem:
             field_dict["key"] = key
         if metadata is not UNSET:
             field_dict["metadata"] = metadata
+        if partial is not UNSET:
+            field_dict["partial"] = partial
         if reference is not UNSET:
             field_dict["reference"] = reference
         if scope is not UNSET:
@@ -261,6 +269,8 @@ class BatchItem:
         else:
             metadata = BatchItemMetadata.from_dict(_metadata)
 
+        partial = d.pop("partial", UNSET)
+
         reference = d.pop("reference", UNSET)
 
         scope = d.pop("scope", UNSET)
@@ -311,6 +321,7 @@ class BatchItem:
             intent_at=intent_at,
             key=key,
             metadata=metadata,
+            partial=partial,
             reference=reference,
             scope=scope,
             send_at=send_at,

@@ -32,6 +32,7 @@ class BroadcastNotification:
         expires_at (datetime.datetime | Unset):
         group (str | Unset):
         metadata (BroadcastNotificationMetadata | Unset):
+        partial (bool | Unset):
         reference (str | Unset):
         scope (str | Unset):
         template (str | Unset):
@@ -52,6 +53,7 @@ class BroadcastNotification:
     version: int | Unset = UNSET
     brand: str | Unset = UNSET
     category: str | Unset = UNSET
+    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         brand = self.brand
@@ -84,6 +86,8 @@ class BroadcastNotification:
         if not isinstance(self.metadata, Unset):
             metadata = self.metadata.to_dict()
 
+        partial = self.partial
+
         reference = self.reference
 
         scope = self.scope
@@ -115,6 +119,8 @@ class BroadcastNotification:
             field_dict["group"] = group
         if metadata is not UNSET:
             field_dict["metadata"] = metadata
+        if partial is not UNSET:
+            field_dict["partial"] = partial
         if reference is not UNSET:
             field_dict["reference"] = reference
         if scope is not UNSET:
@@ -173,6 +179,8 @@ class BroadcastNotification:
         else:
             metadata = BroadcastNotificationMetadata.from_dict(_metadata)
 
+        partial = d.pop("partial", UNSET)
+
         reference = d.pop("reference", UNSET)
 
         scope = d.pop("scope", UNSET)
@@ -192,6 +200,7 @@ class BroadcastNotification:
             expires_at=expires_at,
             group=group,
             metadata=metadata,
+            partial=partial,
             reference=reference,
             scope=scope,
             template=template,

@@ -35,6 +35,8 @@ class BroadcastPreview:
         sendable (int):
         suppressed (int): Rows whose address is suppressed or whose recipient has opted out.
         columns (list[AudienceColumn] | Unset): How each column of the audience was understood. Only on the first page.
+        missing_unsubscribe (bool | Unset): True if recipients can unsubscribe from the class, but the template's email
+            does not show the link.
         missing_variables (list[str] | Unset): The template variables for whose absence the rows in `problems` were
             refused.
         next_cursor (str | Unset): Cursor for the next page. Present if `has_more` is true.
@@ -53,6 +55,7 @@ class BroadcastPreview:
     suppressed: int
     next_cursor: str | Unset = UNSET
     columns: list[AudienceColumn] | Unset = UNSET
+    missing_unsubscribe: bool | Unset = UNSET
     missing_variables: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
@@ -89,6 +92,8 @@ class BroadcastPreview:
                 columns_item = columns_item_data.to_dict()
                 columns.append(columns_item)
 
+        missing_unsubscribe = self.missing_unsubscribe
+
         missing_variables: list[str] | Unset = UNSET
         if not isinstance(self.missing_variables, Unset):
             missing_variables = self.missing_variables
@@ -114,6 +119,8 @@ class BroadcastPreview:
         )
         if columns is not UNSET:
             field_dict["columns"] = columns
+        if missing_unsubscribe is not UNSET:
+            field_dict["missing_unsubscribe"] = missing_unsubscribe
         if missing_variables is not UNSET:
             field_dict["missing_variables"] = missing_variables
         if next_cursor is not UNSET:
@@ -163,6 +170,8 @@ class BroadcastPreview:
 
                 columns.append(columns_item)
 
+        missing_unsubscribe = d.pop("missing_unsubscribe", UNSET)
+
         missing_variables = cast(list[str], d.pop("missing_variables", UNSET))
 
         next_cursor = d.pop("next_cursor", UNSET)
@@ -180,6 +189,7 @@ class BroadcastPreview:
             sendable=sendable,
             suppressed=suppressed,
             columns=columns,
+            missing_unsubscribe=missing_unsubscribe,
             missing_variables=missing_variables,
             next_cursor=next_cursor,
         )

@@ -25,12 +25,14 @@ class EffectivePreference:
         category (str):
         channels (EffectivePreferenceChannels):
         required (bool): Whether the class cannot be turned off.
-        channels_in_use (list[str] | Unset): The channels to offer on a settings page: those that the class, its
-            escalation or a workflow uses and that have a
-            provider.
+        channels_in_use (list[str] | Unset): The channels to offer on a settings page: those on which it was sent, and
+            those with a provider that the class,
+            its escalation or a workflow uses.
         class_ (str | Unset): Equal to `category` for a class.
         frequencies (list[str] | Unset): The frequencies to offer, if any.
         frequency (str | Unset):
+        in_use (bool | Unset): Whether a settings page should list it: false for a class that the tenant does not send
+            without a category.
         receives (EffectivePreferenceReceives | Unset):
         suppressions (list[BlockingSuppression] | Unset):
         title (str | Unset): The entry in `titles` for the request's `Accept-Language`, or else its name with spaces for
@@ -47,6 +49,7 @@ class EffectivePreference:
     frequency: str | Unset = UNSET
     receives: EffectivePreferenceReceives | Unset = UNSET
     suppressions: list[BlockingSuppression] | Unset = UNSET
+    in_use: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -67,6 +70,8 @@ class EffectivePreference:
             frequencies = self.frequencies
 
         frequency = self.frequency
+
+        in_use = self.in_use
 
         receives: dict[str, Any] | Unset = UNSET
         if not isinstance(self.receives, Unset):
@@ -98,6 +103,8 @@ class EffectivePreference:
             field_dict["frequencies"] = frequencies
         if frequency is not UNSET:
             field_dict["frequency"] = frequency
+        if in_use is not UNSET:
+            field_dict["in_use"] = in_use
         if receives is not UNSET:
             field_dict["receives"] = receives
         if suppressions is not UNSET:
@@ -128,6 +135,8 @@ class EffectivePreference:
 
         frequency = d.pop("frequency", UNSET)
 
+        in_use = d.pop("in_use", UNSET)
+
         _receives = d.pop("receives", UNSET)
         receives: EffectivePreferenceReceives | Unset
         if isinstance(_receives, Unset):
@@ -154,6 +163,7 @@ class EffectivePreference:
             class_=class_,
             frequencies=frequencies,
             frequency=frequency,
+            in_use=in_use,
             receives=receives,
             suppressions=suppressions,
             title=title,

@@ -28,6 +28,8 @@ class NewBroadcast:
             results.
         local_time (BroadcastLocalTime | Unset): A local time, with a default time zone for recipients whose zone is
             unknown.
+        partial (bool | Unset): The same as `notification.partial`: a row without an address on some channels is sent on
+            the others.
         rate (BroadcastRate | Unset): A rate, in rows per period.
         starts_at (datetime.datetime | Unset): Once the broadcast is started, no row is processed before this time. At
             most 90 days ahead.
@@ -39,6 +41,7 @@ class NewBroadcast:
     local_time: BroadcastLocalTime | Unset = UNSET
     rate: BroadcastRate | Unset = UNSET
     starts_at: datetime.datetime | Unset = UNSET
+    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         name = self.name
@@ -50,6 +53,8 @@ class NewBroadcast:
         local_time: dict[str, Any] | Unset = UNSET
         if not isinstance(self.local_time, Unset):
             local_time = self.local_time.to_dict()
+
+        partial = self.partial
 
         rate: dict[str, Any] | Unset = UNSET
         if not isinstance(self.rate, Unset):
@@ -71,6 +76,8 @@ class NewBroadcast:
             field_dict["canary"] = canary
         if local_time is not UNSET:
             field_dict["local_time"] = local_time
+        if partial is not UNSET:
+            field_dict["partial"] = partial
         if rate is not UNSET:
             field_dict["rate"] = rate
         if starts_at is not UNSET:
@@ -98,6 +105,8 @@ class NewBroadcast:
         else:
             local_time = BroadcastLocalTime.from_dict(_local_time)
 
+        partial = d.pop("partial", UNSET)
+
         _rate = d.pop("rate", UNSET)
         rate: BroadcastRate | Unset
         if isinstance(_rate, Unset):
@@ -117,6 +126,7 @@ class NewBroadcast:
             notification=notification,
             canary=canary,
             local_time=local_time,
+            partial=partial,
             rate=rate,
             starts_at=starts_at,
         )

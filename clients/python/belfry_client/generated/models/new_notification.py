@@ -50,6 +50,9 @@ class NewNotification:
             rejected if this is older than the
             deduplication window.
         metadata (NewNotificationMetadata | Unset): Your own metadata; at most 4 KiB of JSON.
+        partial (bool | Unset): Skips those of `channels` on which the recipient has no address, instead of refusing the
+            request. The response
+            lists them in `skipped_channels`. At least one channel must remain.
         reference (str | Unset): Your own identifier for the notification, for searching.
         scope (str | Unset): What the notification is about, such as `order:42`. Used by caps.
         send_at (datetime.datetime | LocalSendAt | Unset): The earliest time to send: a timestamp, or a local time in
@@ -82,6 +85,7 @@ class NewNotification:
     version: int | Unset = UNSET
     brand: str | Unset = UNSET
     category: str | Unset = UNSET
+    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         brand = self.brand
@@ -122,6 +126,8 @@ class NewNotification:
         metadata: dict[str, Any] | Unset = UNSET
         if not isinstance(self.metadata, Unset):
             metadata = self.metadata.to_dict()
+
+        partial = self.partial
 
         reference = self.reference
 
@@ -172,6 +178,8 @@ class NewNotification:
             field_dict["intent_at"] = intent_at
         if metadata is not UNSET:
             field_dict["metadata"] = metadata
+        if partial is not UNSET:
+            field_dict["partial"] = partial
         if reference is not UNSET:
             field_dict["reference"] = reference
         if scope is not UNSET:
@@ -254,6 +262,8 @@ class NewNotification:
         else:
             metadata = NewNotificationMetadata.from_dict(_metadata)
 
+        partial = d.pop("partial", UNSET)
+
         reference = d.pop("reference", UNSET)
 
         scope = d.pop("scope", UNSET)
@@ -303,6 +313,7 @@ class NewNotification:
             group=group,
             intent_at=intent_at,
             metadata=metadata,
+            partial=partial,
             reference=reference,
             scope=scope,
             send_at=send_at,

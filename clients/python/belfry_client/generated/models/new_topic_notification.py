@@ -51,6 +51,9 @@ class NewTopicNotification:
                 expiry if that is earlier.
             group (str | Unset): The group that the notification belongs to, for searching and cancelling.
             metadata (NewTopicNotificationMetadata | Unset): Your own metadata; at most 4 KiB of JSON.
+            partial (bool | Unset): Skips those of `channels` on which the recipient has no address, instead of refusing the
+                request. The response
+                lists them in `skipped_channels`. At least one channel must remain.
             reference (str | Unset): Your own identifier for the notification, for searching.
             scope (str | Unset): What the notification is about, such as `order:42`. Used by caps.
             send_at (datetime.datetime | LocalSendAt | Unset): The earliest time to send: a timestamp, or a local time in
@@ -79,6 +82,7 @@ class NewTopicNotification:
     template: str | Unset = UNSET
     version: int | Unset = UNSET
     category: str | Unset = UNSET
+    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
@@ -130,6 +134,8 @@ class NewTopicNotification:
         if not isinstance(self.metadata, Unset):
             metadata = self.metadata.to_dict()
 
+        partial = self.partial
+
         reference = self.reference
 
         scope = self.scope
@@ -175,6 +181,8 @@ class NewTopicNotification:
             field_dict["group"] = group
         if metadata is not UNSET:
             field_dict["metadata"] = metadata
+        if partial is not UNSET:
+            field_dict["partial"] = partial
         if reference is not UNSET:
             field_dict["reference"] = reference
         if scope is not UNSET:
@@ -264,6 +272,8 @@ class NewTopicNotification:
         else:
             metadata = NewTopicNotificationMetadata.from_dict(_metadata)
 
+        partial = d.pop("partial", UNSET)
+
         reference = d.pop("reference", UNSET)
 
         scope = d.pop("scope", UNSET)
@@ -305,6 +315,7 @@ class NewTopicNotification:
             expires_at=expires_at,
             group=group,
             metadata=metadata,
+            partial=partial,
             reference=reference,
             scope=scope,
             send_at=send_at,

@@ -32,6 +32,9 @@ class NewTrigger:
         cancel_key (str | Unset): Your name for cancelling the trigger's runs later. Several triggers can share one.
         data (NewTriggerData | Unset): The data for the workflow's templates, conditions and keys. At most 128 KiB.
         exclude (list[str] | Unset): Other recipients who get no run.
+        partial (bool | Unset): Skips the recipients whose inline profile is invalid, and ignores an actor's invalid
+            profile, instead of
+            refusing the trigger. The response lists them in `invalid_profiles`.
     """
 
     to: TriggerAudience
@@ -41,6 +44,7 @@ class NewTrigger:
     data: NewTriggerData | Unset = UNSET
     exclude: list[str] | Unset = UNSET
     attachments: list[Attachment] | Unset = UNSET
+    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.inline_recipient import InlineRecipient  # noqa: PLC0415
@@ -74,6 +78,8 @@ class NewTrigger:
         if not isinstance(self.exclude, Unset):
             exclude = self.exclude
 
+        partial = self.partial
+
         field_dict: dict[str, Any] = {}
 
         field_dict.update(
@@ -93,6 +99,8 @@ class NewTrigger:
             field_dict["data"] = data
         if exclude is not UNSET:
             field_dict["exclude"] = exclude
+        if partial is not UNSET:
+            field_dict["partial"] = partial
 
         return field_dict
 
@@ -143,6 +151,8 @@ class NewTrigger:
 
         exclude = cast(list[str], d.pop("exclude", UNSET))
 
+        partial = d.pop("partial", UNSET)
+
         new_trigger = cls(
             to=to,
             actor=actor,
@@ -151,6 +161,7 @@ class NewTrigger:
             cancel_key=cancel_key,
             data=data,
             exclude=exclude,
+            partial=partial,
         )
 
         return new_trigger

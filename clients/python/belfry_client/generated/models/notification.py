@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from ..models.delivery import Delivery
     from ..models.left_out import LeftOut
     from ..models.notification_metadata import NotificationMetadata
+    from ..models.notification_skipped_channels import NotificationSkippedChannels
     from ..models.sending_step import SendingStep
     from ..models.template import Template
 
@@ -42,7 +43,8 @@ class Notification:
         digest (str | Unset): The caller's digest key. Notifications with the same key are batched together.
         display_state (str | Unset): `in_digest` if `state` is `cancelled` because the notification was merged into a
             digest; `accepted` or
-            `delivered` if `state` is `suppressed` but another delivery was sent. Show it to people instead of `state`.
+            `delivered` if `state` is `suppressed`, or `bounced` for a dead device, but another delivery was sent.
+            Show it to people instead of `state`.
         event_id (str | Unset): The id of the event that the notification was created from.
         gathered (list[str] | Unset): For a digest: the notifications that it contains, oldest first.
         group (str | Unset):
@@ -55,6 +57,8 @@ class Notification:
         reference (str | Unset):
         scope (str | Unset):
         send_at (datetime.datetime | Unset):
+        skipped_channels (NotificationSkippedChannels | Unset): With `partial`: the channels that were left out, each
+            with the reason `no_address`.
         template (Template | Unset): The template version that was pinned when the notification was accepted.
         traceparent (str | Unset):
         version (int | Unset):
@@ -89,6 +93,7 @@ class Notification:
     in_digests: list[str] | Unset = UNSET
     workflow: SendingStep | Unset = UNSET
     category: str | Unset = UNSET
+    skipped_channels: NotificationSkippedChannels | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -156,6 +161,10 @@ class Notification:
         if not isinstance(self.send_at, Unset):
             send_at = self.send_at.isoformat()
 
+        skipped_channels: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.skipped_channels, Unset):
+            skipped_channels = self.skipped_channels.to_dict()
+
         template: dict[str, Any] | Unset = UNSET
         if not isinstance(self.template, Unset):
             template = self.template.to_dict()
@@ -214,6 +223,8 @@ class Notification:
             field_dict["scope"] = scope
         if send_at is not UNSET:
             field_dict["send_at"] = send_at
+        if skipped_channels is not UNSET:
+            field_dict["skipped_channels"] = skipped_channels
         if template is not UNSET:
             field_dict["template"] = template
         if traceparent is not UNSET:
@@ -230,6 +241,7 @@ class Notification:
         from ..models.delivery import Delivery  # noqa: PLC0415
         from ..models.left_out import LeftOut  # noqa: PLC0415
         from ..models.notification_metadata import NotificationMetadata  # noqa: PLC0415
+        from ..models.notification_skipped_channels import NotificationSkippedChannels  # noqa: PLC0415
         from ..models.sending_step import SendingStep  # noqa: PLC0415
         from ..models.template import Template  # noqa: PLC0415
 
@@ -304,6 +316,13 @@ class Notification:
         else:
             send_at = datetime.datetime.fromisoformat(_send_at)
 
+        _skipped_channels = d.pop("skipped_channels", UNSET)
+        skipped_channels: NotificationSkippedChannels | Unset
+        if isinstance(_skipped_channels, Unset):
+            skipped_channels = UNSET
+        else:
+            skipped_channels = NotificationSkippedChannels.from_dict(_skipped_channels)
+
         _template = d.pop("template", UNSET)
         template: Template | Unset
         if isinstance(_template, Unset):
@@ -347,6 +366,7 @@ class Notification:
             reference=reference,
             scope=scope,
             send_at=send_at,
+            skipped_channels=skipped_channels,
             template=template,
             traceparent=traceparent,
             version=version,

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from ..models.preferences_categories import PreferencesCategories
     from ..models.preferences_frequency import PreferencesFrequency
     from ..models.quiet_hours import QuietHours
+    from ..models.switch_name import SwitchName
     from ..models.switches import Switches
 
 
@@ -30,12 +31,15 @@ class Preferences:
         frequency (PreferencesFrequency | Unset): How often to send, by category or class. `null` removes a choice.
         quiet_hours (None | QuietHours | Unset): A daily period in which messages wait, except those of required classes
             and the inbox. `null` removes it.
+        unset (list[SwitchName] | Unset): Stored switches to remove, so that they fall back to more general ones.
+            Applied before the other fields.
     """
 
     categories: PreferencesCategories | Unset = UNSET
     every: Switches | Unset = UNSET
     frequency: PreferencesFrequency | Unset = UNSET
     quiet_hours: None | QuietHours | Unset = UNSET
+    unset: list[SwitchName] | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.quiet_hours import QuietHours  # noqa: PLC0415
@@ -60,6 +64,13 @@ class Preferences:
         else:
             quiet_hours = self.quiet_hours
 
+        unset: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.unset, Unset):
+            unset = []
+            for unset_item_data in self.unset:
+                unset_item = unset_item_data.to_dict()
+                unset.append(unset_item)
+
         field_dict: dict[str, Any] = {}
 
         field_dict.update({})
@@ -71,6 +82,8 @@ class Preferences:
             field_dict["frequency"] = frequency
         if quiet_hours is not UNSET:
             field_dict["quiet_hours"] = quiet_hours
+        if unset is not UNSET:
+            field_dict["unset"] = unset
 
         return field_dict
 
@@ -79,6 +92,7 @@ class Preferences:
         from ..models.preferences_categories import PreferencesCategories  # noqa: PLC0415
         from ..models.preferences_frequency import PreferencesFrequency  # noqa: PLC0415
         from ..models.quiet_hours import QuietHours  # noqa: PLC0415
+        from ..models.switch_name import SwitchName  # noqa: PLC0415
         from ..models.switches import Switches  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -120,11 +134,21 @@ class Preferences:
 
         quiet_hours = _parse_quiet_hours(d.pop("quiet_hours", UNSET))
 
+        _unset = d.pop("unset", UNSET)
+        unset: list[SwitchName] | Unset = UNSET
+        if _unset is not UNSET:
+            unset = []
+            for unset_item_data in _unset:
+                unset_item = SwitchName.from_dict(unset_item_data)
+
+                unset.append(unset_item)
+
         preferences = cls(
             categories=categories,
             every=every,
             frequency=frequency,
             quiet_hours=quiet_hours,
+            unset=unset,
         )
 
         return preferences

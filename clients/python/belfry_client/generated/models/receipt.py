@@ -7,8 +7,11 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 if TYPE_CHECKING:
     from ..models.receipt_delivery import ReceiptDelivery
+    from ..models.receipt_skipped_channels import ReceiptSkippedChannels
 
 
 T = TypeVar("T", bound="Receipt")
@@ -27,6 +30,8 @@ class Receipt:
         state (str): `scheduled`, `queued`, `deferred` while it is being batched into a digest or a later channel is
             waiting, or
             `suppressed` if none of its deliveries may be sent.
+        skipped_channels (ReceiptSkippedChannels | Unset): With `partial`: the channels that were left out, each with
+            the reason `no_address`.
     """
 
     class_: str
@@ -35,6 +40,7 @@ class Receipt:
     id: str
     remembered_until: datetime.datetime
     state: str
+    skipped_channels: ReceiptSkippedChannels | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -53,6 +59,10 @@ class Receipt:
 
         state = self.state
 
+        skipped_channels: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.skipped_channels, Unset):
+            skipped_channels = self.skipped_channels.to_dict()
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -65,12 +75,15 @@ class Receipt:
                 "state": state,
             }
         )
+        if skipped_channels is not UNSET:
+            field_dict["skipped_channels"] = skipped_channels
 
         return field_dict
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.receipt_delivery import ReceiptDelivery  # noqa: PLC0415
+        from ..models.receipt_skipped_channels import ReceiptSkippedChannels  # noqa: PLC0415
 
         d = dict(src_dict)
         class_ = d.pop("class")
@@ -90,6 +103,13 @@ class Receipt:
 
         state = d.pop("state")
 
+        _skipped_channels = d.pop("skipped_channels", UNSET)
+        skipped_channels: ReceiptSkippedChannels | Unset
+        if isinstance(_skipped_channels, Unset):
+            skipped_channels = UNSET
+        else:
+            skipped_channels = ReceiptSkippedChannels.from_dict(_skipped_channels)
+
         receipt = cls(
             class_=class_,
             created_at=created_at,
@@ -97,6 +117,7 @@ class Receipt:
             id=id,
             remembered_until=remembered_until,
             state=state,
+            skipped_channels=skipped_channels,
         )
 
         receipt.additional_properties = d

@@ -44,6 +44,9 @@ class ScheduledNotification:
                 digest.
             group (str | Unset): The group that the notification belongs to, for searching and cancelling.
             metadata (ScheduledNotificationMetadata | Unset): Your own metadata; at most 4 KiB of JSON.
+            partial (bool | Unset): Skips those of `channels` on which the recipient has no address, instead of refusing the
+                request. The response
+                lists them in `skipped_channels`. At least one channel must remain.
             reference (str | Unset): Your own identifier for the notification, for searching.
             scope (str | Unset): What the notification is about, such as `order:42`. Used by caps.
             template (str | Unset): The name of a template.
@@ -67,6 +70,7 @@ class ScheduledNotification:
     version: int | Unset = UNSET
     brand: str | Unset = UNSET
     category: str | Unset = UNSET
+    partial: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         brand = self.brand
@@ -99,6 +103,8 @@ class ScheduledNotification:
         metadata: dict[str, Any] | Unset = UNSET
         if not isinstance(self.metadata, Unset):
             metadata = self.metadata.to_dict()
+
+        partial = self.partial
 
         reference = self.reference
 
@@ -135,6 +141,8 @@ class ScheduledNotification:
             field_dict["group"] = group
         if metadata is not UNSET:
             field_dict["metadata"] = metadata
+        if partial is not UNSET:
+            field_dict["partial"] = partial
         if reference is not UNSET:
             field_dict["reference"] = reference
         if scope is not UNSET:
@@ -198,6 +206,8 @@ class ScheduledNotification:
         else:
             metadata = ScheduledNotificationMetadata.from_dict(_metadata)
 
+        partial = d.pop("partial", UNSET)
+
         reference = d.pop("reference", UNSET)
 
         scope = d.pop("scope", UNSET)
@@ -224,6 +234,7 @@ class ScheduledNotification:
             digest=digest,
             group=group,
             metadata=metadata,
+            partial=partial,
             reference=reference,
             scope=scope,
             template=template,

@@ -16,7 +16,8 @@ class SkippedRecipients:
     Attributes:
         empty_topics (list[str]): Topics that had no subscribers or did not exist.
         excluded (int): The actor, and those in `exclude`.
-        invalid_recipients (list[int]): The indexes in `to.recipients` of values that are not recipient ids.
+        invalid_recipients (list[int]): The indexes in `to.recipients` of values that are not recipient ids or, with
+            `partial`, valid profiles.
         muted (int): Subscribers who have muted the topic.
         other_region (int): Recipients who belong to another region.
     """

@@ -13,7 +13,7 @@ T = TypeVar("T", bound="StoreUpgraded")
 class StoreUpgraded:
     """
     Attributes:
-        format_ (str): The store's format, named after the oldest release that can open it. Example: 0.3.
+        format_ (str): The store's format, named after the oldest release that can open it. Example: 0.4.
     """
 
     format_: str

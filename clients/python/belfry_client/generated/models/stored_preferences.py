@@ -36,7 +36,8 @@ class StoredPreferences:
         changed_at (datetime.datetime | Unset): When the preferences last changed. Absent if the recipient has none.
         changed_by (str | Unset): The public name of the API key that made the change, `page` if the recipient made it
             on the preferences page, or
-            `recipient` if they made it with their token. Not shown to the holder of a token.
+            `recipient` if they made it with their token. `erasure` marks the opt-outs that an erasure kept.
+            Not shown to the holder of a token.
         consents (list[Consent] | Unset): The latest 50, oldest first.
         effective_quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
         frequency (StoredPreferencesFrequency | Unset):

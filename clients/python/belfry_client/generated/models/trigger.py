@@ -11,6 +11,7 @@ from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
     from ..models.skipped_recipients import SkippedRecipients
+    from ..models.trigger_invalid_profiles import TriggerInvalidProfiles
     from ..models.trigger_runs import TriggerRuns
 
 
@@ -39,6 +40,8 @@ class Trigger:
         actor (str | Unset):
         brand (str | Unset):
         cancelled_at (datetime.datetime | Unset): When all its runs were cancelled.
+        invalid_profiles (TriggerInvalidProfiles | Unset): With `partial`: the first 20 problems of the inline profiles
+            that were left out, by JSON pointer.
     """
 
     created_at: datetime.datetime
@@ -55,6 +58,7 @@ class Trigger:
     actor: str | Unset = UNSET
     brand: str | Unset = UNSET
     cancelled_at: datetime.datetime | Unset = UNSET
+    invalid_profiles: TriggerInvalidProfiles | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -88,6 +92,10 @@ class Trigger:
         if not isinstance(self.cancelled_at, Unset):
             cancelled_at = self.cancelled_at.isoformat()
 
+        invalid_profiles: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.invalid_profiles, Unset):
+            invalid_profiles = self.invalid_profiles.to_dict()
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -111,12 +119,15 @@ class Trigger:
             field_dict["brand"] = brand
         if cancelled_at is not UNSET:
             field_dict["cancelled_at"] = cancelled_at
+        if invalid_profiles is not UNSET:
+            field_dict["invalid_profiles"] = invalid_profiles
 
         return field_dict
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.skipped_recipients import SkippedRecipients  # noqa: PLC0415
+        from ..models.trigger_invalid_profiles import TriggerInvalidProfiles  # noqa: PLC0415
         from ..models.trigger_runs import TriggerRuns  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -153,6 +164,13 @@ class Trigger:
         else:
             cancelled_at = datetime.datetime.fromisoformat(_cancelled_at)
 
+        _invalid_profiles = d.pop("invalid_profiles", UNSET)
+        invalid_profiles: TriggerInvalidProfiles | Unset
+        if isinstance(_invalid_profiles, Unset):
+            invalid_profiles = UNSET
+        else:
+            invalid_profiles = TriggerInvalidProfiles.from_dict(_invalid_profiles)
+
         trigger = cls(
             created_at=created_at,
             id=id,
@@ -168,6 +186,7 @@ class Trigger:
             actor=actor,
             brand=brand,
             cancelled_at=cancelled_at,
+            invalid_profiles=invalid_profiles,
         )
 
         trigger.additional_properties = d

@@ -2,10 +2,16 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
+
+from ..types import UNSET, Unset
+
+if TYPE_CHECKING:
+    from ..models.trigger_receipt_invalid_profiles import TriggerReceiptInvalidProfiles
+
 
 T = TypeVar("T", bound="TriggerReceipt")
 
@@ -19,12 +25,15 @@ class TriggerReceipt:
         id (str):
         version (str): The version of the workflow that all the trigger's runs use.
         workflow (str): The workflow's name, or `@topic` for a topic notification.
+        invalid_profiles (TriggerReceiptInvalidProfiles | Unset): With `partial`: the first 20 problems of the inline
+            profiles that were left out, by JSON pointer.
     """
 
     created_at: datetime.datetime
     id: str
     version: str
     workflow: str
+    invalid_profiles: TriggerReceiptInvalidProfiles | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -36,6 +45,10 @@ class TriggerReceipt:
 
         workflow = self.workflow
 
+        invalid_profiles: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.invalid_profiles, Unset):
+            invalid_profiles = self.invalid_profiles.to_dict()
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -46,11 +59,15 @@ class TriggerReceipt:
                 "workflow": workflow,
             }
         )
+        if invalid_profiles is not UNSET:
+            field_dict["invalid_profiles"] = invalid_profiles
 
         return field_dict
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
+        from ..models.trigger_receipt_invalid_profiles import TriggerReceiptInvalidProfiles  # noqa: PLC0415
+
         d = dict(src_dict)
         created_at = datetime.datetime.fromisoformat(d.pop("created_at"))
 
@@ -60,11 +77,19 @@ class TriggerReceipt:
 
         workflow = d.pop("workflow")
 
+        _invalid_profiles = d.pop("invalid_profiles", UNSET)
+        invalid_profiles: TriggerReceiptInvalidProfiles | Unset
+        if isinstance(_invalid_profiles, Unset):
+            invalid_profiles = UNSET
+        else:
+            invalid_profiles = TriggerReceiptInvalidProfiles.from_dict(_invalid_profiles)
+
         trigger_receipt = cls(
             created_at=created_at,
             id=id,
             version=version,
             workflow=workflow,
+            invalid_profiles=invalid_profiles,
         )
 
         trigger_receipt.additional_properties = d

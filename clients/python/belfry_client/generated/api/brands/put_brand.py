@@ -9,15 +9,22 @@ from ...client import AuthenticatedClient, Client
 from ...models.brand import Brand
 from ...models.new_brand import NewBrand
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     id: str,
     *,
     body: NewBrand,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(if_match, Unset):
+        headers["If-Match"] = if_match
+
+    if not isinstance(if_none_match, Unset):
+        headers["If-None-Match"] = if_none_match
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -80,6 +87,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_409
 
+    if response.status_code == 412:
+        response_412 = Problem.from_dict(response.json())
+
+        return response_412
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -130,6 +142,8 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewBrand,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Response[Brand | Problem]:
     """Create or replace a brand
 
@@ -141,6 +155,8 @@ def sync_detailed(
 
     Args:
         id (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewBrand): The values of a brand. All of them are plain text.
 
     Raises:
@@ -154,6 +170,8 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     )
 
     response = client.get_httpx_client().request(
@@ -168,6 +186,8 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewBrand,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Brand | Problem | None:
     """Create or replace a brand
 
@@ -179,6 +199,8 @@ def sync(
 
     Args:
         id (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewBrand): The values of a brand. All of them are plain text.
 
     Raises:
@@ -193,6 +215,8 @@ def sync(
         id=id,
         client=client,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     ).parsed
 
 
@@ -201,6 +225,8 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewBrand,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Response[Brand | Problem]:
     """Create or replace a brand
 
@@ -212,6 +238,8 @@ async def asyncio_detailed(
 
     Args:
         id (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewBrand): The values of a brand. All of them are plain text.
 
     Raises:
@@ -225,6 +253,8 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -237,6 +267,8 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewBrand,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Brand | Problem | None:
     """Create or replace a brand
 
@@ -248,6 +280,8 @@ async def asyncio(
 
     Args:
         id (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewBrand): The values of a brand. All of them are plain text.
 
     Raises:
@@ -263,5 +297,7 @@ async def asyncio(
             id=id,
             client=client,
             body=body,
+            if_match=if_match,
+            if_none_match=if_none_match,
         )
     ).parsed

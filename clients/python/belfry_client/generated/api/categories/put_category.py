@@ -9,15 +9,22 @@ from ...client import AuthenticatedClient, Client
 from ...models.category import Category
 from ...models.new_category import NewCategory
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     name: str,
     *,
     body: NewCategory,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(if_match, Unset):
+        headers["If-Match"] = if_match
+
+    if not isinstance(if_none_match, Unset):
+        headers["If-None-Match"] = if_none_match
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -80,6 +87,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_409
 
+    if response.status_code == 412:
+        response_412 = Problem.from_dict(response.json())
+
+        return response_412
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -130,6 +142,8 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewCategory,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Response[Category | Problem]:
     """Create or replace a category
 
@@ -139,6 +153,8 @@ def sync_detailed(
 
     Args:
         name (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewCategory): Something that recipients can opt out of, such as "Mentions".
 
     Raises:
@@ -152,6 +168,8 @@ def sync_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     )
 
     response = client.get_httpx_client().request(
@@ -166,6 +184,8 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewCategory,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Category | Problem | None:
     """Create or replace a category
 
@@ -175,6 +195,8 @@ def sync(
 
     Args:
         name (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewCategory): Something that recipients can opt out of, such as "Mentions".
 
     Raises:
@@ -189,6 +211,8 @@ def sync(
         name=name,
         client=client,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     ).parsed
 
 
@@ -197,6 +221,8 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewCategory,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Response[Category | Problem]:
     """Create or replace a category
 
@@ -206,6 +232,8 @@ async def asyncio_detailed(
 
     Args:
         name (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewCategory): Something that recipients can opt out of, such as "Mentions".
 
     Raises:
@@ -219,6 +247,8 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -231,6 +261,8 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewCategory,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Category | Problem | None:
     """Create or replace a category
 
@@ -240,6 +272,8 @@ async def asyncio(
 
     Args:
         name (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewCategory): Something that recipients can opt out of, such as "Mentions".
 
     Raises:
@@ -255,5 +289,7 @@ async def asyncio(
             name=name,
             client=client,
             body=body,
+            if_match=if_match,
+            if_none_match=if_none_match,
         )
     ).parsed

@@ -7,14 +7,17 @@ from ... import errors
 from ...client import AuthenticatedClient, Client
 from ...models.code_holder import CodeHolder
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: CodeHolder,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -63,6 +66,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
         response_408 = Problem.from_dict(response.json())
 
         return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
@@ -118,12 +126,14 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: CodeHolder,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Reset a recipient's code tries and request limit
 
      Requires a key with `admin`. Codes that were invalidated by a lockout stay invalid.
 
     Args:
+        idempotency_key (str | Unset):
         body (CodeHolder):
 
     Raises:
@@ -136,6 +146,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -149,12 +160,14 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: CodeHolder,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Reset a recipient's code tries and request limit
 
      Requires a key with `admin`. Codes that were invalidated by a lockout stay invalid.
 
     Args:
+        idempotency_key (str | Unset):
         body (CodeHolder):
 
     Raises:
@@ -168,6 +181,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -175,12 +189,14 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: CodeHolder,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Reset a recipient's code tries and request limit
 
      Requires a key with `admin`. Codes that were invalidated by a lockout stay invalid.
 
     Args:
+        idempotency_key (str | Unset):
         body (CodeHolder):
 
     Raises:
@@ -193,6 +209,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -204,12 +221,14 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: CodeHolder,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Reset a recipient's code tries and request limit
 
      Requires a key with `admin`. Codes that were invalidated by a lockout stay invalid.
 
     Args:
+        idempotency_key (str | Unset):
         body (CodeHolder):
 
     Raises:
@@ -224,5 +243,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

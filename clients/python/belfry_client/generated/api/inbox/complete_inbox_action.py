@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.inbox_completion import InboxCompletion
 from ...models.problem import Problem
 from ...models.unread import Unread
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     recipient: str,
     *,
     body: InboxCompletion,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -135,15 +138,17 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: InboxCompletion,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Unread]:
     """Complete an action
 
      Records whether one of a message's action buttons is done. Completing it marks an unread message as
-    read. Safe to
-    repeat.
+    read. While one
+    action is completed, completing another gets 409.
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxCompletion):
 
     Raises:
@@ -157,6 +162,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         recipient=recipient,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -171,15 +177,17 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: InboxCompletion,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Unread | None:
     """Complete an action
 
      Records whether one of a message's action buttons is done. Completing it marks an unread message as
-    read. Safe to
-    repeat.
+    read. While one
+    action is completed, completing another gets 409.
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxCompletion):
 
     Raises:
@@ -194,6 +202,7 @@ def sync(
         recipient=recipient,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -202,15 +211,17 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: InboxCompletion,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Unread]:
     """Complete an action
 
      Records whether one of a message's action buttons is done. Completing it marks an unread message as
-    read. Safe to
-    repeat.
+    read. While one
+    action is completed, completing another gets 409.
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxCompletion):
 
     Raises:
@@ -224,6 +235,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         recipient=recipient,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -236,15 +248,17 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: InboxCompletion,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Unread | None:
     """Complete an action
 
      Records whether one of a message's action buttons is done. Completing it marks an unread message as
-    read. Safe to
-    repeat.
+    read. While one
+    action is completed, completing another gets 409.
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxCompletion):
 
     Raises:
@@ -260,5 +274,6 @@ async def asyncio(
             recipient=recipient,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

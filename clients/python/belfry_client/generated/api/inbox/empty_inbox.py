@@ -7,12 +7,17 @@ import httpx
 from ... import errors
 from ...client import AuthenticatedClient, Client
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     recipient: str,
+    *,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
+    headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "delete",
@@ -21,6 +26,7 @@ def _get_kwargs(
         ),
     }
 
+    _kwargs["headers"] = headers
     return _kwargs
 
 
@@ -123,6 +129,7 @@ def sync_detailed(
     recipient: str,
     *,
     client: AuthenticatedClient,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Empty an inbox
 
@@ -130,6 +137,7 @@ def sync_detailed(
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -141,6 +149,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         recipient=recipient,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -154,6 +163,7 @@ def sync(
     recipient: str,
     *,
     client: AuthenticatedClient,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Empty an inbox
 
@@ -161,6 +171,7 @@ def sync(
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -173,6 +184,7 @@ def sync(
     return sync_detailed(
         recipient=recipient,
         client=client,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -180,6 +192,7 @@ async def asyncio_detailed(
     recipient: str,
     *,
     client: AuthenticatedClient,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Empty an inbox
 
@@ -187,6 +200,7 @@ async def asyncio_detailed(
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -198,6 +212,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         recipient=recipient,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -209,6 +224,7 @@ async def asyncio(
     recipient: str,
     *,
     client: AuthenticatedClient,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Empty an inbox
 
@@ -216,6 +232,7 @@ async def asyncio(
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -229,5 +246,6 @@ async def asyncio(
         await asyncio_detailed(
             recipient=recipient,
             client=client,
+            idempotency_key=idempotency_key,
         )
     ).parsed

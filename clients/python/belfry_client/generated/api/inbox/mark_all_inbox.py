@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.inbox_mark_all import InboxMarkAll
 from ...models.inbox_marked_all import InboxMarkedAll
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     recipient: str,
     *,
     body: InboxMarkAll,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -139,15 +142,17 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: InboxMarkAll,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[InboxMarkedAll | Problem]:
     """Mark all messages
 
      Marks the matching messages that are neither archived nor snoozed. The newest 200 are marked before
     the response.
-    Safe to repeat with `up_to`; without it, a repeat also marks what has arrived since.
+    Without `up_to` or an `Idempotency-Key`, a repeat also marks what has arrived since.
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxMarkAll):
 
     Raises:
@@ -161,6 +166,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         recipient=recipient,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -175,15 +181,17 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: InboxMarkAll,
+    idempotency_key: str | Unset = UNSET,
 ) -> InboxMarkedAll | Problem | None:
     """Mark all messages
 
      Marks the matching messages that are neither archived nor snoozed. The newest 200 are marked before
     the response.
-    Safe to repeat with `up_to`; without it, a repeat also marks what has arrived since.
+    Without `up_to` or an `Idempotency-Key`, a repeat also marks what has arrived since.
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxMarkAll):
 
     Raises:
@@ -198,6 +206,7 @@ def sync(
         recipient=recipient,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -206,15 +215,17 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: InboxMarkAll,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[InboxMarkedAll | Problem]:
     """Mark all messages
 
      Marks the matching messages that are neither archived nor snoozed. The newest 200 are marked before
     the response.
-    Safe to repeat with `up_to`; without it, a repeat also marks what has arrived since.
+    Without `up_to` or an `Idempotency-Key`, a repeat also marks what has arrived since.
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxMarkAll):
 
     Raises:
@@ -228,6 +239,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         recipient=recipient,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -240,15 +252,17 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: InboxMarkAll,
+    idempotency_key: str | Unset = UNSET,
 ) -> InboxMarkedAll | Problem | None:
     """Mark all messages
 
      Marks the matching messages that are neither archived nor snoozed. The newest 200 are marked before
     the response.
-    Safe to repeat with `up_to`; without it, a repeat also marks what has arrived since.
+    Without `up_to` or an `Idempotency-Key`, a repeat also marks what has arrived since.
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxMarkAll):
 
     Raises:
@@ -264,5 +278,6 @@ async def asyncio(
             recipient=recipient,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -8,14 +8,17 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_withdrawal import NewWithdrawal
 from ...models.problem import Problem
 from ...models.withdrawal import Withdrawal
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: NewWithdrawal,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -132,6 +135,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewWithdrawal,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Withdrawal]:
     """Withdraw messages
 
@@ -141,9 +145,10 @@ def sync_detailed(
     only if the
     withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is
     accepted within
-    the next hour. Safe to repeat.
+    the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewWithdrawal): Needs exactly one of `notification`, `trigger`, `idempotency_key`,
             and `workflow` with `cancel_key`.
 
@@ -157,6 +162,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -170,6 +176,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewWithdrawal,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Withdrawal | None:
     """Withdraw messages
 
@@ -179,9 +186,10 @@ def sync(
     only if the
     withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is
     accepted within
-    the next hour. Safe to repeat.
+    the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewWithdrawal): Needs exactly one of `notification`, `trigger`, `idempotency_key`,
             and `workflow` with `cancel_key`.
 
@@ -196,6 +204,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -203,6 +212,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewWithdrawal,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Withdrawal]:
     """Withdraw messages
 
@@ -212,9 +222,10 @@ async def asyncio_detailed(
     only if the
     withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is
     accepted within
-    the next hour. Safe to repeat.
+    the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewWithdrawal): Needs exactly one of `notification`, `trigger`, `idempotency_key`,
             and `workflow` with `cancel_key`.
 
@@ -228,6 +239,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -239,6 +251,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewWithdrawal,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Withdrawal | None:
     """Withdraw messages
 
@@ -248,9 +261,10 @@ async def asyncio(
     only if the
     withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is
     accepted within
-    the next hour. Safe to repeat.
+    the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewWithdrawal): Needs exactly one of `notification`, `trigger`, `idempotency_key`,
             and `workflow` with `cancel_key`.
 
@@ -266,5 +280,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -8,14 +8,17 @@ from ...client import AuthenticatedClient, Client
 from ...models.created_api_key import CreatedApiKey
 from ...models.new_key import NewKey
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: NewKey,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -68,6 +71,11 @@ def _parse_response(
 
         return response_408
 
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -119,14 +127,16 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewKey,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[CreatedApiKey | Problem]:
     """Create an API key
 
-     The response contains the secret key, which is shown only once. If the response is lost, the key
-    still exists
-    although nobody knows its secret; it appears in the list and can be revoked.
+     The response contains the secret key, which is not stored. Only a repeat by the same API key, with
+    the same
+    `Idempotency-Key`, shows it again.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewKey): A key to create. Omitted fields, except `can`, default to those of the
             calling key.
 
@@ -140,6 +150,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -153,14 +164,16 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewKey,
+    idempotency_key: str | Unset = UNSET,
 ) -> CreatedApiKey | Problem | None:
     """Create an API key
 
-     The response contains the secret key, which is shown only once. If the response is lost, the key
-    still exists
-    although nobody knows its secret; it appears in the list and can be revoked.
+     The response contains the secret key, which is not stored. Only a repeat by the same API key, with
+    the same
+    `Idempotency-Key`, shows it again.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewKey): A key to create. Omitted fields, except `can`, default to those of the
             calling key.
 
@@ -175,6 +188,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -182,14 +196,16 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewKey,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[CreatedApiKey | Problem]:
     """Create an API key
 
-     The response contains the secret key, which is shown only once. If the response is lost, the key
-    still exists
-    although nobody knows its secret; it appears in the list and can be revoked.
+     The response contains the secret key, which is not stored. Only a repeat by the same API key, with
+    the same
+    `Idempotency-Key`, shows it again.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewKey): A key to create. Omitted fields, except `can`, default to those of the
             calling key.
 
@@ -203,6 +219,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -214,14 +231,16 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewKey,
+    idempotency_key: str | Unset = UNSET,
 ) -> CreatedApiKey | Problem | None:
     """Create an API key
 
-     The response contains the secret key, which is shown only once. If the response is lost, the key
-    still exists
-    although nobody knows its secret; it appears in the list and can be revoked.
+     The response contains the secret key, which is not stored. Only a repeat by the same API key, with
+    the same
+    `Idempotency-Key`, shows it again.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewKey): A key to create. Omitted fields, except `can`, default to those of the
             calling key.
 
@@ -237,5 +256,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -16,8 +16,11 @@ def _get_kwargs(
     id: str,
     *,
     body: Cancel | None | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -78,6 +81,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_408
 
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -135,6 +143,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: Cancel | None | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Cancellation | Problem]:
     """Cancel one notification
 
@@ -142,6 +151,7 @@ def sync_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (Cancel | None | Unset):
 
     Raises:
@@ -155,6 +165,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -169,6 +180,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: Cancel | None | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Cancellation | Problem | None:
     """Cancel one notification
 
@@ -176,6 +188,7 @@ def sync(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (Cancel | None | Unset):
 
     Raises:
@@ -190,6 +203,7 @@ def sync(
         id=id,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -198,6 +212,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: Cancel | None | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Cancellation | Problem]:
     """Cancel one notification
 
@@ -205,6 +220,7 @@ async def asyncio_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (Cancel | None | Unset):
 
     Raises:
@@ -218,6 +234,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -230,6 +247,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: Cancel | None | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Cancellation | Problem | None:
     """Cancel one notification
 
@@ -237,6 +255,7 @@ async def asyncio(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (Cancel | None | Unset):
 
     Raises:
@@ -252,5 +271,6 @@ async def asyncio(
             id=id,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

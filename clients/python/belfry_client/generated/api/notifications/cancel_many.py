@@ -8,14 +8,17 @@ from ...client import AuthenticatedClient, Client
 from ...models.cancellation_page import CancellationPage
 from ...models.new_cancellation import NewCancellation
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: NewCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -67,6 +70,11 @@ def _parse_response(
         response_408 = Problem.from_dict(response.json())
 
         return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
@@ -124,6 +132,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[CancellationPage | Problem]:
     """Cancel many notifications
 
@@ -134,6 +143,7 @@ def sync_detailed(
     over.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewCancellation):
 
     Raises:
@@ -146,6 +156,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -159,6 +170,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> CancellationPage | Problem | None:
     """Cancel many notifications
 
@@ -169,6 +181,7 @@ def sync(
     over.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewCancellation):
 
     Raises:
@@ -182,6 +195,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -189,6 +203,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[CancellationPage | Problem]:
     """Cancel many notifications
 
@@ -199,6 +214,7 @@ async def asyncio_detailed(
     over.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewCancellation):
 
     Raises:
@@ -211,6 +227,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -222,6 +239,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> CancellationPage | Problem | None:
     """Cancel many notifications
 
@@ -232,6 +250,7 @@ async def asyncio(
     over.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewCancellation):
 
     Raises:
@@ -246,5 +265,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

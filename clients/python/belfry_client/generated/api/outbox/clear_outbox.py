@@ -13,7 +13,11 @@ from ...types import UNSET, Response, Unset
 def _get_kwargs(
     *,
     to: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
+    headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -27,6 +31,7 @@ def _get_kwargs(
         "params": params,
     }
 
+    _kwargs["headers"] = headers
     return _kwargs
 
 
@@ -60,6 +65,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
         response_406 = Problem.from_dict(response.json())
 
         return response_406
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 415:
         response_415 = Problem.from_dict(response.json())
@@ -100,6 +110,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     to: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Cleared | Problem]:
     """Empty the outbox
 
@@ -107,6 +118,7 @@ def sync_detailed(
 
     Args:
         to (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -118,6 +130,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         to=to,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -131,6 +144,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     to: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Cleared | Problem | None:
     """Empty the outbox
 
@@ -138,6 +152,7 @@ def sync(
 
     Args:
         to (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -150,6 +165,7 @@ def sync(
     return sync_detailed(
         client=client,
         to=to,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -157,6 +173,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     to: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Cleared | Problem]:
     """Empty the outbox
 
@@ -164,6 +181,7 @@ async def asyncio_detailed(
 
     Args:
         to (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -175,6 +193,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         to=to,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -186,6 +205,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     to: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Cleared | Problem | None:
     """Empty the outbox
 
@@ -193,6 +213,7 @@ async def asyncio(
 
     Args:
         to (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -206,5 +227,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             to=to,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -8,14 +8,17 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_pause import NewPause
 from ...models.pause import Pause
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: NewPause,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -125,6 +128,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewPause,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Pause | Problem]:
     """Pause deliveries
 
@@ -141,6 +145,7 @@ def sync_detailed(
     messages.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewPause): What to pause.
 
     Raises:
@@ -153,6 +158,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -166,6 +172,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewPause,
+    idempotency_key: str | Unset = UNSET,
 ) -> Pause | Problem | None:
     """Pause deliveries
 
@@ -182,6 +189,7 @@ def sync(
     messages.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewPause): What to pause.
 
     Raises:
@@ -195,6 +203,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -202,6 +211,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewPause,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Pause | Problem]:
     """Pause deliveries
 
@@ -218,6 +228,7 @@ async def asyncio_detailed(
     messages.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewPause): What to pause.
 
     Raises:
@@ -230,6 +241,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -241,6 +253,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewPause,
+    idempotency_key: str | Unset = UNSET,
 ) -> Pause | Problem | None:
     """Pause deliveries
 
@@ -257,6 +270,7 @@ async def asyncio(
     messages.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewPause): What to pause.
 
     Raises:
@@ -271,5 +285,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -14,7 +14,11 @@ def _get_kwargs(
     id: str,
     *,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
+    headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -30,6 +34,7 @@ def _get_kwargs(
         "params": params,
     }
 
+    _kwargs["headers"] = headers
     return _kwargs
 
 
@@ -62,6 +67,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
         response_406 = Problem.from_dict(response.json())
 
         return response_406
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 415:
         response_415 = Problem.from_dict(response.json())
@@ -113,6 +123,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Delete a recipient's preferences
 
@@ -122,6 +133,7 @@ def sync_detailed(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -134,6 +146,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         brand=brand,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -148,6 +161,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Delete a recipient's preferences
 
@@ -157,6 +171,7 @@ def sync(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -170,6 +185,7 @@ def sync(
         id=id,
         client=client,
         brand=brand,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -178,6 +194,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Delete a recipient's preferences
 
@@ -187,6 +204,7 @@ async def asyncio_detailed(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -199,6 +217,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         brand=brand,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -211,6 +230,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Delete a recipient's preferences
 
@@ -220,6 +240,7 @@ async def asyncio(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -234,5 +255,6 @@ async def asyncio(
             id=id,
             client=client,
             brand=brand,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -17,8 +17,11 @@ def _get_kwargs(
     *,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -148,6 +151,7 @@ def sync_detailed(
     client: AuthenticatedClient,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Set a recipient's preferences
 
@@ -164,6 +168,7 @@ def sync_detailed(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (Preferences): A recipient's preferences: the general ones, or those in one
             workspace.
 
@@ -179,6 +184,7 @@ def sync_detailed(
         id=id,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -194,6 +200,7 @@ def sync(
     client: AuthenticatedClient,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Set a recipient's preferences
 
@@ -210,6 +217,7 @@ def sync(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (Preferences): A recipient's preferences: the general ones, or those in one
             workspace.
 
@@ -226,6 +234,7 @@ def sync(
         client=client,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -235,6 +244,7 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Set a recipient's preferences
 
@@ -251,6 +261,7 @@ async def asyncio_detailed(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (Preferences): A recipient's preferences: the general ones, or those in one
             workspace.
 
@@ -266,6 +277,7 @@ async def asyncio_detailed(
         id=id,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -279,6 +291,7 @@ async def asyncio(
     client: AuthenticatedClient,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Set a recipient's preferences
 
@@ -295,6 +308,7 @@ async def asyncio(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (Preferences): A recipient's preferences: the general ones, or those in one
             workspace.
 
@@ -312,5 +326,6 @@ async def asyncio(
             client=client,
             body=body,
             brand=brand,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -17,8 +17,11 @@ def _get_kwargs(
     *,
     body: NewConsent,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -143,6 +146,7 @@ def sync_detailed(
     client: AuthenticatedClient,
     body: NewConsent,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Undo an unsubscribe
 
@@ -155,6 +159,7 @@ def sync_detailed(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (NewConsent): What a recipient agrees to receive again.
 
     Raises:
@@ -169,6 +174,7 @@ def sync_detailed(
         id=id,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -184,6 +190,7 @@ def sync(
     client: AuthenticatedClient,
     body: NewConsent,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Undo an unsubscribe
 
@@ -196,6 +203,7 @@ def sync(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (NewConsent): What a recipient agrees to receive again.
 
     Raises:
@@ -211,6 +219,7 @@ def sync(
         client=client,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -220,6 +229,7 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     body: NewConsent,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Undo an unsubscribe
 
@@ -232,6 +242,7 @@ async def asyncio_detailed(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (NewConsent): What a recipient agrees to receive again.
 
     Raises:
@@ -246,6 +257,7 @@ async def asyncio_detailed(
         id=id,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -259,6 +271,7 @@ async def asyncio(
     client: AuthenticatedClient,
     body: NewConsent,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Undo an unsubscribe
 
@@ -271,6 +284,7 @@ async def asyncio(
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (NewConsent): What a recipient agrees to receive again.
 
     Raises:
@@ -287,5 +301,6 @@ async def asyncio(
             client=client,
             body=body,
             brand=brand,
+            idempotency_key=idempotency_key,
         )
     ).parsed

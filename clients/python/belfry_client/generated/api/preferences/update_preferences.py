@@ -17,8 +17,11 @@ def _get_kwargs(
     *,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -143,6 +146,7 @@ def sync_detailed(
     client: AuthenticatedClient,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Change some of a recipient's preferences
 
@@ -150,9 +154,14 @@ def sync_detailed(
     do not
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
+    With a token, a channel under `categories` is a switch on a screen: a class's does not change its
+    categories, and
+    turning one back on restores what was there.
+
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (Preferences): A recipient's preferences: the general ones, or those in one
             workspace.
 
@@ -168,6 +177,7 @@ def sync_detailed(
         id=id,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -183,6 +193,7 @@ def sync(
     client: AuthenticatedClient,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Change some of a recipient's preferences
 
@@ -190,9 +201,14 @@ def sync(
     do not
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
+    With a token, a channel under `categories` is a switch on a screen: a class's does not change its
+    categories, and
+    turning one back on restores what was there.
+
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (Preferences): A recipient's preferences: the general ones, or those in one
             workspace.
 
@@ -209,6 +225,7 @@ def sync(
         client=client,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -218,6 +235,7 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredPreferences]:
     """Change some of a recipient's preferences
 
@@ -225,9 +243,14 @@ async def asyncio_detailed(
     do not
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
+    With a token, a channel under `categories` is a switch on a screen: a class's does not change its
+    categories, and
+    turning one back on restores what was there.
+
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (Preferences): A recipient's preferences: the general ones, or those in one
             workspace.
 
@@ -243,6 +266,7 @@ async def asyncio_detailed(
         id=id,
         body=body,
         brand=brand,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -256,6 +280,7 @@ async def asyncio(
     client: AuthenticatedClient,
     body: Preferences,
     brand: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredPreferences | None:
     """Change some of a recipient's preferences
 
@@ -263,9 +288,14 @@ async def asyncio(
     do not
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
+    With a token, a channel under `categories` is a switch on a screen: a class's does not change its
+    categories, and
+    turning one back on restores what was there.
+
     Args:
         id (str):
         brand (str | Unset):
+        idempotency_key (str | Unset):
         body (Preferences): A recipient's preferences: the general ones, or those in one
             workspace.
 
@@ -283,5 +313,6 @@ async def asyncio(
             client=client,
             body=body,
             brand=brand,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -8,14 +8,17 @@ from ...client import AuthenticatedClient, Client
 from ...models.erasure import Erasure
 from ...models.new_erasure import NewErasure
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: NewErasure,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -66,6 +69,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_408
 
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -115,6 +123,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewErasure,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Erasure | Problem]:
     """Erase one person
 
@@ -127,6 +136,7 @@ def sync_detailed(
     same request again until `done`, also after any error. Requires a key with `admin`.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewErasure): The person to erase. Requires at least one of `recipient` and
             `addresses`.
 
@@ -140,6 +150,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -153,6 +164,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewErasure,
+    idempotency_key: str | Unset = UNSET,
 ) -> Erasure | Problem | None:
     """Erase one person
 
@@ -165,6 +177,7 @@ def sync(
     same request again until `done`, also after any error. Requires a key with `admin`.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewErasure): The person to erase. Requires at least one of `recipient` and
             `addresses`.
 
@@ -179,6 +192,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -186,6 +200,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewErasure,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Erasure | Problem]:
     """Erase one person
 
@@ -198,6 +213,7 @@ async def asyncio_detailed(
     same request again until `done`, also after any error. Requires a key with `admin`.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewErasure): The person to erase. Requires at least one of `recipient` and
             `addresses`.
 
@@ -211,6 +227,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -222,6 +239,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewErasure,
+    idempotency_key: str | Unset = UNSET,
 ) -> Erasure | Problem | None:
     """Erase one person
 
@@ -234,6 +252,7 @@ async def asyncio(
     same request again until `done`, also after any error. Requires a key with `admin`.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewErasure): The person to erase. Requires at least one of `recipient` and
             `addresses`.
 
@@ -249,5 +268,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

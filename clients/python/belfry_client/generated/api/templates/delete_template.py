@@ -14,7 +14,11 @@ def _get_kwargs(
     name: str,
     *,
     purge: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
+    headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -30,6 +34,7 @@ def _get_kwargs(
         "params": params,
     }
 
+    _kwargs["headers"] = headers
     return _kwargs
 
 
@@ -62,6 +67,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
         response_406 = Problem.from_dict(response.json())
 
         return response_406
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 415:
         response_415 = Problem.from_dict(response.json())
@@ -108,6 +118,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     purge: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Unpublish a template
 
@@ -118,6 +129,7 @@ def sync_detailed(
     Args:
         name (str):
         purge (bool | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -130,6 +142,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         name=name,
         purge=purge,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -144,6 +157,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     purge: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Unpublish a template
 
@@ -154,6 +168,7 @@ def sync(
     Args:
         name (str):
         purge (bool | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -167,6 +182,7 @@ def sync(
         name=name,
         client=client,
         purge=purge,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -175,6 +191,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     purge: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Unpublish a template
 
@@ -185,6 +202,7 @@ async def asyncio_detailed(
     Args:
         name (str):
         purge (bool | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -197,6 +215,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         name=name,
         purge=purge,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -209,6 +228,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     purge: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Unpublish a template
 
@@ -219,6 +239,7 @@ async def asyncio(
     Args:
         name (str):
         purge (bool | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -233,5 +254,6 @@ async def asyncio(
             name=name,
             client=client,
             purge=purge,
+            idempotency_key=idempotency_key,
         )
     ).parsed

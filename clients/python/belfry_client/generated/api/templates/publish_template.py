@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_publication import NewPublication
 from ...models.problem import Problem
 from ...models.published_template import PublishedTemplate
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     name: str,
     *,
     body: NewPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -134,6 +137,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | PublishedTemplate]:
     """Publish a version
 
@@ -144,6 +148,7 @@ def sync_detailed(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewPublication): A version to make live.
 
     Raises:
@@ -157,6 +162,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -171,6 +177,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | PublishedTemplate | None:
     """Publish a version
 
@@ -181,6 +188,7 @@ def sync(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewPublication): A version to make live.
 
     Raises:
@@ -195,6 +203,7 @@ def sync(
         name=name,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -203,6 +212,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | PublishedTemplate]:
     """Publish a version
 
@@ -213,6 +223,7 @@ async def asyncio_detailed(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewPublication): A version to make live.
 
     Raises:
@@ -226,6 +237,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -238,6 +250,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | PublishedTemplate | None:
     """Publish a version
 
@@ -248,6 +261,7 @@ async def asyncio(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewPublication): A version to make live.
 
     Raises:
@@ -263,5 +277,6 @@ async def asyncio(
             name=name,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

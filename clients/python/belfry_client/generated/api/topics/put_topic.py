@@ -9,15 +9,22 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_topic_details import NewTopicDetails
 from ...models.problem import Problem
 from ...models.topic import Topic
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     topic: str,
     *,
     body: NewTopicDetails,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(if_match, Unset):
+        headers["If-Match"] = if_match
+
+    if not isinstance(if_none_match, Unset):
+        headers["If-None-Match"] = if_none_match
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -75,6 +82,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
 
         return response_409
 
+    if response.status_code == 412:
+        response_412 = Problem.from_dict(response.json())
+
+        return response_412
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -130,6 +142,8 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewTopicDetails,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Response[Problem | Topic]:
     """Set a topic's title and brand
 
@@ -137,6 +151,8 @@ def sync_detailed(
 
     Args:
         topic (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewTopicDetails):
 
     Raises:
@@ -150,6 +166,8 @@ def sync_detailed(
     kwargs = _get_kwargs(
         topic=topic,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     )
 
     response = client.get_httpx_client().request(
@@ -164,6 +182,8 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewTopicDetails,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Problem | Topic | None:
     """Set a topic's title and brand
 
@@ -171,6 +191,8 @@ def sync(
 
     Args:
         topic (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewTopicDetails):
 
     Raises:
@@ -185,6 +207,8 @@ def sync(
         topic=topic,
         client=client,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     ).parsed
 
 
@@ -193,6 +217,8 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewTopicDetails,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Response[Problem | Topic]:
     """Set a topic's title and brand
 
@@ -200,6 +226,8 @@ async def asyncio_detailed(
 
     Args:
         topic (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewTopicDetails):
 
     Raises:
@@ -213,6 +241,8 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         topic=topic,
         body=body,
+        if_match=if_match,
+        if_none_match=if_none_match,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -225,6 +255,8 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewTopicDetails,
+    if_match: str | Unset = UNSET,
+    if_none_match: str | Unset = UNSET,
 ) -> Problem | Topic | None:
     """Set a topic's title and brand
 
@@ -232,6 +264,8 @@ async def asyncio(
 
     Args:
         topic (str):
+        if_match (str | Unset):
+        if_none_match (str | Unset):
         body (NewTopicDetails):
 
     Raises:
@@ -247,5 +281,7 @@ async def asyncio(
             topic=topic,
             client=client,
             body=body,
+            if_match=if_match,
+            if_none_match=if_none_match,
         )
     ).parsed

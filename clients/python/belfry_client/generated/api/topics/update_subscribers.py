@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.problem import Problem
 from ...models.subscriber_changes import SubscriberChanges
 from ...models.subscribers_changed import SubscribersChanged
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     topic: str,
     *,
     body: SubscriberChanges,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -71,6 +74,11 @@ def _parse_response(
         response_408 = Problem.from_dict(response.json())
 
         return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
@@ -129,6 +137,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: SubscriberChanges,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | SubscribersChanged]:
     """Add and remove subscribers
 
@@ -138,6 +147,7 @@ def sync_detailed(
 
     Args:
         topic (str):
+        idempotency_key (str | Unset):
         body (SubscriberChanges): Recipient IDs to subscribe and to unsubscribe, at most 1,000 in
             total. Requires at least one of the two lists, and
             no ID can be in both.
@@ -153,6 +163,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         topic=topic,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -167,6 +178,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: SubscriberChanges,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | SubscribersChanged | None:
     """Add and remove subscribers
 
@@ -176,6 +188,7 @@ def sync(
 
     Args:
         topic (str):
+        idempotency_key (str | Unset):
         body (SubscriberChanges): Recipient IDs to subscribe and to unsubscribe, at most 1,000 in
             total. Requires at least one of the two lists, and
             no ID can be in both.
@@ -192,6 +205,7 @@ def sync(
         topic=topic,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -200,6 +214,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: SubscriberChanges,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | SubscribersChanged]:
     """Add and remove subscribers
 
@@ -209,6 +224,7 @@ async def asyncio_detailed(
 
     Args:
         topic (str):
+        idempotency_key (str | Unset):
         body (SubscriberChanges): Recipient IDs to subscribe and to unsubscribe, at most 1,000 in
             total. Requires at least one of the two lists, and
             no ID can be in both.
@@ -224,6 +240,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         topic=topic,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -236,6 +253,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: SubscriberChanges,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | SubscribersChanged | None:
     """Add and remove subscribers
 
@@ -245,6 +263,7 @@ async def asyncio(
 
     Args:
         topic (str):
+        idempotency_key (str | Unset):
         body (SubscriberChanges): Recipient IDs to subscribe and to unsubscribe, at most 1,000 in
             total. Requires at least one of the two lists, and
             no ID can be in both.
@@ -262,5 +281,6 @@ async def asyncio(
             topic=topic,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

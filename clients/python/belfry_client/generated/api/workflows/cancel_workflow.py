@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_workflow_cancellation import NewWorkflowCancellation
 from ...models.problem import Problem
 from ...models.workflow_cancellation import WorkflowCancellation
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     name: str,
     *,
     body: NewWorkflowCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -71,6 +74,11 @@ def _parse_response(
         response_408 = Problem.from_dict(response.json())
 
         return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
@@ -129,6 +137,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewWorkflowCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | WorkflowCancellation]:
     """Cancel a workflow's runs
 
@@ -136,10 +145,12 @@ def sync_detailed(
     this request: runs
     that wait, items of open batches, and runs that do not exist yet. Notifications that a step has
     already created are
-    not affected. An unknown key gives counts of zero. Safe to repeat.
+    not affected. An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also
+    cancels later triggers.
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewWorkflowCancellation):
 
     Raises:
@@ -153,6 +164,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -167,6 +179,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewWorkflowCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | WorkflowCancellation | None:
     """Cancel a workflow's runs
 
@@ -174,10 +187,12 @@ def sync(
     this request: runs
     that wait, items of open batches, and runs that do not exist yet. Notifications that a step has
     already created are
-    not affected. An unknown key gives counts of zero. Safe to repeat.
+    not affected. An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also
+    cancels later triggers.
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewWorkflowCancellation):
 
     Raises:
@@ -192,6 +207,7 @@ def sync(
         name=name,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -200,6 +216,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewWorkflowCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | WorkflowCancellation]:
     """Cancel a workflow's runs
 
@@ -207,10 +224,12 @@ async def asyncio_detailed(
     this request: runs
     that wait, items of open batches, and runs that do not exist yet. Notifications that a step has
     already created are
-    not affected. An unknown key gives counts of zero. Safe to repeat.
+    not affected. An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also
+    cancels later triggers.
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewWorkflowCancellation):
 
     Raises:
@@ -224,6 +243,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -236,6 +256,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewWorkflowCancellation,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | WorkflowCancellation | None:
     """Cancel a workflow's runs
 
@@ -243,10 +264,12 @@ async def asyncio(
     this request: runs
     that wait, items of open batches, and runs that do not exist yet. Notifications that a step has
     already created are
-    not affected. An unknown key gives counts of zero. Safe to repeat.
+    not affected. An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also
+    cancels later triggers.
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewWorkflowCancellation):
 
     Raises:
@@ -262,5 +285,6 @@ async def asyncio(
             name=name,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

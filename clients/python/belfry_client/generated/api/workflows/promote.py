@@ -8,14 +8,17 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_promotion import NewPromotion
 from ...models.problem import Problem
 from ...models.promotion import Promotion
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: NewPromotion,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -120,6 +123,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewPromotion,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Promotion]:
     """Promote to another environment
 
@@ -130,6 +134,7 @@ def sync_detailed(
     `live` key with `admin` and `templates`, or an operator key.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewPromotion): What to copy.
 
     Raises:
@@ -142,6 +147,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -155,6 +161,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewPromotion,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Promotion | None:
     """Promote to another environment
 
@@ -165,6 +172,7 @@ def sync(
     `live` key with `admin` and `templates`, or an operator key.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewPromotion): What to copy.
 
     Raises:
@@ -178,6 +186,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -185,6 +194,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewPromotion,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Promotion]:
     """Promote to another environment
 
@@ -195,6 +205,7 @@ async def asyncio_detailed(
     `live` key with `admin` and `templates`, or an operator key.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewPromotion): What to copy.
 
     Raises:
@@ -207,6 +218,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -218,6 +230,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewPromotion,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Promotion | None:
     """Promote to another environment
 
@@ -228,6 +241,7 @@ async def asyncio(
     `live` key with `admin` and `templates`, or an operator key.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewPromotion): What to copy.
 
     Raises:
@@ -242,5 +256,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_workflow_publication import NewWorkflowPublication
 from ...models.problem import Problem
 from ...models.workflow_view import WorkflowView
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     name: str,
     *,
     body: NewWorkflowPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -127,6 +130,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewWorkflowPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | WorkflowView]:
     """Publish or roll back a workflow
 
@@ -137,6 +141,7 @@ def sync_detailed(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewWorkflowPublication): Has either `revision` or `version`.
 
     Raises:
@@ -150,6 +155,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -164,6 +170,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewWorkflowPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | WorkflowView | None:
     """Publish or roll back a workflow
 
@@ -174,6 +181,7 @@ def sync(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewWorkflowPublication): Has either `revision` or `version`.
 
     Raises:
@@ -188,6 +196,7 @@ def sync(
         name=name,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -196,6 +205,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewWorkflowPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | WorkflowView]:
     """Publish or roll back a workflow
 
@@ -206,6 +216,7 @@ async def asyncio_detailed(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewWorkflowPublication): Has either `revision` or `version`.
 
     Raises:
@@ -219,6 +230,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -231,6 +243,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewWorkflowPublication,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | WorkflowView | None:
     """Publish or roll back a workflow
 
@@ -241,6 +254,7 @@ async def asyncio(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewWorkflowPublication): Has either `revision` or `version`.
 
     Raises:
@@ -256,5 +270,6 @@ async def asyncio(
             name=name,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -14,7 +14,11 @@ def _get_kwargs(
     name: str,
     *,
     expected: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
+    headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -30,6 +34,7 @@ def _get_kwargs(
         "params": params,
     }
 
+    _kwargs["headers"] = headers
     return _kwargs
 
 
@@ -123,6 +128,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     expected: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Discard a workflow's draft
 
@@ -131,6 +137,7 @@ def sync_detailed(
     Args:
         name (str):
         expected (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -143,6 +150,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         name=name,
         expected=expected,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -157,6 +165,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     expected: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Discard a workflow's draft
 
@@ -165,6 +174,7 @@ def sync(
     Args:
         name (str):
         expected (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -178,6 +188,7 @@ def sync(
         name=name,
         client=client,
         expected=expected,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -186,6 +197,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     expected: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Any | Problem]:
     """Discard a workflow's draft
 
@@ -194,6 +206,7 @@ async def asyncio_detailed(
     Args:
         name (str):
         expected (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -206,6 +219,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         name=name,
         expected=expected,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -218,6 +232,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     expected: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Any | Problem | None:
     """Discard a workflow's draft
 
@@ -226,6 +241,7 @@ async def asyncio(
     Args:
         name (str):
         expected (str | Unset):
+        idempotency_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -240,5 +256,6 @@ async def asyncio(
             name=name,
             client=client,
             expected=expected,
+            idempotency_key=idempotency_key,
         )
     ).parsed
