@@ -117,6 +117,7 @@ class _Message(TypedDict, total=False):
     group: str | None
     collapse: str | None
     digest: str | None
+    partial: bool | None
     scope: str | None
 
 
@@ -150,6 +151,7 @@ class NewTrigger(TypedDict, total=False):
     actor: str | InlineRecipient | None
     exclude: Sequence[str] | None
     cancel_key: str | None
+    partial: bool | None
     attachments: Sequence[Attachment] | None
     brand: str | None
 
