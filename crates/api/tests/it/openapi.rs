@@ -9,9 +9,18 @@ use serde_json::Value;
 use crate::test_app::*;
 
 /// `BELFRY_WRITE_SNAPSHOTS=1` rewrites the snapshot; review the difference in the commit.
+/// utoipa writes an object's extensions in random order.
+fn sort_extensions(json: &str) -> String {
+    let is_extension = |line: &str| line.trim_start().starts_with("\"x-") && !line.ends_with(['{', '[']);
+    let mut lines = Vec::from_iter(json.lines().map(|line| line.trim_end_matches(',')));
+    lines.chunk_by_mut(|a, b| is_extension(a) && is_extension(b)).for_each(<[&str]>::sort_unstable);
+    let endings = json.lines().map(|line| if line.ends_with(',') { ",\n" } else { "\n" });
+    lines.into_iter().zip(endings).flat_map(<[&str; 2]>::from).collect()
+}
+
 #[test]
 fn the_document_matches_the_snapshot() {
-    let document = serde_json::to_string_pretty(&document()).unwrap() + "\n";
+    let document = sort_extensions(&serde_json::to_string_pretty(&document()).unwrap());
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/openapi.json");
     if std::env::var_os("BELFRY_WRITE_SNAPSHOTS").is_some() {
         std::fs::write(&path, &document).unwrap();
