@@ -74,6 +74,7 @@ fn a_suppression_is_added_listed_and_removed_without_printing_the_address() {
         (&["add", "ann@example.com", "--category", "adverts"], 2, "--category: is not a configured class"),
         (&["add", "ann@example.com", "--channel", "apns"], 2, "--channel: must be"),
         (&["remove", "sup_12"], 2, "48 hex digits"),
+        (&["remove", "ann@example.com", "--idempotency-key", "k"], 2, "needs a suppression's id"),
         (&["list", "--cursor", "a b"], 2, "--cursor"),
     ] {
         let error_output = run_suppressions(dir, args);

@@ -234,6 +234,9 @@ async fn remove(context: &CommandContext, client: &Client, id_or_address: &str, 
             .parse()
             .map_err(|_| CommandError::new(Exit::Usage, "expected a suppression id: sup_ followed by 48 hex digits"))?;
         vec![id.to_string()]
+    } else if client.idempotency_key.is_some() {
+        let message = "--idempotency-key needs a suppression's id, because a repeat would find an address's later ones";
+        return Err(CommandError::new(Exit::Usage, message).into());
     } else {
         let body = json!({ "channel": channel, "address": id_or_address }).to_string();
         let response = client
