@@ -101,12 +101,11 @@ pub struct Erasure {
     pub out_of_reach: Vec<&'static str>,
 }
 
-const NOT_ERASABLE: [&str; 5] = [
+const NOT_ERASABLE: [&str; 4] = [
     "data held by providers, and messages that were already delivered",
     "the archive, and events that were already published",
-    "audiences uploaded for broadcasts: a broadcast that has not yet reached this person's row will still send to it",
     "backups, and bytes in the store's files that have not been overwritten yet",
-    "suppressions, tombstones and caps, which are retained as keyed hashes",
+    "opt-outs, suppressions, tombstones and caps, which are retained as keyed hashes",
 ];
 
 /// Erase one person
