@@ -21,7 +21,7 @@ async fn a_link_unsubscribes_from_its_category_its_workspace_or_everything() {
     let tracker = Tracker::new().await;
     let link = tracker.link("north", "mentions").await;
     let page = visit(&tracker.app, Method::GET, &link, None).await.text;
-    for text in ["Stop sending “Mentions”", "only to North.", "everything in North<", "Unsubscribe from everything<"]
+    for text in ["Stop sending “Mentions”", "only to North.", "all email in North<", "Unsubscribe from all email<"]
     {
         assert!(page.contains(text), "{text}: {page}");
     }

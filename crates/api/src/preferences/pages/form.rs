@@ -1,6 +1,8 @@
 //! Parses the forms posted to recipient pages. A form that is not understood changes nothing, because defaulting to
 //! unsubscribe could unsubscribe someone who meant to resubscribe.
 
+use std::collections::BTreeSet;
+
 use axum::http::{HeaderMap, header};
 use belfry_directory::preferences::pages::{Extent, SubmittedChoices};
 use belfry_domain::channel::ChannelGroup;
@@ -66,7 +68,7 @@ pub fn parse_action(fields: &FormFields) -> Option<SubscriptionAction> {
     actions.all(|action| action == first_action).then_some(first_action)?
 }
 
-/// Returns the value of each option that the form showed. Returns `None` if the form showed nothing or could not have
+/// Returns the value of each option that the user has set. Returns `None` if the form showed nothing or could not have
 /// come from Belfry's page.
 #[must_use]
 pub fn parse_choices(fields: &FormFields) -> Option<SubmittedChoices> {
@@ -91,7 +93,24 @@ pub fn parse_choices(fields: &FormFields) -> Option<SubmittedChoices> {
         let hours = OwnQuietHours { start, end, time_zone: value("time_zone").filter(|zone| !zone.is_empty()) };
         choices.quiet_hours = Some((!hours.start.is_empty() || !hours.end.is_empty()).then_some(hours));
     }
-    (choices != SubmittedChoices::default()).then_some(choices)
+    (choices != SubmittedChoices::default()).then(|| without_untouched(choices, fields))
+}
+
+/// Leaves out the controls that still have the value with which the page was loaded, so that saving a page that has been
+/// open for a while does not undo a later choice.
+fn without_untouched(mut choices: SubmittedChoices, fields: &FormFields) -> SubmittedChoices {
+    let fields: BTreeSet<(&str, &str)> = fields.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+    choices.switches.retain(|(category, group), is_on| {
+        !fields.contains(&(if *is_on { "was_on" } else { "was_off" }, format!("{category}/{}", group.name()).as_str()))
+    });
+    choices.frequencies.retain(|category, frequency| {
+        !fields.contains(&("was_frequency", format!("{category}/{}", frequency.name()).as_str()))
+    });
+    let value = |field| fields.iter().find(|(name, _)| *name == field).map_or("", |(_, value)| *value);
+    if ["quiet_start", "quiet_end", "time_zone"].map(value).join(",") == value("was_quiet") {
+        choices.quiet_hours = None;
+    }
+    choices
 }
 
 /// Parses an option such as `marketing/email`.
@@ -227,6 +246,17 @@ mod tests {
         ] {
             assert_eq!(parse_body_action(content_type, text), None, "{content_type}");
         }
+    }
+
+    #[test]
+    fn untouched_controls_are_not_saved() {
+        let form = "shown=a/email&was_on=a/email&on=a/email&shown=b/email&was_off=b/email&shown=c/sms&was_on=c/sms\
+            &frequency=a/daily&was_frequency=a/daily&quiet_start=&quiet_end=&time_zone=&was_quiet=,,";
+        let switches = [(("c".to_owned(), ChannelGroup::Sms), false)].into();
+        assert_eq!(
+            parse_choices(&parse_body(None, form).unwrap()),
+            Some(SubmittedChoices { switches, ..SubmittedChoices::default() })
+        );
     }
 
     #[test]
