@@ -229,8 +229,13 @@ fn the_last_release_continues_after_a_rollback() {
     for store in STORES {
         let mut installation = Installation::new(store, &repository_root().join("tests/compat/inputs"));
         let slack = configure(&mut installation);
-        let manifest = fill(&mut installation);
+        // The last release creates the store, because a new store gets the newest format.
         installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
+        installation.start("2026-01-15T11:00:00Z");
+        installation.stop();
+        let older = installation.program.take();
+        let manifest = fill(&mut installation);
+        installation.program = older;
         let api = installation.start(READ.start_times[1]);
         assert_works(&mut installation, api, &slack, &manifest);
     }
