@@ -170,7 +170,7 @@ pub async fn start_with_callback(
     stores.store_record_location(&config, startup_monitor.as_ref()).await?;
     let (stores, vault) = stores.with_encryption(&config, recorder.clone()).await?;
     let catalog = load_templates(&config)?;
-    let format = stores.init_format(&config, &vault).await?;
+    let format = stores.init_format(&config, &vault, recorder.clone()).await?;
     render::store_current_templates(&catalog, stores.installation.as_ref()).await?;
     let (receipt_sender, receipt_receiver) = mpsc::channel(RECEIPT_QUEUE_CAPACITY);
     let inboxes = stores.inboxes(format.clone(), vault.clone(), recorder.clone());

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
+use crate::observe::{NoopTelemetry, TelemetryEvent, TelemetrySink};
 use crate::ports::installation::InstallationStore;
 use crate::ports::markers::{Marker, Markers};
 use crate::ports::rollout::RolloutHandle;
@@ -13,9 +14,7 @@ use crate::records::Result;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StoreFormat {
     V0_2,
-    /// Adds inbox records, names, categories, workspaces, destinations, consent records and engagement.
     V0_3,
-    /// Adds what `docs/upgrades.md` lists for it.
     V0_4,
 }
 
@@ -29,6 +28,27 @@ impl StoreFormat {
             Self::V0_2 => "0.2",
             Self::V0_3 => "0.3",
             Self::V0_4 => "0.4",
+        }
+    }
+
+    /// Says which features a store of this format cannot hold, if any.
+    #[must_use]
+    pub fn describe_waiting_features(self) -> Option<String> {
+        let waiting: Vec<_> = (Self::ALL.into_iter().filter(|newer| *newer > self))
+            .map(|newer| format!("{} wait for format {}", newer.added_features(), newer.name()))
+            .collect();
+        (!waiting.is_empty()).then(|| format!("the store has format {}. {}", self.name(), waiting.join(". ")))
+    }
+
+    /// `docs/upgrades.md` has the details.
+    const fn added_features(self) -> &'static str {
+        match self {
+            Self::V0_2 => "",
+            Self::V0_3 => {
+                "Opens, clicks, consent records, categories, workspaces, names, destinations, Slack, WhatsApp and the \
+                 newer inbox and workflow features"
+            }
+            Self::V0_4 => "Collapsing in inboxes, `partial`, non-ASCII ids and the newer preference switches",
         }
     }
 
@@ -88,6 +108,7 @@ pub struct FormatGate {
     installation: Option<Arc<dyn InstallationStore>>,
     keep_rollback: bool,
     rollout: RolloutHandle,
+    telemetry: Arc<dyn TelemetrySink>,
     /// The newest [`StoreFormat`] that the store is known to have.
     known: AtomicU8,
 }
@@ -95,16 +116,32 @@ pub struct FormatGate {
 impl FormatGate {
     /// With `keep_rollback`, this node never raises the format, but follows when another does.
     #[must_use]
-    pub fn new(installation: Arc<dyn InstallationStore>, keep_rollback: bool) -> Arc<Self> {
+    pub fn new(
+        installation: Arc<dyn InstallationStore>,
+        keep_rollback: bool,
+        telemetry: Arc<dyn TelemetrySink>,
+    ) -> Arc<Self> {
         let known = AtomicU8::new(StoreFormat::V0_2 as u8);
-        Arc::new(Self { installation: Some(installation), keep_rollback, rollout: RolloutHandle::default(), known })
+        Arc::new(Self {
+            installation: Some(installation),
+            keep_rollback,
+            rollout: RolloutHandle::default(),
+            telemetry,
+            known,
+        })
     }
 
     /// Creates the gate of a temporary store, which has the current format from the start.
     #[must_use]
     pub fn current() -> Arc<Self> {
         let known = AtomicU8::new(StoreFormat::CURRENT as u8);
-        Arc::new(Self { installation: None, keep_rollback: false, rollout: RolloutHandle::default(), known })
+        Arc::new(Self {
+            installation: None,
+            keep_rollback: false,
+            rollout: RolloutHandle::default(),
+            telemetry: Arc::new(NoopTelemetry),
+            known,
+        })
     }
 
     #[must_use]
@@ -131,6 +168,12 @@ impl FormatGate {
         Ok(self.is_known_to_allow(format))
     }
 
+    /// Returns the format that the store has.
+    pub async fn read(&self) -> Result<StoreFormat> {
+        self.allows(StoreFormat::CURRENT).await?;
+        Ok(StoreFormat::ALL.into_iter().rfind(|format| self.is_known_to_allow(*format)).unwrap_or(StoreFormat::V0_2))
+    }
+
     /// Raises the format for a write that needs it, unless an earlier release may still need the store.
     pub async fn raise(&self, format: StoreFormat) -> Result<std::result::Result<(), FormatBlocker>> {
         let Some(installation) = self.installation.as_deref() else { return Ok(Ok(())) };
@@ -145,6 +188,7 @@ impl FormatGate {
         }
         format.write(installation).await?;
         self.known.fetch_max(format as u8, Ordering::SeqCst);
+        self.telemetry.record(&TelemetryEvent::FormatRaised(format));
         Ok(Ok(()))
     }
 

@@ -149,6 +149,7 @@ impl Metrics {
             TelemetryEvent::LimitReached { effect: _ }
             | TelemetryEvent::ConnectionRevoked { .. }
             | TelemetryEvent::TrackingSkipped { .. }
+            | TelemetryEvent::FormatRaised(_)
             | TelemetryEvent::FormatBlocked { .. }
             | TelemetryEvent::AwaitingUpgrade { .. } => {}
             TelemetryEvent::SandboxJobFailed { job, reason, .. } => {

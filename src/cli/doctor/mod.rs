@@ -90,7 +90,9 @@ pub async fn run(context: &ServerContext) -> anyhow::Result<Exit> {
             checks.push(server::check_server_locking_store(&config).await);
             let message = format!("{} is locked by the running server, as expected", sqlite_path(&config));
             checks.push(CheckResult::new("store", CheckVerdict::Good, message));
-            checks.extend(server::reports_older_format(&config).await.then(|| store::older_format_note(&config)));
+            checks.extend(
+                server::waiting_features(&config).await.map(|waiting| store::older_format_note(&config, &waiting)),
+            );
         }
         open_result => {
             checks.push(server::check_listen_address_without_server(&config).await);

@@ -53,9 +53,11 @@ pub(super) async fn check_redis_node(config: &Config) -> CheckResult {
     }
 }
 
-pub(super) async fn reports_older_format(config: &Config) -> bool {
-    let readiness = request_readiness(config).await.ok().and_then(|(_, response)| parse_readiness(&response));
-    readiness.and_then(|readiness| readiness.checks).iter().flatten().any(|check| check.name == "store_format")
+/// Returns what the running server says is waiting for a newer store format.
+pub(super) async fn waiting_features(config: &Config) -> Option<String> {
+    let (_, response) = request_readiness(config).await.ok()?;
+    let checks = parse_readiness(&response)?.checks?;
+    checks.into_iter().find(|check| check.name == "store_format").map(|check| check.detail.into_owned())
 }
 
 /// Returns the problem that the running server reports with its history database, if any.

@@ -70,20 +70,15 @@ pub(super) async fn check_store(
 
 async fn check_format(config: &Config, stores: &Stores) -> Option<CheckResult> {
     let format = StoreFormat::from_markers(&stores.installation.get_markers().await.ok()?);
-    (format < StoreFormat::CURRENT).then(|| older_format_note(config))
+    Some(older_format_note(config, &format.describe_waiting_features()?))
 }
 
-pub(super) fn older_format_note(config: &Config) -> CheckResult {
+pub(super) fn older_format_note(config: &Config, waiting_features: &str) -> CheckResult {
     let next_step = match config.store.keep_rollback {
         true => FormatBlocker::KeepRollback.message(),
         false => "their first use or `belfry store upgrade` raises it, once every node is upgraded",
     };
-    let message = format!(
-        "the store has an older format. The features that docs/upgrades.md lists under Store format \
-         wait for format {}: {next_step}",
-        StoreFormat::CURRENT.name()
-    );
-    CheckResult::new("engagement", CheckVerdict::Note, message)
+    CheckResult::new("engagement", CheckVerdict::Note, format!("{waiting_features}: {next_step}"))
 }
 
 fn redis_limitation_note(limitation: String) -> CheckResult {

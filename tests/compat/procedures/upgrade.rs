@@ -50,6 +50,7 @@ fn the_first_use_of_an_inbox_converts_it_and_ends_rollback() {
             .query_row("PRAGMA user_version", [], |row| row.get::<_, u32>(0));
         assert_eq!(layout.unwrap(), expected_layout);
         let report = installation.run("doctor --output json", &[0, 3]);
+        assert_eq!(report.contains("wait for format 0.3"), keep_rollback, "{report}");
         assert!(report.contains("wait for format 0.4"), "{report}");
         pages
     });

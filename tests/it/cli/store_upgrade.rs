@@ -5,9 +5,12 @@ use rustix::process::Signal;
 use super::run;
 use super::server_process::ServerProcess;
 
-fn stop(server: ServerProcess) {
+/// Returns the server's log.
+fn stop(server: ServerProcess) -> String {
     server.signal(Signal::INT);
-    assert_eq!(server.wait_for_exit().0.code(), Some(0));
+    let (status, log) = server.wait_for_exit();
+    assert_eq!(status.code(), Some(0));
+    log
 }
 
 #[test]
@@ -24,7 +27,9 @@ fn the_format_is_raised_unless_rollback_is_kept() {
             }
             let output = run(dir, &["store", "upgrade"], &env);
             assert_eq!(is_waiting(), output.code != 0);
-            server.into_iter().for_each(stop);
+            if let Some(log) = server.map(stop) {
+                assert_eq!(log.contains("store_format_raised"), keep_rollback == "false", "{log}");
+            }
             output
         };
 

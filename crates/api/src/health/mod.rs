@@ -11,7 +11,6 @@ use belfry_core::observe::circuits::OpenCircuit;
 use belfry_core::observe::flows::{FlowSide, FlowStatus};
 use belfry_core::ports::pauses::PauseRecord;
 use belfry_core::ports::provider::UpstreamService;
-use belfry_core::store_format::StoreFormat;
 use belfry_domain::plural;
 use belfry_request::instant::rfc3339;
 use belfry_service::pauses::describe_pause_target;
@@ -147,9 +146,13 @@ fn store_parts_check(unavailable_parts: &[String]) -> Option<Check> {
 
 /// Reports that features wait for a newer store format.
 async fn format_check(api: &SharedApi) -> Option<Check> {
-    let is_current = api.call_store("markers", api.platform.format.allows(StoreFormat::CURRENT)).await.ok()?;
-    let detail = "the store has an older format: see belfry doctor".into();
-    (!is_current).then(|| Check { name: "store_format".into(), ok: true, detail, took_ms: 0 })
+    let format = api.call_store("markers", api.platform.format.read()).await.ok()?;
+    Some(Check {
+        name: "store_format".into(),
+        ok: true,
+        detail: format.describe_waiting_features()?.into(),
+        took_ms: 0,
+    })
 }
 
 /// Reports the history database. Readiness is unaffected, because accepting and sending do not need that database.

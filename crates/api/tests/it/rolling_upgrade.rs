@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::rollout::{RolloutMonitor, RolloutStatus};
 use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
@@ -42,11 +43,11 @@ async fn messages_keep_the_first_rendering_rules_until_the_older_nodes_are_gone(
 async fn only_a_write_raises_the_format_and_not_beside_an_older_node() {
     let app = TestApp::new().await;
     let monitor: Arc<dyn RolloutMonitor> = Arc::new(OngoingRollout);
-    let beside_older_node = FormatGate::new(app.store.clone(), false);
+    let beside_older_node = FormatGate::new(app.store.clone(), false, Arc::new(NoopTelemetry));
     beside_older_node.rollout().attach(Arc::downgrade(&monitor));
     assert_eq!(beside_older_node.raise(StoreFormat::V0_3).await, Ok(Err(FormatBlocker::OlderNode)));
 
-    let alone = FormatGate::new(app.store.clone(), false);
+    let alone = FormatGate::new(app.store.clone(), false, Arc::new(NoopTelemetry));
     assert_eq!(alone.is_blocked(StoreFormat::V0_3).await, Ok(false));
     assert_eq!(alone.allows(StoreFormat::V0_3).await, Ok(false));
     assert_eq!(alone.raise(StoreFormat::V0_3).await, Ok(Ok(())));

@@ -12,7 +12,7 @@ use belfry_api::server::{Server, ServerLimits, ShutdownReport};
 use belfry_api::{ApiLimits, Deps, Drain};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::circuits::OpenCircuitsFn;
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::observe::{NoopTelemetry, TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy, PolicySource};
 use belfry_core::ports::api_keys::{ApiKey, ApiKeyStore as _, KeyPermission};
@@ -200,7 +200,7 @@ pub fn inboxes(deps: &ServiceDeps, store: &Arc<SqliteStore>) -> Arc<Inboxes> {
     let ServiceDeps { vault, clock, telemetry, .. } = deps.clone();
     Inboxes::new(InboxDeps {
         records: store.clone(),
-        format: FormatGate::new(store.clone(), false),
+        format: FormatGate::new(store.clone(), false, Arc::new(NoopTelemetry)),
         vault,
         clock,
         telemetry,

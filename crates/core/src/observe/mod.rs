@@ -42,7 +42,7 @@ use crate::observe::store_health::StoreHealthEvent;
 use crate::ports::StoreError;
 use crate::ports::deliveries::QueueDepths;
 use crate::ports::provider::UpstreamService;
-use crate::store_format::FormatBlocker;
+use crate::store_format::{FormatBlocker, StoreFormat};
 use crate::worker::WorkerRegistry;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +108,7 @@ pub enum TelemetryEvent {
     TrackingSkipped {
         cause: &'static str,
     },
+    FormatRaised(StoreFormat),
     /// Something was not stored, because the store's format cannot be raised.
     FormatBlocked {
         feature: &'static str,

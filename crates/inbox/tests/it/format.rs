@@ -1,6 +1,9 @@
 //! Pins the stored format. A released line of `format.jsonl` must stay readable.
 
+use std::sync::Arc;
+
 use belfry_core::crypto::vault::Vault;
+use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::documents::version_stamp;
@@ -65,7 +68,7 @@ async fn the_format_is_stable_and_unknown_fields_are_detected() {
 async fn any_marker_of_version_0_3_0_gives_the_whole_format_and_is_completed() {
     for marker in [Marker::People, Marker::InboxRecords, Marker::RecordsInHistory] {
         let harness = Harness::new();
-        let gate = FormatGate::new(harness.store.clone(), true);
+        let gate = FormatGate::new(harness.store.clone(), true, Arc::new(NoopTelemetry));
         assert_eq!(gate.raise(StoreFormat::V0_3).await, Ok(Err(FormatBlocker::KeepRollback)));
         assert_eq!(harness.store.get_markers().await, Ok([].into()));
 

@@ -91,7 +91,7 @@ impl Harness {
     pub fn node_with(self: &Arc<Self>, keys: &str, keep_rollback: bool) -> Arc<Inboxes> {
         Inboxes::new(InboxDeps {
             records: self.clone(),
-            format: FormatGate::new(self.store.clone(), keep_rollback),
+            format: FormatGate::new(self.store.clone(), keep_rollback, Arc::new(NoopTelemetry)),
             vault: Vault::new(self.clone(), self.clock.clone(), keys, &[7; 32]),
             clock: self.clock.clone(),
             telemetry: Arc::new(NoopTelemetry),

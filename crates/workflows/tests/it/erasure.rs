@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::observe::NoopTelemetry;
 use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::RecordStore as _;
@@ -177,7 +178,7 @@ fn attach_inboxes(harness: &mut Harness) -> Arc<Inboxes> {
     let store = &harness.store;
     let inboxes = Inboxes::new(InboxDeps {
         records: store.clone(),
-        format: FormatGate::new(store.clone(), false),
+        format: FormatGate::new(store.clone(), false, Arc::new(NoopTelemetry)),
         vault: deps.vault.clone(),
         clock: deps.clock.clone(),
         telemetry: deps.telemetry.clone(),
