@@ -4,7 +4,7 @@ use crate::Delivery;
 use crate::channel::{AddressKind, ChannelKind};
 use crate::endpoint::ENDPOINT_PREFIX;
 
-/// Precedes the destination's id in a slot. No id or endpoint name can contain it.
+/// Precedes the destination's id in a slot. No endpoint name can contain it, but a device's id can.
 pub const SLOT_SEPARATOR: char = '#';
 
 /// Returns a destination's slot, such as `chat#team` or `endpoint:crm#sales`.
@@ -26,6 +26,6 @@ impl Delivery {
     /// Returns the id of the stored destination that the delivery targets.
     #[must_use]
     pub fn destination_id(&self) -> Option<&str> {
-        Some(self.slot.split_once(SLOT_SEPARATOR)?.1)
+        self.channel.has_destinations().then_some(self.slot.split_once(SLOT_SEPARATOR)?.1)
     }
 }

@@ -7,12 +7,13 @@ use belfry_core::crypto::secret::Secret;
 use belfry_core::message::{Address, Mailbox, mail};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::slack::{self, SlackAddress};
-use belfry_core::text::recipient_id::is_valid_id;
 use belfry_domain::channel::AddressKind;
+use belfry_domain::destination::SLOT_SEPARATOR;
 use belfry_domain::{ChannelKind, endpoint, hex};
 use icu_normalizer::ComposingNormalizerBorrowed;
 
 use super::phone;
+use crate::rules::parse_id;
 
 /// Maximum length of a display name, in characters.
 const MAX_DISPLAY_NAME_CHARS: usize = 255;
@@ -110,7 +111,7 @@ pub fn parse_phone(text: &str) -> Result<Address, &'static str> {
 pub fn parse_webhook_target(text: &str) -> Result<Address, &'static str> {
     check_unmasked(text)?;
     match text.strip_prefix(endpoint::ENDPOINT_PREFIX) {
-        Some(name) if is_valid_id(name) => Ok(Address(text.to_owned())),
+        Some(name) if parse_endpoint_name(name).is_ok() => Ok(Address(text.to_owned())),
         None if text.starts_with("http") => parse_webhook_url(text),
         _ => Err("must be endpoint: followed by a registered name, or a URL that begins with https:// or http://"),
     }
@@ -260,6 +261,14 @@ fn url_host(url: &str) -> &str {
 fn subscription_endpoint(subscription: &str) -> Option<String> {
     let json: serde_json::Value = serde_json::from_str(subscription).ok()?;
     Some(json.get("endpoint")?.as_str()?.to_owned())
+}
+
+/// Parses an endpoint's name, which ends at [`SLOT_SEPARATOR`] in a delivery's slot.
+///
+/// # Errors
+/// What a valid one looks like.
+pub fn parse_endpoint_name(text: &str) -> Result<String, &'static str> {
+    if text.contains(SLOT_SEPARATOR) { Err("must not contain #") } else { parse_id(text) }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use rusqlite::Connection;
 use serde_json::json;
 
 use super::{NEW_KEY, OLD_KEY, TODAY, assert_intact, assert_replays_of, open, open_release, set_keys};
-use crate::api::Api;
+use crate::api::{Api, expect_str};
 use crate::fixture::Fixture;
 use crate::installation::{Installation, Store};
 use crate::program::env_var;
@@ -99,4 +99,40 @@ fn the_last_release_sends_a_message_whose_requested_expiry_is_after_that_of_its_
         installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
         installation.start("2026-01-15T20:01:00Z").wait_for_value(&path, "/state", "accepted");
     }
+}
+
+#[test]
+fn a_device_id_with_a_number_sign_waits_for_format_0_4_and_then_gets_pushes() {
+    let mut installation = open(Store::Sqlite);
+    let device = json!({"kind": "fcm", "token": "zoes-phone"});
+    let register = "PUT /v1/recipients/zoe/devices/DEVICE%237";
+    installation.keep_rollback = true;
+    assert_eq!(installation.start(TODAY).exchange(register, &device)["status"], 409);
+
+    installation.keep_rollback = false;
+    let api = installation.restart();
+    let api = api.with_key(expect_str(&api.call("POST /v1/keys", json!({"environment": "test"}))["key"]));
+    api.call(register, device);
+    let push = json!({"class": "receipt", "to": {"recipient": "zoe"}, "channels": ["push"], "content": {"push": {"title": "Hi"}}});
+    api.with_idempotency_key("push").call("POST /v1/notifications", push);
+    api.wait_for_messages("zoes-phone", 1);
+}
+
+#[test]
+#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
+fn the_last_release_sends_accepted_runs_and_rows_with_ids_that_it_would_refuse() {
+    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
+    installation.keep_rollback = true;
+    let api = installation.start_with(TODAY, "--roles api").with_idempotency_key("ids");
+    api.call("PUT /v1/recipients/å'%23", json!({"email": "asa@example.com"}));
+    api.call("POST /v1/topics/å'%23/subscribers", json!({"add": ["å'#"]}));
+    let notification = json!({"class": "receipt", "channels": ["email"], "content": {"subject": "Hi", "text": "Hi"}});
+    let broadcast = api.call("POST /v1/broadcasts", json!({"name": "ids", "notification": notification}));
+    let path = format!("/v1/broadcasts/{}", expect_str(&broadcast["id"]));
+    api.call(&format!("PUT {path}/audience"), json!([{"recipient": "å'#"}]));
+    api.call(&format!("POST {path}/start"), json!({}));
+    api.call("POST /v1/topics/å'%23/notifications", notification);
+
+    installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
+    installation.restart().wait_for_messages("asa@example.com", 2);
 }

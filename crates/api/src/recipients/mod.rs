@@ -20,6 +20,7 @@ use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_directory::recipients::read_device;
 use belfry_directory::recipients::request::read_patch;
 use belfry_domain::ChannelKind;
+use belfry_domain::destination::SLOT_SEPARATOR;
 use belfry_domain::device::{DeviceStatus, TokenRejection};
 use belfry_request::address;
 use belfry_request::fields::FieldProblem;
@@ -308,6 +309,10 @@ pub async fn register(
 ) -> Result<(StatusCode, Json<DeviceView>), Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let device = read_device(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
+    if device_ref.device.contains(SLOT_SEPARATOR) {
+        // Version 0.3 would take its pushes for those of a deleted destination.
+        api.require_format(StoreFormat::V0_4, "device").await?;
+    }
     let owner = auth.caller.owner();
     let Some(saved) =
         api.call_store("register", api.directory.recipients.register_device(&owner, &device_ref, device)).await?

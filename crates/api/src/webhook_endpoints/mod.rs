@@ -13,6 +13,7 @@ use belfry_core::store_format::StoreFormat;
 use belfry_core::text::recipient_id::needs_format_0_4;
 use belfry_domain::endpoint::{Endpoint, EndpointHealth};
 use belfry_domain::{Key, UnixMs};
+use belfry_request::address::parse_endpoint_name;
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_service::webhook_endpoints::{LastFailure, PutEndpointResult, RotateKeyResult, SigningKeySpec};
@@ -65,6 +66,7 @@ pub(crate) async fn put(
     request: Request,
 ) -> Result<(StatusCode, Json<EndpointSecret>), Problem> {
     let spec = api.parse_fields(request, |endpoint: NewEndpoint, problems| endpoint.validate(&api, problems)).await?;
+    parse_endpoint_name(&id).map_err(|detail| Problem::invalid(vec![FieldProblem::new("/path/id", detail)]))?;
     if needs_format_0_4(&id) {
         // Version 0.3 would refuse the schedules and broadcast rows that name it.
         api.require_format(StoreFormat::V0_4, "id").await?;

@@ -371,3 +371,18 @@ async fn a_masked_email_that_an_earlier_release_stored_counts_as_no_address() {
         assert_eq!(app.send(key, &body).await.status, status);
     }
 }
+
+#[tokio::test]
+async fn an_endpoint_name_cannot_be_mistaken_for_another_endpoints_destination() {
+    let app = TestApp::new().await;
+    let put = async |path, body| app.request(Method::PUT, path).json(&body).send().await;
+    let endpoint = json!({"url": "https://hooks.example.com/e"});
+    assert_eq!(put("/v1/endpoints/e", endpoint.clone()).await.status, 201);
+    assert_eq!(put("/v1/endpoints/e%231", endpoint).await.error_pointers(), ["/path/id"]);
+    assert_eq!(
+        put("/v1/recipients/ann/destinations/d", json!({"endpoint": "e#1"})).await.error_pointers(),
+        ["/endpoint"]
+    );
+    let request = json!({"class": "receipt", "channels": ["webhook"], "to": {"webhook": "endpoint:e#1"}, "content": {"webhook": {}}});
+    assert!(app.send("k", &request).await.error_pointers().contains(&"/to/webhook".into()));
+}

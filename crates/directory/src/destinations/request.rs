@@ -10,6 +10,7 @@ use belfry_core::slack::{ADDRESS_PREFIX, SlackAddress};
 use belfry_domain::ChannelKind;
 use belfry_domain::endpoint::ENDPOINT_PREFIX;
 use belfry_request::address;
+use belfry_request::address::parse_endpoint_name;
 use belfry_request::fields::Problems;
 use belfry_request::object::request;
 
@@ -25,7 +26,7 @@ request! {
         /// A URL. Its webhooks are signed with the provider's `keys_file`.
         pub webhook: Option<Address> = text(2048).parse(address::parse_webhook_url),
         /// The ID of a registered endpoint.
-        pub endpoint: Option<String> = identifier(parse_id),
+        pub endpoint: Option<String> = identifier(parse_endpoint_name),
         pub slack: Option<Address> = nested().then(SlackTarget::validate),
     }
 
