@@ -91,7 +91,9 @@ class Course:
         self.path = str(asked.url).removeprefix(home)
         keyed = "idempotency-key" in asked.headers
         self.repeatable = asked.method != "POST" or keyed or bool(REPEATABLE.fullmatch(self.path.partition("?")[0]))
-        self.key = str(uuid4()) if self.repeatable and not keyed and asked.method not in ("GET", "HEAD") else None
+        needs_key = self.repeatable and not keyed and asked.method not in ("GET", "HEAD")
+        # The prefix lets the server forget the key after an hour.
+        self.key = f"belfry-retry-{uuid4()}" if needs_key else None
         self.hops = self.failures = 0
 
     def request(self) -> httpx.Request:

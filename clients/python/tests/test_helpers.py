@@ -151,6 +151,7 @@ class HelperTests:
         keys = [request.headers["idempotency-key"] for request in requests]
         self.assertEqual(keys, [keys[0], keys[0], keys[2], keys[2], "task-7", "task-7"])
         self.assertNotEqual(keys[0], keys[2])
+        self.assertRegex(keys[0], "^belfry-retry-")
 
     def test_a_token_and_a_code_check_are_retried(self):
         token = {"recipient": "ann", "token": "t", "can": ["inbox"], "expires_at": TAKEN["remembered_until"]}

@@ -202,12 +202,13 @@ impl Client {
         }
     }
 
-    /// Gives a write that may be retried one key for all its attempts.
+    /// Gives a write that may be retried one key for all its attempts. The prefix lets the server forget it after an hour.
     fn add_key<'r>(&self, request: &'r Request) -> Result<Cow<'r, Request>, Error> {
         let key = match &self.idempotency_key {
             Some(key) if request.is_write_without_key() => key.clone(),
             None if request.is_write_without_key() && request.is_idempotent => {
-                to_hex(&random_bytes::<16>().map_err(|error| Error::Usage(error.to_string()))?)
+                let random = random_bytes::<16>().map_err(|error| Error::Usage(error.to_string()))?;
+                format!("belfry-retry-{}", to_hex(&random))
             }
             _ => return Ok(Cow::Borrowed(request)),
         };

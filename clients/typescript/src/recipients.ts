@@ -3,7 +3,7 @@
 import type { Client } from "openapi-fetch";
 
 import type { components, paths } from "../generated/schema.js";
-import { type ActionOptions, type CallOptions, checked, inPath, paginate, unwrap, withKey } from "./calls.js";
+import { type ActionOptions, type CallOptions, checked, inPath, paginate, retryKey, unwrap, withKey } from "./calls.js";
 
 type Schemas = components["schemas"];
 export type Profile = Schemas["Profile"];
@@ -174,7 +174,7 @@ export abstract class RecipientMethods {
    * Checks a code that the user entered. A wrong code does not throw, so test `valid`. Each call gets a random
    * idempotency key; pass `key` only to retry the same form submission yourself, and never derive it from the code.
    */
-  async checkCode(check: CodeCheck, { key = crypto.randomUUID(), signal }: CallOptions & { key?: string } = {}): Promise<CodeChecked> {
+  async checkCode(check: CodeCheck, { key = retryKey(), signal }: CallOptions & { key?: string } = {}): Promise<CodeChecked> {
     const params = { header: { "Idempotency-Key": checked(key) } };
     return unwrap(await this.api.POST("/v1/codes/check", { params, body: check, signal }));
   }

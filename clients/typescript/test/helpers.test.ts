@@ -99,6 +99,23 @@ test("a code check, a token and a cancellation are retried, each with one key", 
   assert.deepEqual(keys, [keys[0] ?? "a key", keys[0], keys[2] ?? "a key", keys[2], "task-7", "task-7"]);
 });
 
+test("writes get distinct short-lived keys without crypto.randomUUID", async (context) => {
+  const keys = new Set<string>();
+  const fetch = async (request: Request) => {
+    keys.add(request.headers.get("idempotency-key") ?? "");
+    return Response.json({});
+  };
+  const client = new Belfry({ url, apiKey: "key", fetch });
+  const original = crypto;
+  context.after(() => Object.defineProperty(globalThis, "crypto", { value: original }));
+  for (const value of [undefined, { getRandomValues: original.getRandomValues.bind(original) }]) {
+    Object.defineProperty(globalThis, "crypto", { value });
+    await client.removeDevice("ann", "phone");
+    await client.checkCode({ recipient: "ann", purpose: "login", code: "123456" });
+  }
+  assert.equal([...keys].filter((key) => key.startsWith("belfry-retry-")).length, 4);
+});
+
 test("a response without a body succeeds when a framework has replaced the global Response", async (context) => {
   const original = Response;
   context.after(() => Object.assign(globalThis, { Response: original }));

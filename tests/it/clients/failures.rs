@@ -72,6 +72,7 @@ fn an_action_keeps_a_random_or_given_key_across_retries() {
     });
     assert_eq!(keys, [&*keys[0], &keys[0], &keys[2], &keys[2], "task-7", "task-7"]);
     assert_ne!(keys[0], keys[2]);
+    assert!(keys[0].starts_with("belfry-retry-"));
 }
 
 #[test]

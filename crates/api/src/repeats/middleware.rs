@@ -63,10 +63,9 @@ fn receipt_key(api: &Api, requester: &Requester, parts: &Parts, body: &[u8]) -> 
     let json = parse_json(if body.is_empty() { b"{}" } else { body }).map(|node| to_canonical_json(&node));
     let target = parts.uri.path().split('/').chain([parts.uri.query().unwrap_or_default()]);
     let target: Vec<Vec<u8>> = target.map(|part| percent_decode_str(part).collect()).collect();
-    let mut request =
-        vec![key.as_slice(), parts.method.as_str().as_bytes(), json.as_ref().map_or(body, String::as_bytes)];
+    let mut request = vec![parts.method.as_str().as_bytes(), json.as_ref().map_or(body, String::as_bytes)];
     request.extend(target.iter().map(Vec::as_slice));
-    ReceiptKey::new(api, requester, &request)
+    ReceiptKey::new(api, requester, &key, &request)
 }
 
 async fn record(

@@ -1,6 +1,7 @@
 //! The stored receipts of requests with an idempotency key. A request appears in them only as a keyed hash.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
 use belfry_core::ports::StoreError;
@@ -15,6 +16,9 @@ use crate::state::Api;
 
 /// A recipient's tokens share one document of this many receipts, so that their holder cannot fill the store.
 const MAX_RECEIPTS: usize = 32;
+/// Starts a key that a client generated for one call. It need only outlive that call's retries.
+const RETRY_KEY_PREFIX: &[u8] = b"belfry-retry-";
+const RETRY_KEY_LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Receipt {
@@ -47,11 +51,12 @@ impl Document for Receipts {
 pub(super) struct ReceiptKey {
     document: Key,
     pub request: Key,
+    lifetime: Duration,
 }
 
 impl ReceiptKey {
-    pub fn new(api: &Api, requester: &Requester, request_parts: &[&[u8]]) -> Self {
-        let request_hash = api.platform.secret.hash(request_parts);
+    pub fn new(api: &Api, requester: &Requester, key: &[u8], request_parts: &[&[u8]]) -> Self {
+        let request_hash = api.platform.secret.hash(&[&[key], request_parts].concat());
         let (scope, name, brand) = match requester {
             Requester::Key { owner, namespace } => {
                 (owner.document_key("request receipt", &[namespace]), &request_hash[..], "")
@@ -64,6 +69,7 @@ impl ReceiptKey {
         Self {
             document,
             request: derive_key(KeyKind::Document, &[document.as_bytes(), brand.as_bytes(), &request_hash]),
+            lifetime: lifetime_of(api, key),
         }
     }
 
@@ -74,11 +80,9 @@ impl ReceiptKey {
         Ok(receipts.into_iter().find(|receipt| receipt.request == self.request && receipt.until > api.deps.clock.now()))
     }
 
-    /// Creates or changes the receipt, and returns it. It lasts as long as any send is deduplicated, because a task that
-    /// runs again repeats both.
+    /// Creates or changes the receipt, and returns it.
     pub async fn update(&self, api: &Api, modify: &(dyn Fn(&mut Receipt) + Sync)) -> Result<Receipt, Problem> {
         let now = api.deps.clock.now();
-        let window = (api.deps.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
         let update = |stored: &mut Option<Receipts>| {
             let Receipts(receipts) = stored.get_or_insert_default();
             receipts.retain(|receipt| receipt.until > now);
@@ -86,7 +90,7 @@ impl ReceiptKey {
                 Some(index) => receipts.remove(index),
                 None => Receipt {
                     request: self.request,
-                    until: now.plus(window),
+                    until: now.plus(self.lifetime),
                     selections: BTreeMap::new(),
                     answer: None,
                 },
@@ -102,4 +106,12 @@ impl ReceiptKey {
         store_deadline::renew();
         Ok(receipt)
     }
+}
+
+/// A caller's own key lasts as long as any send is deduplicated, because a task that runs again repeats both.
+fn lifetime_of(api: &Api, key: &[u8]) -> Duration {
+    if key.starts_with(RETRY_KEY_PREFIX) {
+        return RETRY_KEY_LIFETIME;
+    }
+    (api.deps.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default()
 }

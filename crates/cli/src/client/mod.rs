@@ -9,13 +9,13 @@ use std::time::Duration;
 use belfry_client::{Answer, Error, Method, Request};
 use belfry_core::text::file;
 use clap::Args;
+use endpoint::Endpoint;
 use secrecy::ExposeSecret;
 use serde_json::Value;
 
 use super::exit::{CommandError, Exit};
 use crate::CliConfig;
 use crate::send::generate_idempotency_key;
-use endpoint::Endpoint;
 
 mod endpoint;
 mod hints;
@@ -259,8 +259,10 @@ impl Client {
 
     async fn call_endpoint(&self, endpoint: &Endpoint, request: &Request) -> Result<Answer, Error> {
         let (client, mut request) = endpoint.prepare(request.clone())?;
+        // The prefix lets the server forget the key after an hour.
+        let retry_key = || format!("belfry-retry-{}", generate_idempotency_key());
         if request.is_write_without_key()
-            && let Some(key) = self.idempotency_key.clone().or_else(|| self.retries.then(generate_idempotency_key))
+            && let Some(key) = self.idempotency_key.clone().or_else(|| self.retries.then(retry_key))
         {
             request = request.header("Idempotency-Key", &key);
         }

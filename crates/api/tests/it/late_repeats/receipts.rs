@@ -1,6 +1,7 @@
 //! The scope, lifetime and size of receipts.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use belfry_core::ports::api_keys::KeyPermission;
 
@@ -72,5 +73,14 @@ async fn an_interrupted_request_succeeds_when_nothing_has_changed_since() {
     for (loses_answers, status) in [(true, 503), (false, 204)] {
         player.documents.loses_answers.store(loses_answers, Ordering::SeqCst);
         assert_eq!(player.call("DELETE pauses/$id", "k").await.status, status);
+    }
+}
+
+#[tokio::test]
+async fn a_key_that_a_client_generated_lasts_an_hour() {
+    let player = Player::new().await;
+    for (minutes, is_repeat) in [(0, false), (59, true), (1, false)] {
+        player.app.clock.advance(Duration::from_secs(60 * minutes));
+        assert_eq!(player.call(SUBSCRIBE, "belfry-retry-1").await.is_replayed(), is_repeat);
     }
 }
