@@ -234,10 +234,12 @@ def delete_recipient(id: str, *, key: str | None = None) -> Call[None]:
     return Call("DELETE", path("/v1/recipients/{id}", id=id), no_content, key=key)
 
 
-def register_device(recipient: str, device_id: str, **device: Unpack[params.Device]) -> Call[models.StoredDevice]:
+def register_device(
+    recipient: str, device_id: str, *, key: str | None = None, **device: Unpack[params.Device]
+) -> Call[models.StoredDevice]:
     """Registers a device for push notifications, or replaces the one that has `device_id`."""
     url = path("/v1/recipients/{recipient}/devices/{device_id}", recipient=recipient, device_id=device_id)
-    return Call("PUT", url, json_as(models.StoredDevice.from_dict), json_body(device))
+    return Call("PUT", url, json_as(models.StoredDevice.from_dict), json_body(device), key=key)
 
 
 def remove_device(recipient: str, device_id: str, *, key: str | None = None) -> Call[None]:

@@ -73,9 +73,9 @@ export abstract class RecipientMethods {
   }
 
   /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
-  async registerDevice(recipient: string, deviceId: string, device: Device, { signal }: CallOptions = {}): Promise<StoredDevice> {
+  async registerDevice(recipient: string, deviceId: string, device: Device, options: ActionOptions = {}): Promise<StoredDevice> {
     const params = inPath({ id: recipient, device: deviceId });
-    return unwrap(await this.api.PUT("/v1/recipients/{id}/devices/{device}", { params, body: device, signal }));
+    return unwrap(await this.api.PUT("/v1/recipients/{id}/devices/{device}", { params, body: device, ...withKey(options) }));
   }
 
   async removeDevice(recipient: string, deviceId: string, options: ActionOptions = {}): Promise<void> {

@@ -278,8 +278,8 @@ pub async fn remove(
 
 /// Register a device
 ///
-/// The device becomes live, whatever its previous status. Any other device with the same token is removed. Idempotent;
-/// best called whenever the app starts.
+/// The device becomes live, whatever its previous status. Any other device with the same token is removed. Call it
+/// whenever the app starts. A repeat with the same `Idempotency-Key` shows a device that was removed since as `dead`.
 #[utoipa::path(
     put,
     path = "/v1/recipients/{id}/devices/{device}",
@@ -321,6 +321,32 @@ pub async fn register(
         return Err(Problem::new(Code::TooManyDevices, detail));
     };
     Ok((upsert_status(saved.is_new), Json(DeviceView::new(&saved.value))))
+}
+
+/// Answers a repeated registration. It succeeds even if the device is gone, so that the caller's task can finish.
+pub(crate) async fn read_registration(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanSend>,
+    DevicePath(device_ref): DevicePath,
+    request: Request,
+) -> Result<Json<DeviceView>, Problem> {
+    let owner = auth.caller.owner();
+    if let Some(device) = api.call_store("device", api.directory.recipients.get_device(&owner, &device_ref)).await? {
+        return Ok(Json(DeviceView::new(&device)));
+    }
+    let body = api.json_body(request, MAX_BODY_BYTES).await?;
+    let device = read_device(&parse_json(&body.bytes)?).map_err(Problem::invalid)?;
+    Ok(Json(DeviceView {
+        id: device_ref.device,
+        kind: device.kind,
+        app: device.app,
+        environment: device.environment,
+        token: address::mask(device.kind, &device.token),
+        standing: DeviceStanding::Dead,
+        fault: None,
+        since: None,
+        registered_at: rfc3339(api.deps.clock.now()),
+    }))
 }
 
 /// Get a device

@@ -97,7 +97,7 @@ operations! {
     recipients::read => Recipient;
     recipients::remove => Recipient, recorded(key::<CanSend>);
     recipients::token::create_token => Recipient, repeat(NoEffect);
-    recipients::register => Recipient, repeat(LastWriteWins);
+    recipients::register => Recipient, recorded_then_read(key::<CanSend>, recipients::read_registration);
     recipients::get_device => Recipient;
     recipients::remove_device => Recipient, recorded(key::<CanSend>);
     recipients::destinations::put => Recipient, repeat(LastWriteWins);

@@ -2,6 +2,7 @@
 
 mod documents;
 pub mod player;
+mod provider;
 mod receipts;
 
 use std::collections::BTreeMap;
@@ -59,10 +60,12 @@ impl Scenario {
         let mut player = Player::new().await;
         let mut request = "";
         let mut observations = Vec::new();
+        let mut first_state = Vec::new();
+        let takes_key = !self.lines.iter().any(|line| line.starts_with(">="));
         for line in &self.lines {
             match line.split_once(' ').unwrap() {
                 ("?", read) => observations.push(read),
-                (">" | ">>", write) => {
+                (">" | ">>" | ">=", write) => {
                     request = write;
                     player.app.clock.advance(Duration::from_secs(1));
                     player.documents.loses_answers.store(is_interrupted, Ordering::SeqCst);
@@ -70,6 +73,9 @@ impl Scenario {
                     player.documents.loses_answers.store(false, Ordering::SeqCst);
                     let is_expected = if is_interrupted { first.status == 503 } else { first.status.is_success() };
                     assert!(is_expected && !first.is_replayed(), "{request}: {first:?}");
+                    if !takes_key {
+                        first_state = observe(&player, &observations).await;
+                    }
                 }
                 _ => player.step(line).await,
             }
@@ -78,12 +84,18 @@ impl Scenario {
         player.app.clock.advance(Duration::from_secs(1));
         let later_state = observe(&player, &observations).await;
         let repeat = call_until_done(&player, request, "first").await;
-        if is_interrupted {
+        if !takes_key {
+            assert_ne!(first_state, later_state, "{request}: the scenario shows no later change");
+            assert!(!self.has_receipt && (repeat.status.is_success() || repeat.status == 409), "{request}: {repeat:?}");
+        } else if is_interrupted {
             assert!(repeat.status.is_success() || repeat.problem().1 == "version_conflict", "{request}: {repeat:?}");
         } else {
             assert!(repeat.status.is_success() && (repeat.is_replayed() || !self.has_receipt), "{request}: {repeat:?}");
         }
         assert_eq!(observe(&player, &observations).await, later_state, "{request}");
+        if !takes_key {
+            return;
+        }
 
         let other = call_until_done(&player, request, "second").await;
         let is_distinguished = other.status == 409 || observe(&player, &observations).await != later_state;
@@ -112,7 +124,8 @@ async fn a_later_change_survives_the_repeat_of_every_write() {
             let id = operation["operationId"].as_str().unwrap();
             let repeat = operation["x-repeat"].as_str().unwrap();
             let Some(lines) = sections.get(id).cloned() else {
-                if !sections.get(repeat).into_iter().flatten().any(|line| line.split(' ').any(|name| name == id)) {
+                let listed = sections.get(repeat).filter(|_| matches!(repeat, "last_write_wins" | "no_effect"));
+                if !listed.into_iter().flatten().any(|line| line.split(' ').any(|name| name == id)) {
                     failures.push(format!("{id} is not in scenarios.txt"));
                 }
                 continue;

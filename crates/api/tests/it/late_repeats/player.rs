@@ -4,19 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::policy::Policy;
 use belfry_core::policy::event_routes::SourceRules;
 use belfry_core::policy::integrations::{Destination, IntegrationTarget, TaggedDestination};
+use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER, Policy};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::ReceivedMessage;
+use belfry_core::ports::holds::HoldStore as _;
 use belfry_core::ports::outbox::OutboxStore as _;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::slack::connections::ConnectionRef;
 use belfry_domain::inbox::{MessageSources, MessageState};
-use belfry_domain::{DeliveryId, NotificationId, Outcome, Reason, ReasonCode};
+use belfry_domain::{DeliveryEvent, DeliveryId, NotificationId, Outcome, Reason, ReasonCode};
 use belfry_inbox::{Group, Message, NewMessage};
+use belfry_service::deliveries::seen::derive_seen_token;
 use belfry_store_contract::samples;
 use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::clock::ShiftedClock;
@@ -25,7 +27,10 @@ use belfry_workflows::worker::run_until_idle;
 use serde_json::json;
 
 use super::documents::WatchedDocuments;
+use super::provider::ReportingProvider;
 use crate::test_app::*;
+
+const OPERATOR_KEY: &str = "operator-0123456789abcdef0123456789abcdef";
 
 pub struct Player {
     pub app: TestApp,
@@ -54,6 +59,8 @@ fn policy() -> Policy {
     policy.integrations.targets.insert("ops".into(), target);
     policy.integrations.apprise_class = "receipt".into();
     policy.integrations.alerts_dedup_window = DAY;
+    let provider = ConfiguredProvider { adapter: Arc::new(ReportingProvider), concurrency: 1, pace: None };
+    policy.providers.insert(OUTBOX_PROVIDER.into(), provider);
     policy
 }
 
@@ -64,6 +71,7 @@ impl Player {
         let options = TestAppOptions {
             documents: Some(documents.clone()),
             frozen_clock: true,
+            bootstrap_key: Some(OPERATOR_KEY.into()),
             policy: policy(),
             ..TestAppOptions::default()
         };
@@ -96,6 +104,7 @@ impl Player {
         self.app.clock.advance(Duration::from_secs(1));
         match line.split_once(' ').unwrap() {
             ("use", "token") => self.app.api_key.clone_from(&self.variables["token"]),
+            ("use", "operator") => self.app.api_key = OPERATOR_KEY.into(),
             ("use", environment) => {
                 self.app.api_key = self.app.create_api_key("acme", environment, "main", &KeyPermission::ALL).await
             }
@@ -112,13 +121,27 @@ impl Player {
         }
     }
 
-    async fn act_as_worker(&self, action: &str) {
+    async fn act_as_worker(&mut self, action: &str) {
         let app = &self.app;
         let unknown = || Outcome::Unknown { reason: Reason::new(ReasonCode::TimedOutAfter), retry_after: None };
         match action {
             "run workflows" => run_until_idle(&app.workflows.worker).await.unwrap(),
             "fail a delivery" => drop(app.claim_and_settle(provider_call_event(refused_outcome)).await),
             "time out a delivery" => drop(app.claim_and_settle(provider_call_event(unknown)).await),
+            "send a delivery" => drop(app.claim_and_settle(provider_call_event(accepted_outcome)).await),
+            "park a delivery" => drop(app.claim_and_settle(|_| DeliveryEvent::ContentChanged).await),
+            "run redrives" => {
+                // A preview reads events and deliveries in separate steps.
+                for _ in 0..3 {
+                    app.services.dead_letters().step_redrives(&*app.store, &*app.store).await.unwrap();
+                }
+            }
+            "restore a backup" => app.store.place_hold(app.clock.now()).await.map(drop).unwrap(),
+            "read the seen token" => {
+                let token =
+                    derive_seen_token(&app.services.platform.secret, self.variables["delivery"].parse().unwrap());
+                self.variables.insert("token".into(), token);
+            }
             "fill the inbox" => self.add_inbox_message().await,
             "fill the outbox" => {
                 app.store.add(samples::outbox_message("acme", "z@example.com"), 9).await.map(drop).unwrap()
