@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use belfry_domain::UnixMs;
 use belfry_domain::notification::WorkflowOrigin;
-use belfry_domain::workflow::{RunEnd, RunState, RunStatus, Step, StepExplanation, StepOutcome, Workflow};
+use belfry_domain::workflow::{RunEnd, RunState, Step, StepExplanation, StepOutcome, Workflow};
 use belfry_domain::zone::Zone;
 use belfry_request::instant::rfc3339;
 use belfry_workflows::runs::{RunView, StepCounts};
@@ -34,7 +34,7 @@ pub struct WorkflowRun {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
     pub ended_at: Option<String>,
-    /// When its delay or wait ends, or its batch closes at the latest.
+    /// When its delay or wait ends, or its batch closes at the latest. Absent until a wait's message has left.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
     pub waiting_until: Option<String>,
@@ -180,11 +180,6 @@ impl WorkflowRun {
         let current_step = run.state.current_step().and_then(|index| run.workflow.step(index)).map(|step| &step.name);
         let failed_step = steps.iter().find(|step| step.outcome == "failed").map(|step| &step.name);
         let current_step = current_step.or(failed_step).cloned();
-        let waiting_until = match (run.state.status, run.state.records.last().map(|record| record.outcome)) {
-            (RunStatus::Sleeping { until }, _) => Some(until),
-            (RunStatus::Batched { .. }, Some(StepOutcome::Joined { closes_at, .. })) => Some(closes_at),
-            _ => None,
-        };
         let error = match run.state.end() {
             Some(RunEnd::Failed(error)) => Some(RunFailure {
                 code: error.name().into(),
@@ -201,7 +196,7 @@ impl WorkflowRun {
             state: run.state_name.into(),
             started_at: rfc3339(run.state.started_at),
             ended_at: run.ended_at.map(rfc3339),
-            waiting_until: waiting_until.map(rfc3339),
+            waiting_until: run.waiting_until().map(rfc3339),
             current_step,
             error,
             redrives: run.state.redrives,

@@ -124,7 +124,7 @@ impl Conditions {
         if run.trigger.workflow.reads_progress()
             && let Some(start) = self.progress.refresh_progress(run).await?
         {
-            run.record.value.state.count_wait_from(&run.trigger.workflow, start);
+            run.record.value.state.count_wait_from(&run.trigger.workflow, start.at);
         }
         Ok(())
     }

@@ -35,6 +35,14 @@ fn next_outcome_check(delivery: &Delivery, now: UnixMs) -> UnixMs {
     now.max(due_at).plus(now.since(due_at).max(MIN_OUTCOME_CHECK_DELAY))
 }
 
+/// The time from which a wait's timeout counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct WaitStart {
+    pub at: UnixMs,
+    /// Whether the awaited message has yet to leave.
+    pub is_estimate: bool,
+}
+
 impl ActiveRun {
     pub(super) fn check_progress_by(&mut self, at: UnixMs) {
         self.progress_check_at = Some(self.progress_check_at.map_or(at, |earlier| earlier.min(at)));
@@ -42,13 +50,14 @@ impl ActiveRun {
 
     /// Returns when one of the deliveries was sent or all had ended. While they are held, returns an estimate that is
     /// not in the past, and schedules a check in case they leave sooner.
-    fn departure_time(&mut self, deliveries: &[&Delivery], timeout: Duration, now: UnixMs) -> Option<UnixMs> {
+    fn departure_time(&mut self, deliveries: &[&Delivery], timeout: Duration, now: UnixMs) -> Option<WaitStart> {
+        let exactly = |at| WaitStart { at, is_estimate: false };
         let sent_at = |delivery: &&Delivery| SendProgress::from_deliveries(std::slice::from_ref(*delivery)).sent_at;
         if let Some(first_sent_at) = deliveries.iter().filter_map(sent_at).min() {
             // A message that leaves at once is not worth a second write of its run.
             let began_at = self.state().records.last()?.at;
             let is_prompt = first_sent_at.since(began_at) < (timeout / 100).min(Duration::from_secs(1));
-            return Some(if is_prompt { began_at } else { first_sent_at });
+            return Some(exactly(if is_prompt { began_at } else { first_sent_at }));
         }
         let estimate = |delivery: &&Delivery| match &delivery.state {
             State::Sending { .. } => Some(now),
@@ -60,10 +69,10 @@ impl ActiveRun {
         };
         if let Some(earliest) = deliveries.iter().filter_map(estimate).min() {
             self.check_progress_by(now.plus(timeout.max(HELD_CHECK_DELAY)));
-            return Some(earliest);
+            return Some(WaitStart { at: earliest, is_estimate: true });
         }
         let ended_at = |delivery: &&Delivery| delivery.ended_at.or_else(|| Some(delivery.timeline.entries.last()?.at));
-        deliveries.iter().filter_map(ended_at).max()
+        deliveries.iter().filter_map(ended_at).max().map(exactly)
     }
 
     pub(super) fn awaits_outcome_of(&self, step: u8) -> bool {
@@ -82,7 +91,7 @@ pub(crate) struct ProgressReader {
 impl ProgressReader {
     /// Adds the latest progress of the run's notifications to its state, without writing it. Returns the time from
     /// which its open wait counts, if that depends on them.
-    pub(super) async fn refresh_progress(&self, run: &mut ActiveRun) -> Result<Option<UnixMs>> {
+    pub(super) async fn refresh_progress(&self, run: &mut ActiveRun) -> Result<Option<WaitStart>> {
         let (owner, workflow) = (run.trigger.state.owner(), run.trigger.workflow.clone());
         let send_steps: Vec<u8> = run.state().sends().collect();
         let mut wait_start = None;

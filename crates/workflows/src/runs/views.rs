@@ -8,9 +8,11 @@ use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::records::{Records, Result};
 use belfry_domain::notification::SkippedChannels;
 use belfry_domain::workflow::{
-    RunEnd, RunError, RunId, RunState, StepExplanation, StepOutcome, TriggerId, Workflow, explain_run,
+    RunEnd, RunError, RunId, RunState, RunStatus, StepExplanation, StepOutcome, TriggerId, WaitTarget, Workflow,
+    explain_run,
 };
 use belfry_domain::{NotificationId, UnixMs};
+use futures::future::try_join_all;
 
 use super::progress::ProgressReader;
 use super::record::{ActiveRun, RunRecords};
@@ -42,6 +44,8 @@ pub struct RunView {
     pub skipped_channels: BTreeMap<u8, SkippedChannels>,
     /// The file, line and variable of a `render_failed`, never a value. Only [`Runs::get_run`] loads it.
     pub render_problem: Option<String>,
+    /// Whether its open wait has no deadline yet, because the awaited message has not left.
+    pub is_wait_held: bool,
 }
 
 impl RunView {
@@ -61,6 +65,18 @@ impl RunView {
             continued_in: run.items.iter().filter(|_| was_handed_on).map(|item| active.id().for_item(*item)).collect(),
             skipped_channels: BTreeMap::new(),
             render_problem: None,
+            is_wait_held: false,
+        }
+    }
+
+    /// Returns when its delay or wait ends, or its batch closes at the latest.
+    #[must_use]
+    pub fn waiting_until(&self) -> Option<UnixMs> {
+        match (self.state.status, self.state.records.last().map(|record| record.outcome)) {
+            (RunStatus::Sleeping { .. }, Some(StepOutcome::Waiting { until })) => (!self.is_wait_held).then_some(until),
+            (RunStatus::Sleeping { until }, _) => Some(until),
+            (RunStatus::Batched { .. }, Some(StepOutcome::Joined { closes_at, .. })) => Some(closes_at),
+            _ => None,
         }
     }
 
@@ -69,6 +85,14 @@ impl RunView {
     pub fn explain(&self, format_time: &dyn Fn(UnixMs) -> String) -> Vec<StepExplanation> {
         let mut steps = explain_run(&self.workflow, &self.state, format_time);
         for step in &mut steps {
+            if self.is_wait_held
+                && step.outcome == "waiting"
+                && let Some(WaitTarget::Condition(condition)) =
+                    self.state.open_wait(&self.workflow).map(|wait| &wait.target)
+            {
+                step.sentence =
+                    format!("{} waits for `{condition}`; its timeout starts when the message is sent", step.name);
+            }
             if let Some(problem) = self.render_problem.as_ref().filter(|_| step.outcome == "failed") {
                 step.sentence += &format!(" ({problem})");
             }
@@ -119,8 +143,7 @@ impl Runs {
     /// A store error.
     pub async fn get_run(&self, owner: &Owner, id: RunId) -> Result<Option<RunView>> {
         let Some(mut run) = self.run_records.load_runs(owner, vec![id.0]).await?.pop() else { return Ok(None) };
-        self.progress.refresh_progress(&mut run).await?;
-        let mut view = RunView::new(&run);
+        let mut view = self.refreshed_view(&mut run).await?;
         for (step, id) in view.notifications() {
             if view.workflow.sends().any(|(index, send)| index == step && send.channels.len() > 1)
                 && let Some(record) = self.deliveries.read(owner, id).await?
@@ -211,6 +234,19 @@ impl Runs {
     ) -> Result<Page<RunView>> {
         let page = list_keys(&self.records, list, after, limit).await?;
         let runs = self.run_records.load_runs(owner, page.items).await?;
-        Ok(Page { items: runs.iter().map(RunView::new).collect(), next_cursor: page.next_cursor })
+        let views = runs.into_iter().map(|mut run| async move {
+            match run.state().open_wait(&run.trigger.workflow).map(|wait| &wait.target) {
+                Some(WaitTarget::Condition(_)) => self.refreshed_view(&mut run).await,
+                _ => Ok(RunView::new(&run)),
+            }
+        });
+        Ok(Page { items: try_join_all(views).await?, next_cursor: page.next_cursor })
+    }
+
+    /// A wait's stored deadline is only the time of its next check, so this derives it from the awaited messages.
+    async fn refreshed_view(&self, run: &mut ActiveRun) -> Result<RunView> {
+        let Some(start) = self.progress.refresh_progress(run).await? else { return Ok(RunView::new(run)) };
+        run.record.value.state.count_wait_from(&run.trigger.workflow, start.at);
+        Ok(RunView { is_wait_held: start.is_estimate, ..RunView::new(run) })
     }
 }

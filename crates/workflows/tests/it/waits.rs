@@ -347,7 +347,15 @@ async fn a_wait_for_a_reaction_counts_from_when_the_message_leaves_or_ends() {
         set_delivery_state(&harness, State::Queued, held_for).await;
         harness.advance_time(DAY).await;
         harness.advance_time(30 * MINUTE).await;
+        let held = harness.run(id, "ann").await;
+        assert_eq!(held.waiting_until(), None);
+        assert_eq!(
+            held.explain(&|_| String::new())[1].sentence,
+            format!("wait waits for `steps.mail.{fact}`; its timeout starts when the message is sent")
+        );
         set_delivery_state(&harness, end, NOW).await;
+        let listed = harness.service.runs.list_recipient_runs(&owner(), "ann", None, 1).await.unwrap();
+        assert_eq!(listed.items[0].waiting_until(), Some(harness.clock.now().plus(60 * MINUTE)));
         harness.advance_time(59 * MINUTE).await;
         assert_eq!(harness.outcomes(id).await[1], "waiting", "{fact}");
         harness.advance_time(MINUTE).await;
