@@ -169,7 +169,11 @@ async fn record_outcome(
     claimed: ClaimedDelivery<'_>,
     event: DeliveryEvent,
 ) -> Option<Arc<Delivery>> {
-    let pending_bounce = suppressions::detect_bounce(engine, &claimed.delivery, &event);
+    // Suppress first: once the delivery has ended, nothing would make up for a crash.
+    let mut pending_bounce = suppressions::detect_bounce(engine, &claimed.delivery, &event);
+    if let Some(bounce) = pending_bounce {
+        pending_bounce = Box::pin(engine.suppress_bounce(&Owner::from_notification(&claim.notification), bounce)).await;
+    }
     let SettleResult::Done(settled_delivery) = engine.settle(claimed, event).await else { return None };
     if let Some(template) = claim.notification.template.as_ref().filter(|_| !settled_delivery.state.is_waiting()) {
         engine.deps.telemetry.record(&TelemetryEvent::TemplateUsed {
@@ -178,6 +182,7 @@ async fn record_outcome(
         });
     }
     if let Some(bounce) = pending_bounce {
+        // The settle has waited for the store to recover.
         Box::pin(engine.suppress_bounce(&Owner::from_notification(&claim.notification), bounce)).await;
     }
     Some(settled_delivery)

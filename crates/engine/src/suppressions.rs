@@ -127,14 +127,15 @@ fn smtp_codes(reason: &Reason) -> Option<String> {
 }
 
 impl EngineState {
-    /// Stores the suppression for a bounce. Not retried: if the store is unavailable, the next message bounces too.
-    pub(super) async fn suppress_bounce(&self, owner: &Owner, bounce: PendingBounce) {
+    /// Stores the suppression for a bounce. Returns the bounce if the store is unavailable.
+    pub(super) async fn suppress_bounce(&self, owner: &Owner, bounce: PendingBounce) -> Option<PendingBounce> {
         let PendingBounce { provider, entry, in_spike } = bounce;
         let emit_event =
             |event| self.deps.telemetry.record(&TelemetryEvent::Provider { provider: provider.clone(), event });
         if in_spike {
             emit_event(ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::RejectionSpike });
-            return self.remove_recent_suppressions(&provider).await;
+            self.remove_recent_suppressions(&provider).await;
+            return None;
         }
         match self.deps.suppressions.write_suppression(owner, &entry, OnConflict::KeepLonger).await {
             Ok(PutSuppressionResult::Stored(_)) => {
@@ -148,9 +149,11 @@ impl EngineState {
                 emit_event(ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::TooManySuppressions })
             }
             Err(error) => {
-                self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "suppress", error })
+                self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "suppress", error });
+                return Some(PendingBounce { provider, entry, in_spike });
             }
         }
+        None
     }
 
     /// Removes the suppressions of addresses that bounced before the spike was detected. Entries that have been

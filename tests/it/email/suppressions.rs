@@ -73,10 +73,7 @@ fn only_the_address_that_bounces_is_suppressed() {
         [(ann, "accepted"), (bob, "bounced"), (eve, "accepted")],
         "{first_notification}"
     );
-    // The suppression is written just after the outcome of the call.
-    let suppressions = wait_until("the address is suppressed", belfry_test_support::smtp_stub::TIMEOUT, || {
-        Some(app.suppressions()).filter(|entries| !entries.is_empty())
-    });
+    let suppressions = app.suppressions();
     let suppression = &suppressions[0];
     assert_eq!(
         (suppressions.len(), &suppression["address"], &suppression["kind"]),
@@ -97,6 +94,22 @@ fn only_the_address_that_bounces_is_suppressed() {
     app.stub.set_script(SmtpScript::default());
     assert_eq!(delivery_states(&app.send_and_wait("third", &email_request("bob@example.com"))), [(bob, "accepted")]);
     assert_eq!(app.suppressions(), Vec::<Value>::new());
+}
+
+#[test]
+fn a_suppression_survives_a_crash_after_the_bounce_or_an_outage_before_it() {
+    for state in ["bounced", "sending"] {
+        let no_such_user = SmtpAction::Reply("550 5.1.1 no such user".into());
+        let app = SmtpApp::new(SmtpScript::default().always(SmtpStage::Rcpt, no_such_user));
+        let fail_writes = format!(
+            "CREATE TRIGGER fault BEFORE INSERT ON suppressions WHEN (SELECT state FROM deliveries) = '{state}'
+             BEGIN SELECT RAISE(ABORT, 'unavailable'); END"
+        );
+        let database = rusqlite::Connection::open(app.server.dir.path().join("belfry.db")).unwrap();
+        database.execute_batch(&fail_writes).unwrap();
+        app.send_and_wait("k", &email_request("bob@example.com"));
+        wait_until("the address is suppressed", belfry_test_support::smtp_stub::TIMEOUT, || app.suppressions().pop());
+    }
 }
 
 /// A misconfigured relay replies "no such user" for every address. Suppressing them all would stop those users from
