@@ -304,3 +304,37 @@ async fn a_slot_that_is_refused_during_a_rollout_is_tried_again() {
     run_due_schedules(&scheduler_deps(&app)).await.unwrap();
     assert_eq!(get_schedule(&app, "minutely").await["last_run"]["outcome"], "accepted");
 }
+
+#[tokio::test]
+async fn a_rejected_run_is_reported_once_and_sent_if_it_is_corrected_in_time() {
+    let skip = json!({"policy": "skip"});
+    let catch_up = json!({"policy": "catch_up", "most": 1});
+    for (missed, minutes, sent_count) in [(&skip, 3, 1), (&skip, 6, 0), (&catch_up, 50, 1), (&catch_up, 60, 0)] {
+        let mut app = app_at_full_minute().await;
+        app.api_key = app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await;
+        let put_brand =
+            async || app.request(Method::PUT, "/v1/brands/acme").json(&json!({"name": "Acme"})).send().await;
+        let poll_after = async |delay| {
+            app.clock.advance(delay);
+            run_due_schedules(&scheduler_deps(&app)).await.unwrap();
+            get_schedule(&app, "once").await
+        };
+        put_brand().await;
+        let mut body = every_minute_schedule();
+        body["notification"]["brand"] = json!("acme");
+        body["missed"] = missed.clone();
+        body["until"] = json!(rfc3339(app.clock.now().plus(MINUTE)));
+        save_schedule(&app, "once", &body).await;
+        app.request(Method::DELETE, "/v1/brands/acme").send().await;
+        assert_eq!(poll_after(MINUTE).await["last_run"]["outcome"], "refused");
+        poll_after(minutes * MINUTE).await;
+
+        put_brand().await;
+        let schedule = poll_after(MINUTE).await;
+
+        assert_eq!(list_notifications(&app).await.len(), sent_count, "{missed} {minutes}");
+        assert_eq!([&schedule["missed_runs"], &schedule["next_runs"]], [&json!(0), &json!([])]);
+        let events = schedule_events(&app);
+        assert_eq!(events.iter().filter(|event| matches!(event, ScheduleEvent::Refused { .. })).count(), 1);
+    }
+}

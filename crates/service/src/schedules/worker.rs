@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_accept::channels::is_missing_address;
 use belfry_accept::loader::ReferenceLoader;
 use belfry_accept::references::References;
 use belfry_accept::response::AcceptOutcome;
@@ -39,7 +40,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const CLAIM_LEASE: Duration = Duration::from_secs(5);
 /// A poll, or one schedule's slots, are abandoned after this time, on the assumption that the store hangs.
 const STORE_TIMEOUT: Duration = Duration::from_secs(4);
-/// A slot whose template keeps timing out, or that waits for a rollout, is retried for this long, then rejected.
+/// The longest time for which a slot is retried. Its schedule's `missed` policy may end that sooner.
 const RETRY_PERIOD: Duration = Duration::from_secs(3_600);
 const CANCEL_REASON: &str = "The schedule was paused or removed while this run was being submitted.";
 
@@ -148,7 +149,11 @@ async fn run_schedule(
     }
     // For a retry, do not advance the schedule: it is claimed again soon, and slots already accepted are
     // then duplicates.
-    let Some(slot_results) = send_result? else { return Ok(()) };
+    let Some(mut slot_results) = send_result? else { return Ok(()) };
+    plan_retry_of_rejection(&schedule, &mut due_runs, &mut slot_results);
+    if due_runs.next_slot == Some(next_run_at) && slot_results.is_empty() {
+        return Ok(());
+    }
     let updated_schedule = advanced_schedule(&schedule, &due_runs, slot_results.last().map(|result| &result.run));
     let write_result = deps
         .schedules
@@ -159,6 +164,25 @@ async fn run_schedule(
         return Ok(());
     }
     cancel_if_stopped(deps, &schedule, &slot_results).await
+}
+
+/// Keeps the schedule at its latest slot if that was rejected, so that a correction still sends it. The rejection is
+/// reported once, and the slot does not also count as missed.
+fn plan_retry_of_rejection(schedule: &Schedule, due_runs: &mut DueRuns, slot_results: &mut Vec<SlotResult>) {
+    if let Some(SlotResult { run, is_correctable: true, .. }) = slot_results.last()
+        && run.at.since(run.slot) < RETRY_PERIOD
+    {
+        due_runs.next_slot = Some(run.slot);
+    }
+    let rejects_current_slot = |run: &ScheduleRun| {
+        Some(run.slot) == schedule.next_slot && matches!(run.outcome, ScheduleRunOutcome::Refused { .. })
+    };
+    if schedule.last_run.as_ref().is_some_and(rejects_current_slot) {
+        slot_results.retain(|result| !rejects_current_slot(&result.run));
+        if due_runs.to_send.first() != schedule.next_slot.as_ref() {
+            due_runs.missed_count = due_runs.missed_count.saturating_sub(1);
+        }
+    }
 }
 
 fn advanced_schedule(schedule: &Schedule, due_runs: &DueRuns, last_run: Option<&ScheduleRun>) -> Schedule {
@@ -185,6 +209,8 @@ struct SlotResult {
     run: ScheduleRun,
     /// Whether this call created the notification, rather than finding a duplicate.
     is_new: bool,
+    /// Whether it was rejected for another reason than that there is nobody to send it to.
+    is_correctable: bool,
 }
 
 /// Submits each slot under its own id. A rejected slot does not block the others. Returns `None` if a slot is to
@@ -230,6 +256,7 @@ async fn send_slots(
     }
     let slot_results = slots.iter().zip(outcomes).map(|(slot, outcome)| SlotResult {
         is_new: matches!(outcome, AcceptOutcome::Created(_)),
+is_correctable: matches!(&outcome, AcceptOutcome::Refused(refusal) if !refusal.errors.iter().all(is_missing_address)),
         run: ScheduleRun { slot: *slot, at: now, outcome: run_outcome(schedule, *slot, outcome) },
     });
     Ok(Some(slot_results.collect()))
@@ -256,6 +283,7 @@ async fn trigger_slots(
     let (now, mut results) = (deps.platform.clock.now(), Vec::new());
     for (slot, (id, outcome)) in slots.iter().zip(outcomes) {
         let is_new = matches!(outcome, DerivedOutcome::Created { .. });
+        let is_correctable = matches!(outcome, DerivedOutcome::Refused(_));
         let outcome = match outcome {
             // A mismatch means that the slot was triggered before the schedule was edited.
             DerivedOutcome::Created { .. } | DerivedOutcome::Duplicate | DerivedOutcome::Mismatch => {
@@ -269,7 +297,7 @@ async fn trigger_slots(
                 ScheduleRunOutcome::Refused { errors }
             }
         };
-        results.push(SlotResult { is_new, run: ScheduleRun { slot: *slot, at: now, outcome } });
+        results.push(SlotResult { is_new, is_correctable, run: ScheduleRun { slot: *slot, at: now, outcome } });
     }
     Ok(Some(results))
 }
