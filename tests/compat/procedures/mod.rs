@@ -4,9 +4,9 @@ mod authoring;
 mod consent;
 mod copy;
 mod destinations;
+mod format_0_4;
 mod lost_key;
 mod names;
-mod receipts;
 mod restore;
 mod rotation;
 mod slack;
@@ -16,6 +16,7 @@ mod workspaces;
 
 use std::fs;
 
+pub use rotation::assert_rotation_misses_nothing;
 use serde_json::Value;
 
 use crate::api::Api;
@@ -24,8 +25,6 @@ use crate::installation::{Installation, Store};
 use crate::json::differences;
 use crate::replay::{READ, REPEAT, Replay, SEND};
 use crate::wait::wait_for;
-
-pub use rotation::assert_rotation_misses_nothing;
 
 const OLD_KEY: &str = include_str!("../inputs/encryption-keys.txt").trim_ascii();
 const NEW_KEY: &str = "another-fake-encryption-key-for-rotation-tests";

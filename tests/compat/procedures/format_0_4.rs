@@ -1,0 +1,152 @@
+//! What no recorded store holds yet, across a key rotation, a store copy, a restore, an erasure and its expiry.
+
+use std::collections::BTreeSet;
+
+use redis::Commands as _;
+use serde_json::{Value, json};
+
+use super::copy::{COPY, prepare};
+use super::restore::restore;
+use super::{NEW_KEY, TODAY, assert_rotation_misses_nothing, open, set_keys};
+use crate::api::{Api, expect_str};
+use crate::installation::{Installation, Store};
+use crate::program::copy_directory;
+use crate::raw_store::edit_records;
+use crate::wait::wait_for;
+
+/// Each stores its kind of data in round 0, and in later rounds asserts a behaviour that depends on it.
+const KINDS: [fn(&Api, usize); 6] =
+    [receipt, token_index, collapse_record, skipped_channels, invalid_profiles, send_times];
+/// Text that only a receipt, a trigger's invalid profiles and a broadcast's send times contain.
+const EXPIRING: [&str; 3] = [r#"[{"request":"#, "/to/recipients/1/email", r#"[{"start":"#];
+const LATER: &str = "2026-01-15T12:10:00Z";
+
+/// Returns the path of the resource, which is the same for the same key.
+fn create(api: &Api, path: &str, key: &str, body: Value) -> String {
+    format!("{path}/{}", expect_str(&api.with_idempotency_key(key).call(&format!("POST {path}"), body)["id"]))
+}
+
+fn receipt(api: &Api, round: usize) {
+    let device = json!({"kind": "fcm", "token": "zelda-tablet"});
+    let response = api.with_idempotency_key("login").exchange("PUT /v1/recipients/zelda/devices/tablet", &device);
+    assert_eq!(response["replayed"], round > 0, "{response}");
+}
+
+/// Each round spells the token differently.
+fn token_index(api: &Api, round: usize) {
+    let token = "A".repeat(round) + &"a".repeat(64 - round);
+    api.call(&format!("PUT /v1/recipients/zelda/devices/zelda-{round}"), json!({"kind": "apns", "token": token}));
+    let recipient = api.get("/v1/recipients/zelda");
+    assert_eq!(recipient["devices"].as_array().unwrap().iter().filter(|device| device["kind"] == "apns").count(), 1);
+}
+
+fn collapse_record(api: &Api, round: usize) {
+    let request = json!({"class": "receipt", "to": {"recipient": "zelda"}, "channels": ["inbox"],
+        "collapse": "zelda-order", "version": round + 1, "content": {"push": {"title": format!("Round {round}")}}});
+    create(api, "/v1/notifications", &format!("collapse-{round}"), request);
+    let inbox = api.wait_for_value("/v1/inbox/zelda", "/data/0/title", format!("Round {round}"));
+    assert_eq!(inbox["data"].as_array().unwrap().len(), 1);
+}
+
+fn skipped_channels(api: &Api, round: usize) {
+    let request = json!({"class": "receipt", "to": {"recipient": "zelda", "email": "zelda@example.com"},
+        "channels": ["sms", "email"], "partial": true, "content": {"subject": "Hi", "text": "Hi"}});
+    let path = create(api, "/v1/notifications", "partial", request);
+    let notification = api.wait_for_value(&path, "/state", "accepted");
+    assert_eq!(notification["skipped_channels"], json!({"sms": "no_address"}), "round {round}");
+}
+
+fn invalid_profiles(api: &Api, round: usize) {
+    let request = json!({"to": {"recipients": ["nobody", {"id": "zelda", "email": "zelda"}]}, "partial": true});
+    let response = api.with_idempotency_key("profiles").exchange("POST /v1/workflows/note/trigger", &request);
+    assert_eq!(response["replayed"], round > 0);
+    assert!(response["body"]["invalid_profiles"]["/to/recipients/1/email"].is_string(), "{response}");
+}
+
+/// Each round adds a row, which is due a tenth of a second after the previous one.
+fn send_times(api: &Api, round: usize) {
+    let request = json!({"name": "morning", "rate": {"rows": 10}, "local_time": {"at": "2026-01-17T09:00:00", "zone": "UTC"},
+        "notification": {"class": "receipt", "content": {"subject": "Hi", "text": "Hi"}}});
+    let path = create(api, "/v1/broadcasts", "morning", request);
+    let row = format!("row{round}");
+    api.call(&format!("PUT {path}/audience"), json!([{"id": row, "email": format!("{row}@example.com")}]));
+    api.call(&format!("POST {path}/start"), Value::Null);
+    api.wait_for_value(&path, "/state", "done");
+    let found = api.get(&format!("/v1/notifications?reference={row}"));
+    assert_eq!(found["data"][0]["send_at"], format!("2026-01-17T09:00:00.{round}00Z"));
+}
+
+fn check_every_kind(api: &Api, round: usize) {
+    KINDS.iter().for_each(|check| check(api, round));
+}
+
+/// Stops the server, and returns the decrypted records as text.
+fn read_store(installation: &mut Installation, time: &str) -> String {
+    installation.stop();
+    let mut text = String::new();
+    edit_records(installation, time, |record| {
+        text += &format!("{}\n", String::from_utf8_lossy(record));
+        None
+    });
+    text
+}
+
+fn start_with_workflow(installation: &mut Installation) -> Api {
+    let api = installation.start(TODAY);
+    api.call("POST /v1/store/upgrade", Value::Null);
+    api.publish_template("plain", "Hello");
+    api.call(
+        "PUT /v1/workflows/note",
+        json!({"class": "receipt", "steps": [{"name": "mail", "send": {"template": "plain"}}]}),
+    );
+    api
+}
+
+#[test]
+fn every_kind_survives_a_rotation_two_copies_and_a_restore() {
+    let mut installation = open(Store::Sqlite);
+    check_every_kind(&start_with_workflow(&mut installation), 0);
+    installation.stop();
+    assert_rotation_misses_nothing(&installation);
+    set_keys(&installation, &[NEW_KEY]);
+    prepare(&mut installation, |installation| installation.store = Store::Redis);
+    installation.run(COPY, &[0]);
+    check_every_kind(&installation.start_server(""), 1);
+
+    installation.stop();
+    prepare(&mut installation, |installation| installation.other_shard_count = Some(2));
+    installation.run(COPY, &[0]);
+    installation.stop();
+    copy_directory(&installation.path("store"), &installation.path("backup"));
+    let api = restore(&mut installation, LATER);
+    installation.run("restored release --yes", &[0]);
+    check_every_kind(&api, 2);
+}
+
+#[test]
+fn no_kind_names_an_erased_person_or_stays_for_good() {
+    let mut installation = open(Store::Redis);
+    let api = start_with_workflow(&mut installation);
+    let mut redis = redis::Client::open(installation.redis_url()).unwrap();
+    let mut index_keys = || redis.keys::<_, BTreeSet<Vec<u8>>>("*}:tok*").unwrap();
+    let keys_before = index_keys();
+    check_every_kind(&api, 0);
+    token_index(&api, 1);
+    assert_ne!(index_keys(), keys_before);
+
+    wait_for("the erasure", || {
+        let erasure = api.call("POST /v1/erasures", json!({"recipient": "zelda"}));
+        (erasure["done"] == true).then_some(()).ok_or_else(|| erasure.to_string())
+    });
+    receipt(&api, 1);
+    assert_eq!(index_keys(), keys_before);
+    api.wait_for_value("/v1/recipients/nobody/runs", "/data/0/state", "completed");
+    let stored = read_store(&mut installation, LATER);
+    assert_eq!(stored.lines().find(|record| record.contains("zelda")), None);
+    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [true; 3]);
+
+    let next_year = "2027-01-15T12:00:00Z";
+    installation.start(next_year).wait_for_value("/v1/workflows/note/triggers", "/data", json!([]));
+    let stored = read_store(&mut installation, next_year);
+    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [false; 3]);
+}
