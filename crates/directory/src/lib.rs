@@ -71,25 +71,26 @@ impl Directory {
         let defaults = DefaultsSource { brands: brands.clone(), categories: categories.clone() };
         let endpoints = Arc::new(EndpointRegistry::new(platform.clone()));
         let reset_index = ResetIndex { platform: platform.clone() };
+        let preferences = PreferenceService {
+            store: preferences,
+            on_unsubscribe,
+            platform: platform.clone(),
+            recipients: recipients.clone(),
+            suppressions: suppressions.clone(),
+            defaults: defaults.clone(),
+            reset_index: reset_index.clone(),
+            usage: Arc::new(UsageStore::new(platform.clone())),
+            workflows: None,
+        };
         Self {
-            preferences: PreferenceService {
-                store: preferences,
-                on_unsubscribe,
-                platform: platform.clone(),
-                recipients: recipients.clone(),
-                suppressions: suppressions.clone(),
-                defaults: defaults.clone(),
-                reset_index: reset_index.clone(),
-                usage: Arc::new(UsageStore::new(platform.clone())),
-                workflows: None,
-            },
+            preferences: preferences.clone(),
             destinations: Arc::new(DestinationService {
                 platform: platform.clone(),
                 recipients: recipients.clone(),
                 brands: brands.clone(),
                 endpoints: endpoints.clone(),
             }),
-            recipients: Arc::new(RecipientService { platform: platform.clone(), store: recipients }),
+            recipients: Arc::new(RecipientService { platform: platform.clone(), store: recipients, preferences }),
             recipient_tokens: RecipientTokens { vault: vault.clone(), clock: clock.clone() },
             suppressions: SuppressionService { platform: platform.clone(), store: suppressions },
             slack: SlackService {

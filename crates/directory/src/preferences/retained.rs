@@ -2,8 +2,15 @@
 
 use belfry_core::policy::retained::RetainedOptOuts;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::preferences::{PreferenceLookup, PreferenceRecord, RecipientRef};
+use belfry_core::ports::recipients::ProfileSwap;
+use belfry_core::ports::suppressions::{Addressee, SuppressionEntry};
+use belfry_domain::ChannelKind;
 use belfry_domain::preferences::Preferences;
+use belfry_domain::suppression::SuppressionKind;
+use belfry_request::address;
+use futures::future::try_join_all;
 
 use super::{MAX_WRITE_ATTEMPTS, PreferenceService, Result, contention_error};
 
@@ -39,6 +46,40 @@ impl PreferenceService {
             address_hashes.drain(..address_hashes.len().saturating_sub(MAX_ADDRESSES));
         };
         self.update_retained(recipient, &add_address).await
+    }
+
+    /// Makes the unsubscribes of each email address that is about to leave a profile follow its recipient. Call it before
+    /// the write, so that a crash loses none. It reads nothing if no address changes.
+    pub(crate) async fn carry_over_unsubscribes(&self, owner: &Owner, changes: &[ProfileSwap]) -> Result<()> {
+        let mut old_addresses = Vec::new();
+        for ProfileSwap { recipient, expected, new } in changes {
+            if let Some(old) = &expected.email
+                && new.email.as_ref().is_none_or(|new| new.email != old.email)
+            {
+                let hashes = address::all_hashes(&self.platform.secret, ChannelKind::Email, &old.email.0);
+                let recipient = RecipientRef { owner: owner.clone(), recipient: recipient.clone() };
+                old_addresses.extend(hashes.into_iter().map(|hash| (recipient.clone(), hash)));
+            }
+        }
+        for batch in old_addresses.chunks(MAX_BATCH_ITEMS) {
+            let now = self.platform.clock.now();
+            let follows =
+                |entry: &SuppressionEntry| entry.kind == SuppressionKind::Unsubscribe && !entry.is_expired(now);
+            let addressees = Vec::from_iter(batch.iter().map(|(_, hash)| Addressee {
+                owner: owner.clone(),
+                channel: ChannelKind::Email,
+                address_hash: hash.clone(),
+            }));
+            let mut writes = Vec::new();
+            for ((recipient, hash), entries) in batch.iter().zip(self.suppressions.find_suppressions(addressees).await)
+            {
+                if entries?.iter().any(follows) {
+                    writes.push(self.follow_unsubscribes(recipient, hash));
+                }
+            }
+            try_join_all(writes).await?;
+        }
+        Ok(())
     }
 
     /// Deletes the recipient's preferences, after retaining those that are off.

@@ -15,7 +15,8 @@ use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{
-    DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Recipient, RecipientStore, RegisterDeviceResult,
+    DeadTokensPage, Device, DeviceRef, DeviceToken, NewDevice, Profile, ProfileSwap, Recipient, RecipientStore,
+    RegisterDeviceResult,
 };
 use belfry_core::records::{MAX_WRITE_ATTEMPTS, contention_error};
 use belfry_domain::{ChannelKind, UnixMs};
@@ -25,6 +26,8 @@ use belfry_request::json::Node;
 use belfry_request::object::RequestObject as _;
 use belfry_request::recipient::{DeviceRequest, token_format_error};
 use belfry_templates::inputs;
+
+use crate::preferences::PreferenceService;
 
 /// Result of a create-or-update operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +39,7 @@ pub struct Upserted<T> {
 
 pub struct RecipientService {
     pub(crate) platform: Arc<Platform>,
+    pub(crate) preferences: PreferenceService,
     pub store: Arc<dyn RecipientStore>,
 }
 
@@ -49,6 +53,14 @@ impl RecipientService {
     /// # Errors
     /// As [`Self::get_recipient`].
     pub async fn remove_recipient(&self, owner: &Owner, id: &str) -> Result<bool, StoreError> {
+        match self.store.get_recipient(owner, id).await {
+            Ok(Some(Recipient { profile, .. })) => {
+                let change = ProfileSwap { recipient: id.to_owned(), expected: profile, new: Profile::default() };
+                self.preferences.carry_over_unsubscribes(owner, &[change]).await?;
+            }
+            Ok(None) | Err(StoreError::Corrupt(_) | StoreError::Newer(_)) => {}
+            Err(error) => return Err(error),
+        }
         self.store.remove_recipient(owner, id).await
     }
 
