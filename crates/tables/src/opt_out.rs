@@ -78,6 +78,9 @@ pub struct OptOutColumn {
 }
 
 impl OptOutColumn {
+    pub const UNRECOGNIZED_WARNING: &'static str =
+        "has an unrecognised value, which does not count as an opt-out; if it is one, write `unsubscribed`";
+
     /// Finds the opt-out columns among those that are not mapped to a field and not ignored.
     #[must_use]
     pub fn find_all(header: &Header, options: &Options) -> Vec<Self> {
@@ -113,6 +116,13 @@ impl OptOutColumn {
         self.format == OptOutFormat::Time && (cell.is_empty() || words::is_missing(cell))
     }
 
+    /// Whether the cell has a value that says neither that the contact has opted out nor that they have not.
+    #[must_use]
+    pub fn is_unrecognized(self, row: &Row) -> bool {
+        let cell = row.cell(self.index);
+        !cell.is_empty() && !words::is_missing(cell) && !self.is_active(row) && self.has_opted_out(row).is_none()
+    }
+
     /// Whether the row's contact has opted out, or `None` if its cell is inconclusive.
     #[must_use]
     pub fn has_opted_out(self, row: &Row) -> Option<bool> {
@@ -132,7 +142,7 @@ impl OptOutColumn {
             OptOutFormat::Flag if cell.is_empty() || words::is_missing(cell) => Some(false),
             OptOutFormat::Flag => parse_as_boolean().or_else(parse_as_status).or_else(parse_as_timestamp),
             OptOutFormat::Consent => parse_as_boolean().map(|has_consented| !has_consented).or_else(parse_as_status),
-            OptOutFormat::Time => parse_as_timestamp(),
+            OptOutFormat::Time => parse_as_timestamp().or_else(parse_as_status),
             OptOutFormat::Status => parse_as_status(),
         }
     }

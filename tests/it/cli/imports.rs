@@ -25,6 +25,8 @@ fn a_topic_import_subscribes_only_the_ids_that_the_file_means() {
             "ann",
             "line 2: status says that the recipient has opted out",
         ),
+        ("id,optout\nbob,no\nbob,yes\nann,", 0, "ann", "3 rows: 1 added, 0 already subscribed, 2 skipped, 0 invalid"),
+        ("id,optout\nann,perhaps", 0, "ann", "line 2: optout has an unrecognised value"),
         ("Record ID\n'00123\n=\"00124\"", 0, "00123 00124", "2 added"),
         ("ann\nbob", 2, "", "add a first line `recipient`"),
         (r#"["ann","bob"]"#, 0, "ann bob", "2 added"),
@@ -47,6 +49,26 @@ fn a_topic_import_subscribes_only_the_ids_that_the_file_means() {
     }
     run(dir, &["topics", "import", "mapped", "file", "--map", "id=recipient"], &[]);
     assert_eq!(subscribers("mapped"), "ann bob");
+}
+
+#[test]
+fn a_recipient_import_stores_the_opt_outs() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
+    let file = "id,email,Unsubscribed,Accepts Email Marketing\n\
+        ann,ann@example.com,yes,\nbob,bob@example.com,no,no\ncy,,yes,\ndi,di@example.com,no,yes";
+    std::fs::write(dir.join("file"), file).unwrap();
+    let output = run(dir, &["recipients", "import", "file"], &[]);
+    assert!(output.stdout.starts_with("Stored the opt-outs of 3 rows.\n4 rows: 4 created"), "{output:?}");
+    for (id, expected) in [("ann", [false; 3]), ("bob", [false, true, true]), ("cy", [false; 3]), ("di", [true; 3])] {
+        let output = run(dir, &["preferences", "show", id, "--output", "json"], &[]);
+        let preferences: Value = serde_json::from_str(&output.stdout).unwrap();
+        let rows = preferences["effective"].as_array().unwrap();
+        let receives = [("marketing", "email"), ("transactional", "email"), ("transactional", "sms")]
+            .map(|(class, channel)| &rows.iter().find(|row| row["category"] == class).unwrap()["receives"][channel]);
+        assert_eq!(receives, expected, "{id}");
+    }
 }
 
 #[test]

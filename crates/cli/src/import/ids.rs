@@ -22,7 +22,6 @@ pub const RECIPIENT: Field = Field {
 };
 
 const CHOOSE_COLUMN_HINT: &str = "choose the column with --map COLUMN=recipient";
-const OPTED_OUT_WARNING: &str = "says that the recipient has opted out";
 const ROUNDED_ID_MESSAGE: &str = "is in scientific notation, so Excel has rounded it; export the column as text";
 
 /// Parses the rows below one header.
@@ -45,7 +44,7 @@ impl IdParser {
         })
     }
 
-    fn column_name(&self, index: usize) -> &str {
+    pub fn column_name(&self, index: usize) -> &str {
         &self.header.columns[index].name
     }
 
@@ -75,12 +74,7 @@ impl IdParser {
     ///
     /// # Errors
     /// The row has no valid id.
-    pub fn parse<'r>(
-        &self,
-        row: &'r Row,
-        opt_out_hint: Option<&str>,
-        mut warn: impl FnMut(String),
-    ) -> Result<Option<&'r str>, String> {
+    pub fn parse<'r>(&self, row: &'r Row, mut warn: impl FnMut(String)) -> Result<Option<&'r str>, String> {
         let cell = row.cell(self.id_column);
         let mut recipient = id::read(cell).ok_or("has no recipient")?;
         if id::is_total_label(cell) || recipient == self.column_name(self.id_column) {
@@ -103,15 +97,15 @@ impl IdParser {
         if RECIPIENT.synonyms.contains(&comparison_key(recipient).as_str()) {
             warn("looks like a header; if it is one, remove the lines above it".into());
         }
-        for column in self.opt_out_columns.iter().filter(|column| column.has_opted_out(row) == Some(true)) {
-            let name = self.column_name(column.index);
-            let Some(hint) = opt_out_hint else {
-                warn(format!("{name} {OPTED_OUT_WARNING}, so the row was skipped"));
-                return Ok(None);
-            };
-            warn(format!("{name} {OPTED_OUT_WARNING}, but the column does not stop the row; {hint}"));
+        for column in self.opt_out_columns.iter().filter(|column| column.is_unrecognized(row)) {
+            warn(format!("{} {}", self.column_name(column.index), OptOutColumn::UNRECOGNIZED_WARNING));
         }
         Ok(Some(recipient))
+    }
+
+    /// Returns the columns that say that the row's recipient has opted out.
+    pub fn opt_outs(&self, row: &Row) -> impl Iterator<Item = OptOutColumn> {
+        self.opt_out_columns.iter().copied().filter(move |column| column.has_opted_out(row) == Some(true))
     }
 }
 

@@ -2,6 +2,7 @@
 //! in chunks. An invalid row does not affect the other rows.
 
 pub mod ids;
+mod opt_outs;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::BuildHasher as _;
@@ -10,11 +11,13 @@ use std::path::{Path, PathBuf};
 use belfry_domain::plural;
 use belfry_tables::{Header, Item, JOINED_ROWS_MESSAGE, Options, Row, Schema};
 use clap::Args;
+use futures::future::try_join_all;
 use reqwest::StatusCode;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use self::ids::IdParser;
+use self::opt_outs::OptOut;
 use crate::CommandContext;
 use crate::client::Client;
 use crate::exit::{CommandError, Exit};
@@ -25,6 +28,7 @@ use crate::terminal::{Format, print, print_json};
 /// Maximum number of invalid rows and of warnings that the report lists. All invalid rows are counted.
 const MAX_LISTED_PROBLEMS: usize = 100;
 
+const MAX_CONCURRENT_REQUESTS: usize = 16;
 const MAX_CHUNK_ROWS: usize = 1_000;
 /// With one more row, still below the API's limit for a body.
 const MAX_CHUNK_BYTES: usize = 512 * 1024;
@@ -37,8 +41,8 @@ pub trait Target {
     /// The counts in the response. One more, which it need not have, takes the remaining rows.
     const COUNTS: &'static [&'static str];
     const REMAINDER: &'static str;
-    /// What to do about a row that has opted out and is imported anyway. With `None`, such a row is skipped.
-    const OPT_OUT_HINT: Option<&'static str>;
+    /// Whether a recipient who has opted out is imported with their opt-out. Otherwise all their rows are skipped.
+    const STORES_OPT_OUTS: bool;
     /// Whether to refuse a row that repeats an id with other values, which would mix two people.
     const REFUSES_CONFLICTS: bool = false;
 
@@ -75,7 +79,10 @@ struct Report {
     rows: usize,
     #[serde(flatten)]
     counts: BTreeMap<&'static str, usize>,
+    skipped: usize,
     invalid: usize,
+    /// The number of rows whose opt-outs were stored.
+    opted_out: usize,
     errors: Vec<LineMessage>,
     warnings: Vec<LineMessage>,
     unlisted_warnings: usize,
@@ -89,6 +96,10 @@ struct Import<'a, T> {
     /// The line and the item of each row that has not been sent yet.
     chunk: Vec<(u64, Value)>,
     chunk_bytes: usize,
+    /// The opt-outs that have not been sent yet.
+    opt_outs: Vec<OptOut>,
+    /// The recipients to skip, each with the name of the column in which they have opted out.
+    skipped_ids: HashMap<String, String>,
     /// The line and the item's hash of each id's first row.
     first_rows: HashMap<String, (u64, u64)>,
     report: Report,
@@ -103,13 +114,15 @@ pub async fn run<T: Target>(
 ) -> anyhow::Result<Exit> {
     let mut options = args.table.to_options()?;
     options.json_paths = target.json_paths();
-    let row_count = check_file(&args.file, T::SCHEMA, &options)?;
+    let (row_count, skipped_ids) = check_file::<T>(&args.file, &options)?;
     let count_names = [T::COUNTS, &[T::REMAINDER]].concat();
     let mut import = Import {
         client,
         target,
         chunk: Vec::new(),
         chunk_bytes: 0,
+        opt_outs: Vec::new(),
+        skipped_ids,
         first_rows: HashMap::new(),
         report: Report { counts: count_names.iter().map(|name| (*name, 0)).collect(), ..Report::default() },
         progress: Progress::new("rows", Some(row_count)),
@@ -130,11 +143,13 @@ pub async fn run<T: Target>(
     Ok(if report.invalid > 0 || report.damaged { Exit::Findings } else { Exit::Ok })
 }
 
-/// Checks that the file is readable and its id column is unambiguous, and returns the number of rows.
-fn check_file(path: &Path, schema: &'static Schema, options: &Options) -> Result<usize, CommandError> {
+/// Checks that the file is readable and its id column is unambiguous. Returns the number of rows and the recipients
+/// to skip.
+fn check_file<T: Target>(path: &Path, options: &Options) -> Result<(usize, HashMap<String, String>), CommandError> {
+    let mut skipped_ids = HashMap::new();
     let mut row_count = 0;
     let mut parser = None;
-    for item in read_table(path, schema, options)? {
+    for item in read_table(path, T::SCHEMA, options)? {
         let item = item?;
         row_count += usize::from(matches!(item, Item::Row(_) | Item::BadRow(_)));
         if let Item::Header(header) = item {
@@ -143,9 +158,14 @@ fn check_file(path: &Path, schema: &'static Schema, options: &Options) -> Result
             && let Some(parser) = &parser
         {
             parser.check_unambiguous(&row).map_err(|reason| file_error(path, reason))?;
+            if let Some(column) = parser.opt_outs(&row).next().filter(|_| !T::STORES_OPT_OUTS)
+                && let Ok(Some(id)) = parser.parse(&row, drop)
+            {
+                skipped_ids.insert(id.to_owned(), parser.column_name(column.index).to_owned());
+            }
         }
     }
-    Ok(row_count)
+    Ok((row_count, skipped_ids))
 }
 
 impl<T: Target> Import<'_, T> {
@@ -187,8 +207,15 @@ impl<T: Target> Import<'_, T> {
         }
         let mut warn = |warning| self.report.warn(row.line, warning, false);
         let item = parser.ok_or_else(|| "has no recipient".to_owned()).and_then(|parser| {
-            let Some(id) = parser.parse(row, T::OPT_OUT_HINT, &mut warn)? else { return Ok(None) };
+            let Some(id) = parser.parse(row, &mut warn)? else { return Ok(None) };
+            if let Some(column) = self.skipped_ids.get(id) {
+                warn(format!("{column} says that the recipient has opted out, so the row was skipped"));
+                return Ok(None);
+            }
             let item = self.target.item(id, &parser.header, row, warn);
+            for column in parser.opt_outs(row) {
+                self.opt_outs.extend(OptOut::from_column(row.line, &item, &parser.header, column));
+            }
             if T::REFUSES_CONFLICTS {
                 let hash = self.first_rows.hasher().hash_one(&item);
                 let (line, first_hash) = *self.first_rows.entry(id.to_owned()).or_insert((row.line, hash));
@@ -203,15 +230,34 @@ impl<T: Target> Import<'_, T> {
                 self.chunk_bytes += item.to_string().len();
                 self.chunk.push((row.line, item));
             }
-            Ok(None) => return,
+            Ok(None) => self.report.skipped += 1,
             Err(detail) => self.report.add_invalid_row(row.line, detail),
         }
         self.report.rows += 1;
     }
 
+    /// Stores the opt-outs before their profiles, so that an interrupted import makes nobody reachable who has opted out.
+    async fn send_opt_outs(&mut self) -> Result<(), CommandError> {
+        let client = self.client.retrying();
+        let opt_outs = std::mem::take(&mut self.opt_outs);
+        let mut stored_lines = BTreeSet::from_iter(opt_outs.iter().map(|opt_out| opt_out.line));
+        for batch in opt_outs.chunks(MAX_CONCURRENT_REQUESTS) {
+            let refusals = try_join_all(batch.iter().map(|opt_out| opt_out.store(&client))).await?;
+            for (opt_out, refusal) in batch.iter().zip(refusals) {
+                if let Some(reason) = refusal.filter(|_| stored_lines.remove(&opt_out.line)) {
+                    self.chunk.retain(|(line, _)| *line != opt_out.line);
+                    self.report.add_invalid_row(opt_out.line, format!("its opt-out was not stored: {reason}"));
+                }
+            }
+        }
+        self.report.opted_out += stored_lines.len();
+        Ok(())
+    }
+
     /// Sends the current chunk. If the server rejects some rows (for example, recipients of another region), the
     /// whole request fails, so it is retried without them.
     async fn send_chunk(&mut self) -> Result<(), CommandError> {
+        self.send_opt_outs().await?;
         let mut rows = std::mem::take(&mut self.chunk);
         self.chunk_bytes = 0;
         while !rows.is_empty() {
@@ -302,7 +348,11 @@ impl Report {
         if self.invalid > self.errors.len() {
             text.push_str(&format!("Only {MAX_LISTED_PROBLEMS} of the invalid rows are listed.\n"));
         }
+        if self.opted_out > 0 {
+            text.push_str(&format!("Stored the opt-outs of {}.\n", plural(self.opted_out, "row", "rows")));
+        }
+        let skipped = if self.skipped > 0 { format!(", {} skipped", self.skipped) } else { String::new() };
         let rows = plural(self.rows, "row", "rows");
-        text + &format!("{rows}: {}, {} invalid.\n", self.describe_counts(count_names), self.invalid)
+        text + &format!("{rows}: {}{skipped}, {} invalid.\n", self.describe_counts(count_names), self.invalid)
     }
 }

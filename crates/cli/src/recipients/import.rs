@@ -5,7 +5,8 @@ use belfry_request::address;
 use belfry_request::recipient::{INVALID_AVATAR_MESSAGE, is_avatar_url};
 use belfry_tables::values::{email, locale, phone, unwrap_cell, words, zone};
 use belfry_tables::{
-    Column, EMAIL_SYNONYMS, Field, Header, LOCALE_SYNONYMS, Options, PHONE_SYNONYMS, Row, Schema, TIME_ZONE_SYNONYMS,
+    Column, EMAIL_SYNONYMS, Field, Header, LOCALE_SYNONYMS, OptOutColumn, Options, PHONE_SYNONYMS, Row, Schema,
+    TIME_ZONE_SYNONYMS,
 };
 use serde_json::{Value, json};
 
@@ -81,7 +82,7 @@ impl Target for Profiles<'_> {
     const LIST_FIELD: &'static str = "recipients";
     const COUNTS: &'static [&'static str] = &["created", "updated"];
     const REMAINDER: &'static str = "unchanged";
-    const OPT_OUT_HINT: Option<&'static str> = Some("import opt-outs with `belfry suppressions import`");
+    const STORES_OPT_OUTS: bool = true;
     const REFUSES_CONFLICTS: bool = true;
 
     fn json_paths(&self) -> Vec<String> {
@@ -96,7 +97,10 @@ impl Target for Profiles<'_> {
         let is_unused = |column: &&Column| {
             column.field.is_none() && self.attribute_name(column).is_none() && !column.is_dropped(&self.options)
         };
-        let names = header.columns.iter().filter(is_unused).map(|column| column.name.as_str());
+        let opt_outs = OptOutColumn::find_all(header, &self.options);
+        let columns = header.columns.iter().enumerate();
+        let columns = columns.filter(|(index, _)| opt_outs.iter().all(|column| column.index != *index));
+        let names = columns.map(|(_, column)| column).filter(is_unused).map(|column| column.name.as_str());
         let names = Vec::from_iter(names.filter(|name| !name.is_empty())).join(", ");
         (!names.is_empty())
             .then(|| format!("not imported: {names}; keep a column with --attribute COLUMN or --map COLUMN=FIELD"))

@@ -27,7 +27,7 @@ impl Target for TopicArgs {
     const LIST_FIELD: &'static str = "add";
     const COUNTS: &'static [&'static str] = &["added"];
     const REMAINDER: &'static str = "already_subscribed";
-    const OPT_OUT_HINT: Option<&'static str> = None;
+    const STORES_OPT_OUTS: bool = false;
 
     fn path(&self) -> String {
         self.subscribers_path()

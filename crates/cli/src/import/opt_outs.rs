@@ -1,0 +1,73 @@
+//! Stores what a file's opt-out columns say about an imported recipient.
+
+use belfry_client::Request;
+use belfry_core::text::column_name::comparison_key;
+use belfry_domain::ChannelKind;
+use belfry_request::address;
+use belfry_tables::{Header, OptOutColumn};
+use reqwest::{Method, StatusCode};
+use serde_json::{Value, json};
+
+use crate::client::{Client, path_segment};
+use crate::exit::CommandError;
+
+const MARKETING: &str = "marketing";
+
+/// An unsubscribe of the row's address or, if it has none, a preference of its recipient.
+pub struct OptOut {
+    pub line: u64,
+    recipient: String,
+    channel: ChannelKind,
+    address: Option<String>,
+    /// A column such as `Accepts Marketing` must not stop order confirmations.
+    is_marketing_only: bool,
+}
+
+impl OptOut {
+    /// Returns one opt-out for each channel that the column is about.
+    pub fn from_column(line: u64, profile: &Value, header: &Header, column: OptOutColumn) -> Vec<Self> {
+        let email = profile["email"].as_str().and_then(|text| Some(address::parse_mailbox(text).ok()?.email.0));
+        let phone = profile["phone"].as_str().map(str::to_owned);
+        [(ChannelKind::Email, email), (ChannelKind::Sms, phone)]
+            .into_iter()
+            .filter(|(channel, _)| column.applies_to(header, *channel))
+            .map(|(channel, address)| Self {
+                line,
+                recipient: profile["id"].as_str().unwrap_or_default().to_owned(),
+                channel,
+                address,
+                is_marketing_only: comparison_key(&header.columns[column.index].name).contains(MARKETING),
+            })
+            .collect()
+    }
+
+    /// Returns the server's reason if it refuses this row.
+    pub async fn store(&self, client: &Client) -> Result<Option<String>, CommandError> {
+        let mut response = client.call(&self.to_request(self.is_marketing_only)).await?;
+        if self.is_marketing_only && response.status == StatusCode::UNPROCESSABLE_ENTITY {
+            // The server has no such class.
+            response = client.call(&self.to_request(false)).await?;
+        }
+        let is_about_row = matches!(
+            response.status,
+            StatusCode::UNPROCESSABLE_ENTITY | StatusCode::MISDIRECTED_REQUEST | StatusCode::CONFLICT
+        );
+        match response.error_for_status() {
+            Err(error) if is_about_row => Ok(Some(error.message)),
+            result => result.map(|_| None),
+        }
+    }
+
+    fn to_request(&self, is_marketing_only: bool) -> Request {
+        let channel = self.channel.name();
+        if let Some(address) = &self.address {
+            let category = is_marketing_only.then_some(MARKETING);
+            let body = json!({"channel": channel, "address": address, "kind": "unsubscribe", "category": category,
+                "keep_longer": true});
+            return Request::from_path(Method::POST, "/v1/suppressions").json(&body);
+        }
+        let off = json!({channel: false});
+        let body = if is_marketing_only { json!({"categories": {MARKETING: off}}) } else { json!({"every": off}) };
+        Request::from_path(Method::PATCH, &format!("/v1/preferences/{}", path_segment(&self.recipient))).json(&body)
+    }
+}
