@@ -57,8 +57,8 @@ const MAX_PEEK_BYTES: usize = 1024;
 /// request, each with its name as the row id. Recipients stored later are not included.
 /// With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
 ///
-/// The same file may be uploaded again at any time, even after some of its rows were sent: rows are recognised by their
-/// ids.
+/// The same file may be uploaded again, even after some of its rows were sent: rows are recognised by their ids. Once
+/// the class's deduplication window has passed since the first start, an upload gets 409.
 #[utoipa::path(
     put,
     path = "/v1/broadcasts/{id}/audience",
@@ -144,6 +144,7 @@ async fn stream_upload(
             body.reserve(WORKBOOK_READER_BYTES + received_bytes)?;
         }
         with_timeout(api, audience_upload.push(&bytes)).await?.map_err(to_problem)?;
+        body.reserve(audience_upload.opt_out_bytes())?;
     }
     audience_upload.end_file().await.map_err(to_problem)?;
     while with_timeout(api, audience_upload.store_remaining_batch()).await?.map_err(to_problem)? {}

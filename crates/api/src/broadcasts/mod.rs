@@ -260,6 +260,11 @@ pub fn broadcast_error_problem(error: BroadcastError) -> Problem {
         BroadcastError::Running => (Code::InvalidState, "The broadcast is running. Pause it first."),
         BroadcastError::NotRunning => (Code::InvalidState, "The broadcast has not been started."),
         BroadcastError::Finished => (Code::InvalidState, "The broadcast has finished. Create a new one."),
+        BroadcastError::RowsForgotten => (
+            Code::InvalidState,
+            "The class's dedup_window has passed since the broadcast began, so rows could be sent twice. Create a new \
+             broadcast for those who have not got it.",
+        ),
         BroadcastError::CleanupPending => (Code::Busy, "Earlier uploads are still being cleaned up."),
         BroadcastError::TooLarge => {
             (Code::BodyTooLarge, "An audience can have at most 12,800,000 rows, or fewer if the rows are large.")

@@ -11,8 +11,9 @@ use tokio::time::timeout;
 
 use crate::broadcasts::{
     CSV, audience_csv, broadcast_action, broadcast_request, create_broadcast, get_broadcast, start_fan_out, upload,
+    wait_for_state,
 };
-use crate::test_app::{TEST_TIMEOUT, TestApp};
+use crate::test_app::{DAY, TEST_TIMEOUT, TestApp};
 use crate::test_tracker::Tracker;
 
 async fn erase(tracker: &Tracker, subject: Value) {
@@ -127,5 +128,57 @@ async fn a_broadcast_and_a_workflow_warn_of_a_template_without_the_unsubscribe_l
         assert_eq!((&preview["sendable"], preview["missing_unsubscribe"] == true), (&json!(1), warns), "{preview}");
         let workflow = json!({"class": class, "steps": [{"name": "mail", "send": {"template": template}}]});
         assert_eq!(tracker.ok("PUT /v1/workflows/news", workflow).await.text.contains("no unsubscribe link"), warns);
+    }
+}
+
+#[tokio::test]
+async fn the_duplicates_of_an_opted_out_row_are_skipped_and_an_unknown_value_is_reported() {
+    let app = TestApp::new().await;
+    let path = create_broadcast(&app, "k", &broadcast_request()).await;
+    let first_chunk = "1,Ann <ANN@example.com>,,,no\n".repeat(128);
+    let file = format!(
+        "id,email,recipient,phone,Unsubscribed\n{first_chunk}2,ann@example.com,ann,+46701234567,yes\n\
+         3,work@example.com,ann,,\n2,home@example.com,,,\n4,bob@example.com,,+46701234567,perhaps\n"
+    );
+    let report = upload(&app, &path, CSV, &file).await.text;
+    assert!(report.contains("of a row that has opted out") && report.contains("unrecognised value"), "{report}");
+    broadcast_action(&app, &path, "start").await;
+    let tasks = Arc::default();
+    let fan_out = start_fan_out(&app, &tasks);
+    let progress = wait_for_state(&app, &path, "done").await["progress"].take();
+    assert_eq!([&progress["walked"], &progress["accepted"], &progress["refused"]], [2, 1, 1]);
+    fan_out.stop();
+    tasks.shutdown().await;
+}
+
+#[tokio::test]
+async fn no_row_is_sent_again_after_the_deduplication_window() {
+    for late_step in ["upload", "start", "fan-out"] {
+        let app = TestApp::new().await;
+        let path = create_broadcast(&app, "k", &broadcast_request()).await;
+        let accepted_rows = async || {
+            let tasks = Arc::default();
+            let fan_out = start_fan_out(&app, &tasks);
+            let mut broadcast = wait_for_state(&app, &path, "done").await;
+            fan_out.stop();
+            tasks.shutdown().await;
+            broadcast["progress"]["accepted"].take()
+        };
+        // The time as a draft does not count.
+        app.clock.advance(20 * DAY);
+        upload(&app, &path, CSV, &audience_csv(1)).await;
+        broadcast_action(&app, &path, "start").await;
+        assert_eq!(accepted_rows().await, 1);
+        app.clock.advance(14 * DAY);
+        assert_eq!(upload(&app, &path, CSV, &audience_csv(2)).await.status, 200);
+        if late_step == "fan-out" {
+            assert_eq!(broadcast_action(&app, &path, "start").await.status, 200);
+        }
+        app.clock.advance(2 * DAY);
+        match late_step {
+            "upload" => assert_eq!(upload(&app, &path, CSV, &audience_csv(2)).await.status, 409),
+            "start" => assert_eq!(broadcast_action(&app, &path, "start").await.status, 409),
+            _ => assert_eq!(accepted_rows().await, 0),
+        }
     }
 }

@@ -12,6 +12,7 @@ mod fan_out;
 mod layout;
 mod local_time;
 mod rate;
+mod repeats;
 mod upload;
 
 use std::time::Duration;
@@ -26,6 +27,7 @@ pub use fan_out::FanOutProgress;
 pub use layout::{AudienceLayout, CellFormats, FieldColumn};
 pub use local_time::LocalSendTime;
 pub use rate::{InvalidRateError, Rate, RowRateLimiter};
+pub use repeats::FirstStart;
 pub use upload::{CHUNKS_PER_RESERVATION, MAX_CHUNKS, MAX_OBSOLETE_UPLOADS, ObsoleteChunks, Upload};
 
 /// A broadcast left untouched for this long is aborted and its audience deleted.
@@ -111,6 +113,8 @@ pub enum BroadcastError {
     CleanupPending,
     /// The audience exceeds the maximum size.
     TooLarge,
+    /// Rows of an earlier upload may no longer be recognised as duplicates.
+    RowsForgotten,
 }
 
 /// How a broadcast is to be sent.
@@ -241,6 +245,8 @@ pub struct Broadcast {
     #[serde(rename = "leftovers")]
     pub obsolete_chunks: Vec<ObsoleteChunks>,
     pub cursor: RowCursor,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_start: Option<FirstStart>,
     /// Whether an operator has reviewed the canary rows and resumed the broadcast.
     #[serde(rename = "canary_over")]
     pub canary_passed: bool,
@@ -298,6 +304,7 @@ impl Broadcast {
             upload_count: 0,
             obsolete_chunks: Vec::new(),
             cursor: RowCursor::default(),
+            first_start: None,
             canary_passed: false,
             fan_out_owner: None,
             fence: 0,

@@ -17,6 +17,7 @@ pub mod upload;
 pub(crate) mod workbook;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use belfry_accept::Intake;
 use belfry_accept::brands::LoadedBrands;
@@ -29,8 +30,9 @@ use belfry_core::ports::broadcasts::{BroadcastStore, CreateBroadcastResult, broa
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::{DeliveryStore, Owner};
 use belfry_core::store_deadline;
+use belfry_core::store_format::StoreFormat;
 use belfry_directory::Directory;
-use belfry_domain::broadcast::{Broadcast, BroadcastError, HaltReason, NewBroadcast};
+use belfry_domain::broadcast::{Broadcast, BroadcastError, BroadcastState, HaltReason, NewBroadcast};
 use belfry_domain::{BroadcastId, UnixMs};
 use belfry_request::caller::Caller;
 use belfry_request::canonical::to_canonical_json;
@@ -88,6 +90,11 @@ impl BroadcastCommand {
             Self::Abort => broadcast.abort(HaltReason::OperatorRequested, now),
         }
     }
+}
+
+/// A class that is not configured sends nothing, so it has no limit.
+fn dedup_window(platform: &Platform, broadcast: &Broadcast) -> Duration {
+    (platform.policy)().classes.get(&broadcast.class).map_or(Duration::MAX, |class| class.dedup_window)
 }
 
 impl BroadcastService {
@@ -221,7 +228,21 @@ impl BroadcastService {
         id: BroadcastId,
         command: BroadcastCommand,
     ) -> Result<Option<Result<Broadcast, BroadcastError>>, StoreError> {
-        let update_result = self.update_broadcast(owner, id, |broadcast, now| command.apply_to(broadcast, now)).await?;
+        let records_start =
+            command == BroadcastCommand::Start && self.platform.format.allows(StoreFormat::V0_4).await?;
+        let apply = |broadcast: &Broadcast, now| {
+            let mut updated = command.apply_to(broadcast, now)?;
+            if updated.state == BroadcastState::Running && broadcast.state != BroadcastState::Running {
+                if broadcast.may_repeat_rows(dedup_window(&self.platform, broadcast), now) {
+                    return Err(BroadcastError::RowsForgotten);
+                }
+                if records_start {
+                    updated.first_start = Some(broadcast.first_start_as_of(now));
+                }
+            }
+            Ok(updated)
+        };
+        let update_result = self.update_broadcast(owner, id, apply).await?;
         if let Some(Ok((broadcast, true))) = &update_result {
             self.emit_state_event(broadcast);
         }

@@ -29,8 +29,13 @@ impl AudienceRow {
         Self { line, id: format!("erased {line}"), to: "{}".into(), template_data: "{}".into() }
     }
 
-    pub(super) fn is_erased(&self) -> bool {
-        self.to == "{}"
+    /// Returns what stays in a chunk whose rows have all opted out, because a chunk cannot be empty.
+    pub(super) fn opted_out(line: u64) -> Self {
+        Self { id: format!("opted out {line}"), ..Self::erased(line) }
+    }
+
+    pub(super) fn removal_reason(&self) -> Option<&'static str> {
+        (self.to == "{}").then(|| if self.id.starts_with("erased") { "was erased" } else { "has opted out" })
     }
 
     /// Encodes the row as one line of JSON.

@@ -25,6 +25,7 @@ use belfry_request::fields::FieldProblem;
 use belfry_request::json::{Node, Value, parse};
 
 use super::cells::interpret_cells;
+use super::dedup_window;
 use super::row::{AudienceRow, BroadcastContent};
 use super::send_times::SendTimes;
 use crate::deliveries::DeliveryService;
@@ -257,8 +258,11 @@ impl RowService {
             send_at: reserved_at,
         });
         let mut candidate = self.intake.prepare_derived(intent, context, &node).await;
-        if row.is_erased() {
-            candidate.refuse(FieldProblem::new("/to", "was erased"));
+        if let Some(reason) = row.removal_reason() {
+            candidate.refuse(FieldProblem::new("/to", reason));
+        } else if broadcast.upload_count > 1 && broadcast.may_repeat_rows(dedup_window(&self.platform, broadcast), now)
+        {
+            candidate.refuse(FieldProblem::new("/to", "may have got this broadcast before the class's dedup_window"));
         }
         PreparedRow { line: row.line, zone, send_at, id, candidate }
     }

@@ -10,11 +10,11 @@ use belfry_domain::broadcast::{Audience, Broadcast, BroadcastError, MAX_REPORTED
 use belfry_request::fields::FieldProblem;
 use belfry_tables::Options;
 
-use super::BroadcastService;
 use super::columns::{ColumnUse, describe_columns};
 use super::file::{AudienceReader, AudienceReport, AudienceWarning, OptOutFilter, RowIdDeriver, SCHEMA};
-use super::row::{AudienceRow, BroadcastContent};
+use super::row::{AudienceRow, BroadcastContent, decode_chunk};
 use super::workbook::{WorkbookPermit, WorkbookStream};
+use super::{BroadcastService, dedup_window};
 
 /// Number of bytes parsed at a time.
 const PARSE_BATCH_BYTES: usize = 4 * 1024;
@@ -52,6 +52,8 @@ pub struct AudienceUpload<'d> {
     chunk_buffer: String,
     rows_in_chunk: usize,
     chunk_count: u32,
+    /// The number of chunks from which the duplicates of opted-out rows have been removed.
+    checked_chunk_count: u32,
     row_count: u64,
     unreadable_row_count: u64,
     row_problems: Vec<RowProblem>,
@@ -101,7 +103,12 @@ impl BroadcastService {
         id: BroadcastId,
         options: Options,
     ) -> Result<Option<AudienceUpload<'_>>, UploadError> {
-        let update_result = self.update_broadcast(owner, id, Broadcast::begin_upload).await?;
+        let begin = |stored: &Broadcast, now| {
+            let updated = stored.begin_upload(now)?;
+            let is_too_late = stored.has_forgotten_rows(dedup_window(&self.platform, stored), now);
+            if is_too_late { Err(BroadcastError::RowsForgotten) } else { Ok(updated) }
+        };
+        let update_result = self.update_broadcast(owner, id, begin).await?;
         let Some(update_result) = update_result else { return Ok(None) };
         let (broadcast, _) = update_result.map_err(UploadError::Refused)?;
         let upload = broadcast.upload.ok_or(UploadError::Refused(BroadcastError::UploadSuperseded))?;
@@ -122,6 +129,7 @@ impl BroadcastService {
             chunk_buffer: String::new(),
             rows_in_chunk: 0,
             chunk_count: 0,
+            checked_chunk_count: 0,
             row_count: 0,
             unreadable_row_count: 0,
             row_problems: Vec::new(),
@@ -171,7 +179,45 @@ impl AudienceUpload<'_> {
         let has_more = batch.is_some();
         self.reader.add_items(batch.unwrap_or_default());
         self.add_parsed_rows().await?;
-        Ok(has_more)
+        Ok(has_more || self.remove_opted_out_duplicates().await?)
+    }
+
+    /// Returns the memory that the opted-out rows take.
+    #[must_use]
+    pub fn opt_out_bytes(&mut self) -> usize {
+        self.reader.opt_outs().memory_bytes()
+    }
+
+    /// Checks the next stored chunk, since a row can come before the one that opts out. Returns false if none is left.
+    async fn remove_opted_out_duplicates(&mut self) -> Result<bool, UploadError> {
+        self.write_chunk().await?;
+        let opt_outs = self.reader.opt_outs();
+        if opt_outs.is_empty() || self.checked_chunk_count == self.chunk_count {
+            return Ok(false);
+        }
+        let store = &self.service.store;
+        let chunk_id = ChunkId {
+            broadcast: self.broadcast_id,
+            upload_number: self.upload_number,
+            chunk_index: self.checked_chunk_count,
+        };
+        let stored = store.get_rows(chunk_id).await?.ok_or(UploadError::Refused(BroadcastError::UploadSuperseded))?;
+        let rows = decode_chunk(&stored)?;
+        let (duplicates, others): (Vec<_>, Vec<_>) = rows.iter().partition(|row| opt_outs.is_duplicate(row));
+        if let Some(first) = duplicates.first() {
+            let mut lines = Vec::from_iter(others.into_iter().map(AudienceRow::encode));
+            if lines.is_empty() {
+                lines.push(AudienceRow::opted_out(first.line).encode());
+            }
+            if !store.swap_rows(chunk_id, &stored, &lines.join("\n")).await? {
+                // An erasure has changed the chunk, so the next call reads it again.
+                return Ok(true);
+            }
+            duplicates.iter().for_each(|row| opt_outs.warn_of_duplicate(row));
+            self.row_count -= (rows.len() - lines.len()) as u64;
+        }
+        self.checked_chunk_count += 1;
+        Ok(true)
     }
 
     /// Completes the upload and makes it the broadcast's audience.

@@ -68,7 +68,7 @@ impl JsonRows {
         if !self.opt_out_columns.is_empty() {
             // `row` has empty cells for JSON booleans, so build a second row that has `true` and `false` as text.
             let raw_row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or(value.raw)));
-            if builder.opt_outs.skips(header, &self.opt_out_columns, &raw_row, &to) {
+            if builder.opt_outs.skips(header, &self.opt_out_columns, &raw_row, &id, &to) {
                 return Ok(None);
             }
         }

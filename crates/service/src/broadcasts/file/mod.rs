@@ -98,6 +98,10 @@ impl AudienceReader {
         self
     }
 
+    pub(super) const fn opt_outs(&mut self) -> &mut OptOutFilter {
+        &mut self.builder.opt_outs
+    }
+
     /// Consumes the next chunk. [`Self::next_row`] then returns the rows that end in it.
     ///
     /// # Errors
@@ -156,6 +160,7 @@ impl AudienceReader {
                     None
                 }
             };
+            self.builder.opt_outs.check_limit().map_err(to_field_problems)?;
             if row.is_some() {
                 return Ok(row);
             }

@@ -49,7 +49,7 @@ impl TableRows {
 
     pub fn parse(&mut self, row: &Row, builder: &mut RowBuilder) -> FilteredRow {
         let (id, to) = builder.build(&row_cells(&self.header, row))?;
-        if builder.opt_outs.skips(&self.header, &self.opt_out_columns, row, &to) {
+        if builder.opt_outs.skips(&self.header, &self.opt_out_columns, row, &id, &to) {
             return Ok(None);
         }
         let mut template_data = String::from("{");
