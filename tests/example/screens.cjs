@@ -25,9 +25,15 @@ const ROWS = [
   { title: "Tips", kind: { category: "tips" }, channels: ["Email", "Push"] },
   { title: "Partner offers", kind: { category: "partners" }, channels: ["Email"] },
 ];
-const SWITCHES = ROWS.flatMap((row) =>
-  row.channels.map((channel) => ({ ...row, channel, name: `${row.title}: ${channel}` })),
-);
+const toSwitches = (rows) =>
+  rows.flatMap((row) => row.channels.map((channel) => ({ ...row, channel, name: `${row.title}: ${channel}` })));
+const SWITCHES = toSwitches(ROWS);
+const MARKETING = toSwitches(ROWS.slice(2));
+/** A category that is created, and a channel that is first used, after people have made their choices. */
+const LATER = toSwitches([
+  { title: "Events", kind: { category: "events" }, channels: ["Email"] },
+  { title: "Tips", kind: { category: "tips" }, channels: ["SMS"] },
+]);
 const REACT_APP = `
   import { BelfryProvider, Preferences } from "belfry-react";
   import "belfry-react/styles.css";
@@ -44,12 +50,19 @@ const random = (bound) => createHash("sha256").update(`${SEED}/${drawCount++}`).
 const checkbox = (page, { title, channel }) =>
   page.getByRole("group", { name: title, exact: true }).getByLabel(channel);
 
+const classButton = (page, label) => page.getByRole("button", { name: `${label}: News and offers` });
+const allSetTo = (switches, isOn) => Object.fromEntries(switches.map(({ name }) => [name, isOn]));
+
 const SCREENS = {
   hosted: {
     url: async ({ app, id, brand }) => (await app.belfry("POST", `preferences/${id}/link`, { brand })).url,
     async flip(page, switches) {
       for (const item of switches) await checkbox(page, item).click();
-      await Promise.all([page.waitForEvent("load"), page.getByRole("button", { name: "Save" }).click()]);
+      // Enter must save the form, and not press the button of its first class.
+      await this.save(page, () => checkbox(page, switches[0]).press("Enter"));
+    },
+    async save(page, act) {
+      await Promise.all([page.waitForEvent("load"), act()]);
       assert.match(await page.innerText("body"), /Saved\./);
     },
   },
@@ -60,11 +73,12 @@ const SCREENS = {
       return `${app.url}/?${new URLSearchParams({ props })}`;
     },
     async flip(page, switches) {
+      for (const item of switches) await this.save(page, () => checkbox(page, item).click());
+    },
+    async save(page, act) {
       const isWrite = (response) => ["PATCH", "POST"].includes(response.request().method());
-      for (const item of switches) {
-        const [response] = await Promise.all([page.waitForResponse(isWrite), checkbox(page, item).click()]);
-        assert(response.ok(), await response.text());
-      }
+      const [response] = await Promise.all([page.waitForResponse(isWrite), act()]);
+      assert(response.ok(), await response.text());
     },
   },
 };
@@ -109,8 +123,8 @@ async function storeDefinitions(app) {
 }
 
 /** Sends one message for each switch, and returns which of them were not suppressed. */
-async function sent({ app, id, brand }) {
-  const items = SWITCHES.map(({ kind, channel }) => ({
+async function sent({ app, id, brand }, switches = SWITCHES) {
+  const items = switches.map(({ kind, channel }) => ({
     ...kind,
     key: crypto.randomUUID(),
     brand,
@@ -123,7 +137,7 @@ async function sent({ app, id, brand }) {
     assert(["queued", "suppressed"].includes(result.notification?.state), JSON.stringify(result));
     return result.notification.state === "queued";
   };
-  return Object.fromEntries(SWITCHES.map(({ name }, index) => [name, isSent(results[index])]));
+  return Object.fromEntries(switches.map(({ name }, index) => [name, isSent(results[index])]));
 }
 
 /** Loads the screen, and returns the state of every switch on it. */
@@ -132,7 +146,8 @@ async function shown(page, url) {
   await page.locator("[type=checkbox]").first().waitFor();
   const states = await page.locator("[name=on], .belfry-class [role=switch]").evaluateAll((inputs) =>
     inputs.map((input) => {
-      const title = input.closest("fieldset")?.querySelector("legend").textContent;
+      const row = input.closest("fieldset");
+      const title = row?.ariaLabel ?? row?.querySelector("legend").textContent;
       return [input.ariaLabel ?? `${title}: ${input.labels[0].textContent.trim()}`, input.checked];
     }),
   );
@@ -161,6 +176,50 @@ async function randomClicksChangeOnlyTheirOwnSwitches(page, screen, person) {
   }
 }
 
+async function aClassOffAndOnRestoresItsSwitches(page, screen, person) {
+  const url = await screen.url(person);
+  const [first] = MARKETING;
+  if (!(await shown(page, url))[first.name]) await screen.flip(page, [first]);
+  const before = await shown(page, url);
+  const states = { "Turn off all": { ...before, ...allSetTo(MARKETING, false) }, "Turn back on": before };
+  for (const [label, expected] of Object.entries(states)) {
+    await screen.save(page, () => classButton(page, label).click());
+    assert.deepEqual(await shown(page, url), expected);
+    assert.deepEqual(await sent(person), expected);
+  }
+}
+
+/** Has new people refuse marketing in each way, and undo that. Returns them with what they must get from then on. */
+async function refuseMarketing(page, screen, { app, id, brand }) {
+  const people = [];
+  for (const way of ["button", "rows", "button-undone", "rows-undone"]) {
+    const person = { app, id: `${id}-${way}`, brand };
+    await app.belfry("PUT", `recipients/${person.id}`, { email: `${person.id}@example.com` });
+    const before = await shown(page, await screen.url(person));
+    const ticked = MARKETING.filter(({ name }) => before[name]);
+    const isUndone = way.endsWith("undone");
+    for (const label of isUndone ? ["Turn off all", "Turn back on"] : ["Turn off all"]) {
+      if (way.startsWith("rows")) await screen.flip(page, ticked);
+      else await screen.save(page, () => classButton(page, label).click());
+    }
+    people.push({ screen, person, expected: { ...before, ...allSetTo([...ticked, ...LATER], isUndone) } });
+  }
+  return people;
+}
+
+async function aRefusalCoversWhatComesLater(page, { screen, person, expected }) {
+  const url = await screen.url(person);
+  assert.deepEqual(await sent(person, [...SWITCHES, ...LATER]), expected, person.id);
+  assert.deepEqual(await shown(page, url), expected, person.id);
+  const [first] = MARKETING;
+  if (expected[first.name]) return;
+  if (person.id.endsWith("general-button")) await takePicture(page, person);
+  await screen.flip(page, [first]);
+  assert.deepEqual(await sent(person, [...SWITCHES, ...LATER]), { ...expected, [first.name]: true }, person.id);
+}
+
+const takePicture = (page, { id }) => page.screenshot({ path: `${process.argv[2]}/screens-${id}.png`, fullPage: true });
+
 async function main() {
   const app = await startBelfry(await serveReact());
   await storeDefinitions(app);
@@ -170,6 +229,7 @@ async function main() {
   });
   const page = await browser.newPage({ viewport: { width: 800, height: 600 }, reducedMotion: "reduce" });
   page.setDefaultTimeout(TIMEOUT_MS);
+  const refusals = [];
   for (const [name, screen] of Object.entries(SCREENS)) {
     for (const brand of BRANDS) {
       const person = { app, id: `${name}-${brand ?? "general"}`, brand };
@@ -179,9 +239,13 @@ async function main() {
       if (brand) await app.belfry("POST", "suppressions", { channel: "email", address, kind: "unsubscribe", brand });
       else await switchingOffAndOnChangesNothingAnywhere(page, screen, person);
       await randomClicksChangeOnlyTheirOwnSwitches(page, screen, person);
-      await page.screenshot({ path: `${process.argv[2]}/screens-${person.id}.png`, fullPage: true });
+      await aClassOffAndOnRestoresItsSwitches(page, screen, person);
+      await takePicture(page, person);
+      refusals.push(...(await refuseMarketing(page, screen, person)));
     }
   }
+  await app.belfry("PUT", "categories/events", { class: "marketing", titles: { en: "Events" } });
+  for (const refusal of refusals) await aRefusalCoversWhatComesLater(page, refusal);
   await browser.close();
 }
 

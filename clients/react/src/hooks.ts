@@ -63,8 +63,8 @@ export function useUnreadCount({ categories }: { categories?: Categories } = {})
 /** The recipient's preferences, by class and channel. */
 export function usePreferences() {
   const { preferences } = useBelfry().client;
-  const { setChannel, setFrequency, setQuietHours, refresh } = preferences;
-  return { ...useSnapshot(preferences), setChannel, setFrequency, setQuietHours, refresh };
+  const { setChannel, setClass, setFrequency, setQuietHours, refresh } = preferences;
+  return { ...useSnapshot(preferences), setChannel, setClass, setFrequency, setQuietHours, refresh };
 }
 
 /** The topics that the recipient subscribes to or has muted. */

@@ -60,6 +60,10 @@ const optionalTexts = {
   dismiss: "Dismiss",
 
   whatsapp: "WhatsApp",
+  turnOffClass: "Turn off all",
+  turnOnClass: "Turn back on",
+  classRefused: "Off, including anything added later.",
+  otherMessages: "Other messages",
   frequency: "Frequency",
   instant: "Instantly",
   daily: "Daily",

@@ -40,6 +40,7 @@ pub mod precedence;
 pub mod preferences;
 pub mod quiet_hours;
 pub mod redrive;
+pub mod refusal;
 pub mod refusals;
 pub mod rejection_spike;
 pub mod report;

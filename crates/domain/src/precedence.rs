@@ -69,7 +69,11 @@ impl<'a> Precedence<'a> {
             let for_all = || Some(Decision { is_on: settings.every.get(channel)?, level, name: None });
             let overridden = settings.overrides.get(category).and_then(|toggles| toggles.get(channel));
             let overridden = overridden.map(|is_on| Decision { is_on, level, name: Some(category) });
-            if let Some(decision) = overridden.or_else(|| by_name(category)).or_else(|| by_name(class)).or_else(for_all)
+            let inherited = || {
+                let opt_out = Decision { is_on: false, level, name: Some(class) };
+                settings.inherits_opt_out(class, category, channel).then_some(opt_out).or_else(|| by_name(class))
+            };
+            if let Some(decision) = overridden.or_else(|| by_name(category)).or_else(inherited).or_else(for_all)
                 && (self.is_current(level) || !decision.is_on)
             {
                 return decision;

@@ -1,12 +1,13 @@
 //! Recipient preferences, per workspace, category and channel. [`crate::precedence`] says which of them applies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::channel::ChannelKind;
 use crate::frequency::Frequency;
 use crate::quiet_hours::OwnQuietHours;
+use crate::refusal::Refusal;
 use crate::time::UnixMs;
 
 /// Number of consents kept per recipient.
@@ -32,9 +33,16 @@ pub struct Settings {
     pub every: ChannelToggles,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub categories: BTreeMap<String, ChannelToggles>,
-    /// Switches on a screen, by category or class. They beat `categories`, and a class's do not cover its categories.
+    /// Switches on a screen, by category or class. They beat `categories`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub overrides: BTreeMap<String, ChannelToggles>,
+    /// By class, the categories that had switches of their own when one of its overrides was turned off. That opt-out
+    /// covers only the others, which were created later.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub exempt: BTreeMap<String, BTreeSet<String>>,
+    /// By class. They never decide what is sent.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub refusals: BTreeMap<String, Refusal>,
     /// By category or class.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub frequency: BTreeMap<String, Frequency>,
@@ -68,7 +76,7 @@ pub struct ConsentRecord {
     pub brand: Option<String>,
 }
 
-fn is_unset(toggles: &ChannelToggles) -> bool {
+pub(crate) fn is_unset(toggles: &ChannelToggles) -> bool {
     *toggles == ChannelToggles::default()
 }
 
@@ -165,7 +173,19 @@ impl Settings {
         self.every.retain_opt_outs();
         self.categories.retain(|_, toggles| toggles.retain_opt_outs());
         self.overrides.retain(|_, toggles| toggles.retain_opt_outs());
-        Self { frequency: BTreeMap::new(), quiet_hours: None, ..self }
+        Self { frequency: BTreeMap::new(), quiet_hours: None, refusals: BTreeMap::new(), ..self }
+    }
+
+    /// Whether an override of the class turns off a category that was created after it.
+    pub(crate) fn inherits_opt_out(&self, class: &str, category: &str, channel: ChannelKind) -> bool {
+        self.overrides.get(class).is_some_and(|toggles| toggles.get(channel) == Some(false))
+            && !self.exempt.get(class).is_some_and(|names| names.contains(category))
+    }
+
+    /// Removes the notes on opt-outs that are gone.
+    fn prune(&mut self) {
+        self.exempt.retain(|class, _| self.overrides.get(class).is_some_and(ChannelToggles::disables_any));
+        self.refusals.retain(|class, _| self.categories.get(class).is_some_and(|toggles| toggles.all == Some(false)));
     }
 
     /// Returns the setting for a category or class. If its `all` and the channel's setting in `every` disagree, the
@@ -185,8 +205,12 @@ impl Preferences {
 
     /// Changes the settings in a workspace, or the general ones.
     pub fn edit(&mut self, workspace: Option<&str>, change: impl FnOnce(&mut Settings)) {
-        let Some(id) = workspace else { return change(&mut self.general) };
-        change(self.workspaces.entry(id.to_owned()).or_default());
+        let settings = match workspace {
+            Some(id) => self.workspaces.entry(id.to_owned()).or_default(),
+            None => &mut self.general,
+        };
+        change(settings);
+        settings.prune();
         self.workspaces.retain(|_, settings| !settings.is_empty());
     }
 

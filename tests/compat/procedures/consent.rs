@@ -1,42 +1,80 @@
-//! Switches, the opt-outs that an erasure kept, and the categories in use.
+//! Switches, refused classes, the opt-outs that follow a recipient or outlast their erasure, and the categories in use.
 
+use redis::Commands as _;
 use serde_json::{Value, json};
 
 use super::copy::{COPY, prepare};
-use super::{NEW_KEY, OLD_KEY, TODAY, open, set_keys};
+use super::restore::restore;
+use super::{NEW_KEY, OLD_KEY, TODAY, open, open_release, set_keys, wait_for_history};
 use crate::api::{Api, expect_str};
+use crate::fixture::Fixture;
 use crate::installation::Store;
+use crate::program::{copy_directory, env_var};
+use crate::replay::READ;
+use crate::wait::wait_for;
 
-fn switch_marketing_off(api: &Api, recipient: &str) -> Value {
+const LATER: &str = "2026-01-15T20:00:00Z";
+
+fn switch_marketing(api: &Api, recipient: &str, channel: &str, is_on: bool) -> Value {
     let grant = api.call(&format!("POST /v1/recipients/{recipient}/token"), json!({"can": ["preferences"]}));
-    let off = json!({"categories": {"marketing": {"email": false}}});
-    api.with_key(expect_str(&grant["token"])).call(&format!("PATCH /v1/preferences/{recipient}"), off)["categories"]
+    let body = json!({"categories": {"marketing": {channel: is_on}}});
+    api.with_key(expect_str(&grant["token"])).call(&format!("PATCH /v1/preferences/{recipient}"), body)["categories"]
         .take()
 }
 
-fn erase(api: &Api, recipient: &str) {
-    while api.call("POST /v1/erasures", json!({"recipient": recipient}))["done"] == false {}
+fn row(api: &Api, recipient: &str, category: &str) -> Value {
+    let preferences = api.get(&format!("/v1/preferences/{recipient}"));
+    preferences["effective"].as_array().unwrap().iter().find(|row| row["category"] == category).unwrap().clone()
 }
 
-/// Returns whether a row is listed, and whether its email is on.
-fn row(api: &Api, recipient: &str, category: &str) -> [Value; 2] {
-    let preferences = api.get(&format!("/v1/preferences/{recipient}"));
-    let row = preferences["effective"].as_array().unwrap().iter().find(|row| row["category"] == category).unwrap();
-    [row["in_use"].clone(), row["receives"]["email"].clone()]
+fn use_marketing(api: &Api) {
+    api.call("PUT /v1/categories/tips", json!({"class": "marketing"}));
+    let request =
+        json!({"class": "marketing", "to": {"email": "xi@example.com"}, "content": {"subject": "a", "text": "b"}});
+    api.with_idempotency_key("consent").call("POST /v1/notifications", request);
+}
+
+fn opt_out(api: &Api) {
+    for recipient in ["switched", "switched-erased"] {
+        switch_marketing(api, recipient, "email", false);
+    }
+    for recipient in ["refused", "refused-erased"] {
+        api.call(&format!("PUT /v1/preferences/{recipient}"), json!({"categories": {"tips": {"email": true}}}));
+        switch_marketing(api, recipient, "all", false);
+    }
+    for recipient in ["switched-erased", "refused-erased"] {
+        while api.call("POST /v1/erasures", json!({"recipient": recipient}))["done"] == false {}
+    }
+    api.call("PUT /v1/recipients/moved", json!({"email": "old@example.com"}));
+    api.call("POST /v1/suppressions", json!({"channel": "email", "address": "old@example.com", "kind": "unsubscribe"}));
+    api.call("PUT /v1/recipients/moved", json!({"email": "new@example.com"}));
+}
+
+fn assert_receives(api: &Api, recipients: &[&str], gets_tips: bool) {
+    api.call("PUT /v1/categories/later", json!({"class": "marketing"}));
+    for recipient in recipients {
+        let rows = ["marketing", "later", "tips"].map(|name| row(api, recipient, name)["receives"]["email"].take());
+        assert_eq!(rows, [false, false, gets_tips], "{recipient}");
+    }
+}
+
+fn assert_kept(api: &Api) {
+    assert_receives(api, &["switched", "switched-erased"], true);
+    assert_receives(api, &["refused", "refused-erased", "moved"], false);
+    assert_eq!(switch_marketing(api, "refused", "all", true), json!({"tips": {"email": true}}));
+    assert_eq!(switch_marketing(api, "refused-erased", "all", true), json!({}));
+    assert_eq!(["marketing", "security"].map(|class| row(api, "moved", class)["in_use"].take()), [true, false]);
 }
 
 #[test]
 fn across_a_format_raise_a_key_rotation_and_a_store_copy() {
     let mut installation = open(Store::Sqlite);
     let api = installation.start(TODAY);
-    api.call("PUT /v1/categories/tips", json!({"class": "marketing"}));
-    assert_eq!(switch_marketing_off(&api, "yan"), json!({"marketing": {"email": false}, "tips": {"email": true}}));
+    use_marketing(&api);
+    let pinned = json!({"marketing": {"email": false}, "tips": {"email": true}});
+    assert_eq!(switch_marketing(&api, "early", "email", false), pinned);
     api.call("POST /v1/store/upgrade", Value::Null);
-    assert_eq!(switch_marketing_off(&api, "zoe"), json!({"marketing": {"email": false}}));
-    erase(&api, "zoe");
-    let request =
-        json!({"class": "marketing", "to": {"email": "xi@example.com"}, "content": {"subject": "a", "text": "b"}});
-    api.with_idempotency_key("consent").call("POST /v1/notifications", request);
+    opt_out(&api);
 
     set_keys(&installation, &[NEW_KEY, OLD_KEY]);
     installation.restart();
@@ -46,8 +84,42 @@ fn across_a_format_raise_a_key_rotation_and_a_store_copy() {
     prepare(&mut installation, |installation| installation.store = Store::Redis);
     installation.run(COPY, &[0]);
     let api = installation.start_server("");
-    for recipient in ["yan", "zoe"] {
-        let rows = ["marketing", "tips", "security"].map(|category| row(&api, recipient, category));
-        assert_eq!(rows, [[true, false], [true, true], [false, true]], "{recipient}");
-    }
+    assert_receives(&api, &["early"], true);
+    assert_kept(&api);
+}
+
+#[test]
+fn after_restoring_a_backup_that_lacks_the_opt_outs() {
+    let mut installation = open(Store::History);
+    let api = installation.start(TODAY);
+    wait_for_history(&installation);
+    api.call("POST /v1/store/upgrade", Value::Null);
+    use_marketing(&api);
+    installation.stop();
+    copy_directory(&installation.path("store"), &installation.path("backup"));
+    let api = installation.start(READ.start_times[1]);
+    opt_out(&api);
+    let mut redis = redis::Client::open(installation.redis_url()).unwrap().get_connection().unwrap();
+    wait_for("the changes to be copied", || {
+        redis.keys::<_, Vec<String>>("*}:changes").unwrap().is_empty().then_some(()).ok_or_else(String::new)
+    });
+    assert_kept(&restore(&mut installation, LATER));
+}
+
+#[test]
+#[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
+fn across_a_rollback() {
+    let mut installation = open_release(&Fixture::last_release(), Store::Redis);
+    installation.keep_rollback = true;
+    let api = installation.start(TODAY);
+    use_marketing(&api);
+    opt_out(&api);
+
+    installation.program = Some(env_var("BELFRY_TEST_OLDER").expect("run scripts/check-upgrade"));
+    let api = installation.restart();
+    assert_receives(&api, &["switched"], true);
+    assert_receives(&api, &["refused"], false);
+
+    installation.program = None;
+    assert_receives(&installation.restart(), &["refused-erased", "moved"], false);
 }

@@ -8,6 +8,7 @@ import {
   suppressionOf,
 } from "../core/preferences.js";
 import { useBelfry } from "../provider.js";
+import { ClassButton } from "./class-button.js";
 import { Icon } from "./icon.js";
 
 const SUPPRESSION_TEXTS = {
@@ -18,8 +19,15 @@ const SUPPRESSION_TEXTS = {
   manual: "blocked",
 } as const;
 
+interface ClassRowProps {
+  item: ClassPreference;
+  columns: Channel[];
+  /** Whether a heading above has the class's title and button. */
+  hasHeading?: boolean;
+}
+
 /** The frequency and switches of a class or category, and why any of its channels is suppressed. */
-export function ClassRow({ item, columns }: { item: ClassPreference; columns: Channel[] }) {
+export function ClassRow({ item, columns, hasHeading }: ClassRowProps) {
   const { client, texts, locale } = useBelfry();
   const id = useId();
 
@@ -78,7 +86,8 @@ export function ClassRow({ item, columns }: { item: ClassPreference; columns: Ch
   return (
     <div className="belfry-row belfry-class" role="group" aria-label={item.title}>
       <div className="belfry-row-title">
-        <span dir="auto">{item.title}</span>
+        <span dir="auto">{hasHeading ? texts.otherMessages : item.title}</span>
+        {!hasHeading && <ClassButton item={item} />}
         {item.required && (
           <span className="belfry-tag">
             <Icon name="lock" />

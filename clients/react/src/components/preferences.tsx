@@ -5,6 +5,7 @@ import type { CSSProperties } from "react";
 import { CHANNELS } from "../core/preferences.js";
 import { usePreferences } from "../hooks.js";
 import { useBelfry } from "../provider.js";
+import { ClassGroups } from "./class-groups.js";
 import { ClassRow } from "./class-row.js";
 import { QuietHoursSetting } from "./quiet-hours.js";
 import { Placeholder, SaveError } from "./states.js";
@@ -57,9 +58,11 @@ export function Preferences({
             ))}
           </div>
         )}
-        {classes.map((item) => (
-          <ClassRow key={item.name} item={item} columns={columns} />
-        ))}
+        {named ? (
+          named.map((item) => <ClassRow key={item.name} item={item} columns={columns} />)
+        ) : (
+          <ClassGroups items={allClasses} columns={columns} />
+        )}
         {showQuietHours && <QuietHoursSetting />}
       </section>
       {showTopics && <TopicList topicTitle={topicTitle} />}

@@ -33,6 +33,10 @@ export interface ClassPreference {
   required: boolean;
   /** Set if the tenant does not send it. `<Preferences>` then shows it only if `classes` names it. */
   unused?: true;
+  /** The class of a category. */
+  parent?: string;
+  /** False if the recipient has refused the whole class. Absent where `setClass` does not apply. */
+  enabled?: boolean;
   /** Has an entry for each channel on which the class is sent. A suppressed channel is off. */
   channels: Partial<Record<Channel, boolean>>;
   /** Absent if there are none. */
@@ -61,6 +65,8 @@ interface PreferencesResponse {
     channels: Record<string, boolean>;
     channels_in_use: string[];
     in_use?: boolean;
+    class?: string;
+    class_enabled?: boolean;
     receives?: Record<string, boolean>;
     suppressions?: Suppression[];
     frequency?: Frequency;
@@ -94,6 +100,13 @@ export class PreferencesStore extends Store<PreferencesData> {
     return this.#patch(change, { categories: { [name]: { [channel]: enabled } } });
   };
 
+  /** Turns a class off with all its categories and channels, including later ones, or restores what was there. */
+  readonly setClass = (name: string, enabled: boolean): Promise<boolean> =>
+    this.#patch(
+      withClass(name, () => ({ enabled })),
+      enabled ? { unset: [{ category: name, channel: "all" }] } : { categories: { [name]: { all: false } } },
+    );
+
   readonly setFrequency = (name: string, frequency: Frequency): Promise<boolean> =>
     this.#patch(
       withClass(name, () => ({ frequency })),
@@ -113,7 +126,12 @@ export class PreferencesStore extends Store<PreferencesData> {
     const { effective } = response;
     // The effective hours always name a zone, and saving that would stop them following the profile's.
     const quietHours = response.quiet_hours ?? response.effective_quiet_hours ?? null;
-    const classes = effective.map(toClassPreference).filter(({ channels }) => Object.keys(channels).length > 0);
+    const items = effective.map(toClassPreference);
+    const offered = items.filter(({ channels }) => Object.keys(channels).length > 0);
+    const classes = items.filter(
+      (item) =>
+        offered.includes(item) || (item.enabled !== undefined && offered.some(({ parent }) => parent === item.name)),
+    );
     classes.sort((left, right) => Number(left.required) - Number(right.required));
     const isLegacy = !effective.some(({ receives }) => receives);
     const inheritsQuietHours = quietHours !== null && !response.quiet_hours;
@@ -162,7 +180,9 @@ function toClassPreference(effective: PreferencesResponse["effective"][number]):
     title,
     required,
     channels,
-    ...(effective.in_use === false ? { unused: true } : {}),
+    ...(effective.in_use === false || Object.keys(channels).length === 0 ? { unused: true } : {}),
+    ...(effective.class && effective.class !== category ? { parent: effective.class } : {}),
+    ...(effective.class_enabled === undefined ? {} : { enabled: effective.class_enabled }),
     ...(suppressions?.length ? { suppressions, otherAddresses } : {}),
     ...(frequencies && frequencies.length > 1 ? { frequency, frequencies } : {}),
   };

@@ -126,9 +126,10 @@ impl PreferenceAccess {
         if let Some(field) = change.new_field() {
             api.require_format(StoreFormat::V0_3, field).await?;
         }
-        let switches = if mode == SaveMode::Switch {
+        let screen = if mode == SaveMode::Switch {
             let snapshot = api.call_store("preferences", api.deps.preferences.snapshot(&self.scope)).await?;
-            Some((snapshot, change.take_switches()))
+            let rows = api.call_store("preferences", api.deps.preferences.effective(&snapshot)).await?;
+            Some((change.take_screen_changes(&snapshot), rows, snapshot))
         } else {
             None
         };
@@ -141,8 +142,8 @@ impl PreferenceAccess {
         };
         let edit = |preferences: &mut Preferences| {
             preferences.edit(workspace, apply);
-            if let Some((snapshot, switches)) = &switches {
-                snapshot.set_switches(preferences, switches);
+            if let Some((changes, rows, snapshot)) = &screen {
+                snapshot.apply(preferences, rows, changes);
             }
         };
         require_stored(

@@ -72,8 +72,9 @@ pub async fn put(
 /// Stores the settings in the request and keeps all others, so concurrent changes to different settings do not
 /// overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 ///
-/// With a token, a channel under `categories` is a switch on a screen: a class's does not change its categories, and
-/// turning one back on restores what was there.
+/// With a token, a channel under `categories` is a switch on a screen: a class's does not change its existing
+/// categories, and turning one back on restores what was there. A class's `all: false` refuses the class with all its
+/// categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores what was there.
 #[utoipa::path(
     patch,
     path = "/v1/preferences/{id}",

@@ -74,6 +74,11 @@ pub struct EffectiveView {
     /// Whether a settings page should list it: false for a class that the tenant does not send without a category.
     #[schema(required = false)]
     pub in_use: bool,
+    /// False if the recipient has refused the whole class. Absent for a category, for a required class, and in a
+    /// workspace that inherits the refusal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub class_enabled: Option<bool>,
     /// For each of the class's channels and of `channels_in_use`, whether the recipient's preferences allow its
     /// messages.
     #[schema(inline, value_type = ChannelSwitches)]
@@ -181,6 +186,7 @@ impl EffectiveView {
             category: effective.category,
             required: effective.required,
             in_use: effective.is_in_use,
+            class_enabled: effective.is_class_enabled,
             channels: Switches::new(None, &effective.channels),
             receives: Switches::new(None, &receives),
             suppressions,

@@ -1,7 +1,10 @@
 //! Which rows a preference screen has, and what its switches store.
 
+use reqwest::Method;
 use serde_json::{Value, json};
 
+use crate::json_variants::stored_inputs;
+use crate::recipient_pages::visit;
 use crate::test_app::DAY;
 use crate::test_tracker::{Tracker, effective, message};
 
@@ -68,5 +71,78 @@ async fn a_class_is_in_use_for_400_days_after_its_last_message() {
         let preferences = tracker.app.get("/v1/preferences/ann").await.json();
         assert_eq!(effective(&preferences, "marketing")["in_use"], is_in_use, "{days} {category}");
         assert_eq!(effective(&preferences, "comments")["in_use"], true);
+    }
+}
+
+/// Whether Ann gets a marketing category by email, which is created if it is new.
+async fn receives(tracker: &Tracker, category: &str) -> bool {
+    tracker.ok(&format!("PUT /v1/categories/{category}"), json!({"class": "marketing"})).await;
+    tracker.ok("POST /v1/notifications", message("north", category)).await.json()["state"] == "queued"
+}
+
+#[tokio::test]
+async fn a_later_category_inherits_the_opt_out_of_its_class_and_keeps_it() {
+    for (channel, is_on) in [("sms", false), ("email", true)] {
+        let tracker = Tracker::new().await;
+        switch(&tracker, "marketing", "email", false).await;
+        assert!(!receives(&tracker, "later").await);
+        switch(&tracker, "marketing", channel, is_on).await;
+        assert!(!receives(&tracker, "later").await && receives(&tracker, "mentions").await, "{channel}");
+        assert_eq!(receives(&tracker, "latest").await, is_on);
+    }
+}
+
+#[tokio::test]
+async fn a_whole_class_off_and_on_restores_the_stored_settings() {
+    let tracker = Tracker::new().await;
+    tracker.ok("PUT /v1/categories/partners", json!({"class": "marketing", "defaults": {"all": false}})).await;
+    for categories in [
+        json!({}),
+        json!({"comments": {"email": true, "sms": false}, "mentions": {"email": false}}),
+        json!({"marketing": {"all": false, "sms": true}, "comments": {"all": true}}),
+    ] {
+        tracker.ok("PUT /v1/preferences/ann", json!({"categories": categories, "frequency": {}})).await;
+        for _ in 0..2 {
+            let refused = switch(&tracker, "marketing", "all", false).await;
+            assert_eq!(effective(&refused, "marketing")["class_enabled"], false);
+        }
+        assert_eq!(tracker.received().await, [""; 0]);
+        for _ in 0..2 {
+            let restored = switch(&tracker, "marketing", "all", true).await;
+            assert_eq!(restored["categories"], categories);
+            assert_eq!(effective(&restored, "partners")["receives"]["email"], false);
+        }
+    }
+}
+
+#[tokio::test]
+async fn turning_a_class_back_on_keeps_an_opt_out_that_was_made_meanwhile() {
+    let tracker = Tracker::new().await;
+    tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"comments": {"email": true}}})).await;
+    switch(&tracker, "marketing", "all", false).await;
+    tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"comments": {"all": false}}})).await;
+    switch(&tracker, "marketing", "all", true).await;
+    assert_eq!(tracker.received().await, ["north/mentions", "south/mentions"]);
+}
+
+#[tokio::test]
+async fn a_page_without_a_recipient_refuses_later_categories_and_keeps_ticked_ones() {
+    for (form, mentions_state) in [
+        ("class_off=marketing", "suppressed"),
+        ("shown=mentions/email&shown=comments/email", "suppressed"),
+        ("shown=marketing/email&shown=mentions/email&was_on=mentions/email&on=mentions/email", "queued"),
+    ] {
+        let tracker = Tracker::new().await;
+        let send = async |category| {
+            let mut request = message("north", category);
+            request["to"] = json!({"email": "cy@example.com"});
+            tracker.ok("POST /v1/notifications", request).await
+        };
+        let inputs = stored_inputs(&tracker.app, &send("mentions").await).await;
+        let path = format!("/u/{}/preferences", inputs["links"]["tokens"]["to"].as_str().unwrap());
+        assert!(visit(&tracker.app, Method::POST, &path, Some(form)).await.text.contains("Saved."), "{form}");
+        tracker.ok("PUT /v1/categories/later", json!({"class": "marketing"})).await;
+        assert_eq!(send("later").await.json()["state"], "suppressed", "{form}");
+        assert_eq!(send("mentions").await.json()["state"], mentions_state, "{form}");
     }
 }

@@ -17,6 +17,8 @@ pub struct EffectivePreference {
     pub required: bool,
     /// Whether a screen lists it by default.
     pub is_in_use: bool,
+    /// Set for a class that a screen can turn off or on as a whole.
+    pub is_class_enabled: Option<bool>,
     /// Whether each channel is enabled. Covers the class's own channels and `channels_in_use`.
     pub channels: BTreeMap<ChannelKind, bool>,
     /// The channels on which the category was sent, and those of its class and workflows that can deliver.
@@ -57,6 +59,7 @@ impl PreferenceService {
                     is_in_use: is_sent || name != class.name || rules.class_defaults.disables_any(),
                     channels: channels.map(|channel| (*channel, rules.decide(*channel).is_on)).collect(),
                     channels_in_use,
+                    is_class_enabled: snapshot.is_class_enabled(name),
                     frequency: rules.frequency(),
                     frequencies: if class.required { Vec::new() } else { rules.tenant_defaults.frequencies.to_vec() },
                 });

@@ -2,6 +2,7 @@
 
 pub mod effective;
 pub mod pages;
+pub mod refusals;
 pub mod request;
 mod retained;
 pub mod snapshot;

@@ -1,6 +1,6 @@
 //! Actions on a recipient's own pages: unsubscribe from a category, resubscribe, and choose which messages to receive.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::crypto::links::LinkPayload;
 use belfry_core::observe::TelemetryEvent;
@@ -15,6 +15,7 @@ use belfry_domain::preferences::{Preferences, Settings};
 use belfry_domain::quiet_hours::OwnQuietHours;
 use belfry_domain::suppression::SuppressionKind;
 
+use super::refusals::{ClassChange, ScreenChanges};
 use super::request::check_frequency;
 use super::snapshot::Snapshot;
 use super::{ChangeOutcome, PreferenceScope, PreferenceService, Result};
@@ -61,6 +62,8 @@ pub struct PreferenceChoices {
     /// Set if the address in the page's signed link has a block that is not limited to one category.
     pub block_scope: Option<BlockScope>,
     pub categories: Vec<CategoryChoice>,
+    /// The classes that can be turned off (true) or on (false) as a whole.
+    pub enabled_classes: BTreeMap<String, bool>,
     /// Whether frequencies and quiet hours can be stored.
     pub offers_timing: bool,
     /// Those of the page's own level.
@@ -70,6 +73,7 @@ pub struct PreferenceChoices {
 /// The values of the preferences page's form.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct SubmittedChoices {
+    pub classes: BTreeMap<String, bool>,
     pub switches: BTreeMap<(String, ChannelGroup), bool>,
     pub frequencies: BTreeMap<String, Frequency>,
     /// `None` if the form did not show them.
@@ -90,15 +94,39 @@ impl PreferenceChoices {
         let mut switches = submitted.switches.clone();
         switches.retain(|(name, group), is_on| {
             let wanted = if *is_on { SubscriptionStatus::On } else { SubscriptionStatus::Off };
-            find(name).and_then(|choice| choice.by_channel.get(group)).is_some_and(|status| *status != wanted)
+            find(name).is_some_and(|choice| {
+                let is_refused = *is_on && submitted.classes.get(&choice.class) == Some(&false);
+                !is_refused && choice.by_channel.get(group).is_some_and(|status| *status != wanted)
+            })
         });
         let mut frequencies = submitted.frequencies.clone();
         frequencies.retain(|name, frequency| find(name).is_some_and(|choice| choice.frequency != *frequency));
+        let mut classes = submitted.classes.clone();
+        classes.retain(|class, is_on| self.enabled_classes.get(class) == Some(&!*is_on));
         SubmittedChoices {
+            classes,
             switches,
             frequencies,
             quiet_hours: submitted.quiet_hours.clone().filter(|hours| *hours != self.quiet_hours),
         }
+    }
+
+    /// Returns the switches that are on once the form is saved, of the classes in which it has a switch.
+    fn ticked(&self, submitted: &SubmittedChoices) -> Vec<(&CategoryChoice, ChannelGroup)> {
+        let is_submitted =
+            |choice: &&CategoryChoice| submitted.switches.keys().any(|(name, _)| *name == choice.category);
+        let mut classes = BTreeSet::from_iter(self.categories.iter().filter(is_submitted).map(|choice| &choice.class));
+        classes.retain(|class| submitted.classes.get(*class) != Some(&false));
+        let mut ticked = Vec::new();
+        for choice in self.categories.iter().filter(|choice| classes.contains(&choice.class)) {
+            for (group, status) in &choice.by_channel {
+                let value = submitted.switches.get(&(choice.category.clone(), *group)).copied();
+                if value.unwrap_or(choice.is_in_use && *status == SubscriptionStatus::On) {
+                    ticked.push((choice, *group));
+                }
+            }
+        }
+        ticked
     }
 }
 
@@ -106,6 +134,7 @@ impl PreferenceChoices {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CategoryChoice {
     pub category: String,
+    pub class: String,
     pub is_in_use: bool,
     /// Whether the category cannot be turned off.
     pub required: bool,
@@ -184,12 +213,14 @@ impl Snapshot<'_> {
 }
 
 impl PreferenceService {
-    /// Returns the stored categories, then the classes, with the required ones last.
+    /// Returns each class after its categories. Classes with categories come first, and required ones last.
     pub async fn choices(&self, snapshot: &Snapshot<'_>) -> Result<PreferenceChoices> {
         let scope = snapshot.scope;
         let offers_timing = scope.recipient.is_some() && !self.platform.format.is_blocked(StoreFormat::V0_3).await?;
         let mut categories = Vec::new();
+        let mut enabled_classes = BTreeMap::new();
         for effective in self.effective(snapshot).await? {
+            enabled_classes.extend(effective.is_class_enabled.map(|is_on| (effective.category.clone(), is_on)));
             let mut by_channel = BTreeMap::new();
             // A link without a recipient can only configure the channel of its own address.
             let is_offered = |channel: &ChannelKind| scope.recipient.is_some() || *channel == LINK_CHANNEL;
@@ -203,6 +234,7 @@ impl PreferenceService {
             }
             if !by_channel.is_empty() {
                 categories.push(CategoryChoice {
+                    class: snapshot.kind(&effective.category).class.to_owned(),
                     is_in_use: effective.is_in_use,
                     category: effective.category,
                     required: effective.required,
@@ -212,8 +244,9 @@ impl PreferenceService {
                 });
             }
         }
-        categories
-            .sort_by_key(|choice| (choice.required, !snapshot.catalog.categories.live.contains_key(&choice.category)));
+        categories.sort_by_cached_key(|CategoryChoice { required, class, category, .. }| {
+            (*required, !snapshot.has_categories(class), class.clone(), category == class)
+        });
         let address_blocks = snapshot.suppressions.iter().filter(|entry| {
             entry.channel == LINK_CHANNEL
                 && entry.category.is_none()
@@ -224,6 +257,7 @@ impl PreferenceService {
         Ok(PreferenceChoices {
             block_scope: address_blocks.map(BlockScope::from_suppression).max(),
             categories,
+            enabled_classes,
             offers_timing,
             quiet_hours: settings.and_then(|settings| settings.quiet_hours.clone()),
         })
@@ -287,7 +321,8 @@ impl PreferenceService {
     pub async fn save_choices(&self, link: &LinkPayload, submitted: &SubmittedChoices) -> Result<()> {
         let scope = &PreferenceScope::of_link(link);
         let mut snapshot = self.snapshot(scope).await?;
-        let mut changes = self.choices(&snapshot).await?.changes(submitted);
+        let choices = self.choices(&snapshot).await?;
+        let mut changes = choices.changes(submitted);
         changes.frequencies.retain(|name, choice| check_frequency(&snapshot.catalog, name, *choice).is_ok());
         let is_newer = |(_, group): &(String, ChannelGroup)| ChannelKind::find_newer(group.channels()).is_some();
         if changes.switches.keys().any(is_newer) && !self.try_raise_format("WhatsApp preferences").await? {
@@ -296,16 +331,23 @@ impl PreferenceService {
         if changes == SubmittedChoices::default() {
             return Ok(());
         }
-        self.save_switches(&snapshot, &changes).await?;
-        if changes.switches.iter().any(|((_, group), is_on)| *group == ChannelGroup::Email && !is_on) {
+        let mut ticked = choices.ticked(submitted);
+        if self.save_switches(&snapshot, &changes).await? == ChangeOutcome::NotStored {
+            self.suppress_unticked(&snapshot, &changes, &ticked).await?;
+        } else {
+            ticked.retain(|(choice, group)| submitted.switches.contains_key(&(choice.category.clone(), *group)));
+        }
+        if changes.classes.values().any(|is_on| !is_on)
+            || changes.switches.iter().any(|((_, group), is_on)| *group == ChannelGroup::Email && !is_on)
+        {
             self.attribute_opt_out(link);
         }
         self.save_timing(scope, &changes).await?;
         snapshot = self.snapshot(scope).await?;
-        for ((name, group), is_on) in &submitted.switches {
+        for (choice, group) in ticked {
             let Some(channel) = group.channels().next() else { continue };
-            let kind = snapshot.kind(name);
-            if *is_on && snapshot.catalog.class_of(name).is_ok() && snapshot.unsubscribes(kind, channel).count() > 0 {
+            let kind = snapshot.kind(&choice.category);
+            if snapshot.unsubscribes(kind, channel).count() > 0 {
                 self.resubscribe(&snapshot, kind, channel, SET_ON_PREFERENCES_PAGE).await?;
                 snapshot = self.snapshot(scope).await?;
             }
@@ -313,18 +355,36 @@ impl PreferenceService {
         Ok(())
     }
 
-    async fn save_switches(&self, snapshot: &Snapshot<'_>, changes: &SubmittedChoices) -> Result<()> {
+    async fn save_switches(&self, snapshot: &Snapshot<'_>, changes: &SubmittedChoices) -> Result<ChangeOutcome> {
+        let rows = self.effective(snapshot).await?;
+        let to_change = |is_on| if is_on { ClassChange::Restore } else { ClassChange::Refuse };
+        let changes = ScreenChanges {
+            classes: changes.classes.iter().map(|(class, is_on)| (class.clone(), to_change(*is_on))).collect(),
+            switches: changes.switches.clone(),
+        };
+        let apply = |preferences: &mut Preferences| snapshot.apply(preferences, &rows, &changes);
+        self.change(snapshot.scope, SET_ON_PREFERENCES_PAGE, apply).await
+    }
+
+    /// Stores opt-outs for the address, because they cannot be stored as preferences. A class's covers its categories.
+    async fn suppress_unticked(
+        &self,
+        snapshot: &Snapshot<'_>,
+        changes: &SubmittedChoices,
+        ticked: &[(&CategoryChoice, ChannelGroup)],
+    ) -> Result<()> {
         let scope = snapshot.scope;
-        let change = |preferences: &mut Preferences| snapshot.set_switches(preferences, &changes.switches);
-        if self.change(scope, SET_ON_PREFERENCES_PAGE, change).await? != ChangeOutcome::NotStored {
-            return Ok(());
+        let mut opt_outs = BTreeSet::new();
+        for (class, _) in changes.classes.iter().filter(|(_, is_on)| !**is_on) {
+            opt_outs.extend(ChannelGroup::ALL.iter().map(|group| (class.as_str(), *group)));
         }
-        // Opt-outs that cannot be stored as preferences are stored for the address.
-        for ((name, group), is_on) in &changes.switches {
-            let address = group.channels().find_map(|channel| snapshot.address(channel));
-            if let Some(address) = address
-                && !is_on
-            {
+        for ((name, group), _) in changes.switches.iter().filter(|(_, is_on)| !**is_on) {
+            let class = snapshot.kind(name).class;
+            let was_last = ticked.iter().all(|(choice, _)| choice.class != class);
+            opt_outs.insert((if was_last { class } else { name }, *group));
+        }
+        for (name, group) in opt_outs {
+            if let Some(address) = group.channels().find_map(|channel| snapshot.address(channel)) {
                 self.suppress(scope, address, scope.workspace.as_deref(), Some(name)).await?;
             }
         }

@@ -17,6 +17,8 @@ use belfry_request::schema::{Components, Kind, SchemaOrRef, ToSchema, reference}
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::{ObjectBuilder, OneOfBuilder, Type};
 
+use super::refusals::{ClassChange, ScreenChanges};
+use super::snapshot::Snapshot;
 use crate::categories::Catalog;
 
 /// Maximum lifetime of a link to a recipient's preferences page.
@@ -211,10 +213,21 @@ impl SettingsChange {
             .or(ChannelKind::find_newer(channels.copied()))
     }
 
-    /// Removes and returns the settings that a screen's switch stands for: one category on one group of channels.
-    pub fn take_switches(&mut self) -> BTreeMap<(String, ChannelGroup), bool> {
+    /// Removes and returns the settings that a screen's controls stand for: a whole class, or one category on one group
+    /// of channels.
+    pub fn take_screen_changes(&mut self, snapshot: &Snapshot<'_>) -> ScreenChanges {
+        let mut classes = BTreeMap::new();
+        self.unset.retain(|SwitchName { category, channel }| {
+            let class =
+                category.as_ref().filter(|name| channel.as_deref() == Some("all") && snapshot.is_optional_class(name));
+            classes.extend(class.map(|class| (class.clone(), ClassChange::Restore)));
+            class.is_none()
+        });
         let mut switches = BTreeMap::new();
         self.categories.retain(|name, toggles| {
+            if let Some(is_on) = toggles.all.take_if(|_| snapshot.is_optional_class(name)) {
+                classes.insert(name.clone(), if is_on { ClassChange::OptIn } else { ClassChange::Refuse });
+            }
             if toggles.all.is_some() {
                 return true;
             }
@@ -227,7 +240,7 @@ impl SettingsChange {
             toggles.channels.retain(|channel, _| !switches.contains_key(&(name.clone(), channel.spec().group)));
             !toggles.channels.is_empty()
         });
-        switches
+        ScreenChanges { classes, switches }
     }
 
     /// Applies the request, and keeps all other settings.
@@ -237,6 +250,12 @@ impl SettingsChange {
         for (name, toggles) in &self.categories {
             settings.categories.entry(name.clone()).or_default().merge(toggles);
             settings.remove_overrides(name, &Vec::from_iter(toggles.channels.keys().copied()));
+            if toggles.disables_any() {
+                settings.forget_refused_opt_ins(name);
+            }
+            if toggles.all.is_some() {
+                settings.refusals.entry(name.clone()).and_modify(|refusal| refusal.implied = false);
+            }
             // Expo would still follow an override of APNs or FCM.
             if let Some(overrides) = settings.overrides.get_mut(name) {
                 overrides.channels.extend(toggles.channels.get_key_value(&ChannelKind::Expo));

@@ -1,10 +1,9 @@
 //! Stores a switch of a preference screen, so that it changes its own row and no other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use belfry_core::category::Categories;
 use belfry_domain::ChannelKind;
-use belfry_domain::channel::ChannelGroup;
 use belfry_domain::precedence::{Level, MessageKind, Precedence};
 use belfry_domain::preferences::{Preferences, Settings};
 
@@ -46,12 +45,6 @@ impl Snapshot<'_> {
         live.values().chain(deleted.values()).any(|category| category.class == class)
     }
 
-    pub fn set_switches(&self, preferences: &mut Preferences, switches: &BTreeMap<(String, ChannelGroup), bool>) {
-        for ((name, group), is_on) in switches {
-            self.set_switch(preferences, name, &Vec::from_iter(group.channels()), *is_on);
-        }
-    }
-
     /// Sets a switch. Turning it on also undoes an opt-out in the scope's former workspace.
     pub(super) fn set_switch(&self, preferences: &mut Preferences, name: &str, channels: &[ChannelKind], is_on: bool) {
         let mut channels = channels.to_vec();
@@ -87,10 +80,15 @@ impl Snapshot<'_> {
             let must_restore =
                 preferences.level(brand).is_some_and(|settings| switch.has_settings_to_restore(settings));
             switch.store(preferences, false, self.allows_overrides && (must_restore || self.has_categories(name)));
+            preferences.edit(brand, |settings| {
+                settings.forget_refused_opt_ins(name);
+                if self.has_categories(name) {
+                    let categories = self.catalog.categories_in(name).map(str::to_owned);
+                    settings.exempt.insert(name.to_owned(), categories.collect());
+                }
+            });
         }
-        if !self.allows_overrides {
-            self.pin_categories(switch, &before, preferences);
-        }
+        self.pin_categories(switch, &before, preferences);
     }
 
     /// Stores an opt-in only if removing the opt-out is not enough, because it would beat workspaces' defaults.
@@ -115,7 +113,7 @@ impl Snapshot<'_> {
     fn pin_categories(&self, switch: Switch<'_>, before: &Preferences, preferences: &mut Preferences) {
         for category in self.catalog.categories_in(switch.kind.category) {
             let kind = MessageKind { category, ..switch.kind };
-            for &channel in switch.channels {
+            for &channel in ChannelKind::ALL {
                 let was_on = self.wants(before, kind, channel);
                 if self.wants(preferences, kind, channel) != was_on {
                     Switch { kind, channels: &[channel] }.store(preferences, was_on, false);
@@ -124,7 +122,7 @@ impl Snapshot<'_> {
         }
     }
 
-    fn wants(&self, preferences: &Preferences, kind: MessageKind<'_>, channel: ChannelKind) -> bool {
+    pub(super) fn wants(&self, preferences: &Preferences, kind: MessageKind<'_>, channel: ChannelKind) -> bool {
         Precedence { preferences, ..self.precedence(kind) }.decide(channel).is_on
     }
 }

@@ -57,7 +57,7 @@ impl Controls<'_> {
             is_workspace_only => self.link.is_workspace,
             blocked => choices.block_scope.map(blocked_text_key),
             is_editable => choices.categories.iter().any(|choice| !choice.required && has_open_channel(choice)),
-            categories => self.categories(&choices.categories),
+            classes => self.classes(choices),
             quiet_hours => choices.offers_timing.then(|| self.quiet_hours(choices.quiet_hours.as_ref())),
             ..self.shared_context()
         };
@@ -123,9 +123,9 @@ impl Controls<'_> {
         }
     }
 
-    fn categories(&self, choices: &[CategoryChoice]) -> Value {
+    fn classes(&self, choices: &PreferenceChoices) -> Value {
         let mut title_counts: BTreeMap<String, usize> = BTreeMap::new();
-        for choice in choices {
+        for choice in &choices.categories {
             *title_counts.entry(self.title(&choice.category)).or_default() += 1;
         }
         let describe = |choice: &CategoryChoice| {
@@ -145,7 +145,17 @@ impl Controls<'_> {
                 frequencies => Value::from_iter(choice.frequencies.iter().map(|frequency| frequency.name())),
             }
         };
-        choices.iter().map(describe).collect()
+        let describe_class = |rows: &[CategoryChoice]| {
+            let class = &rows[0].class;
+            context! {
+                name => class,
+                title => self.title(class),
+                has_categories => rows[0].category != *class,
+                is_enabled => choices.enabled_classes.get(class).filter(|_| rows.iter().any(has_open_channel)),
+                rows => Value::from_iter(rows.iter().map(describe)),
+            }
+        };
+        choices.categories.chunk_by(|left, right| left.class == right.class).map(describe_class).collect()
     }
 }
 

@@ -89,6 +89,8 @@ pub fn parse_choices(fields: &FormFields) -> Option<SubmittedChoices> {
         choices.frequencies.insert(category.to_owned(), frequency.parse().ok()?);
     }
     let value = |field: &str| fields.iter().find(|(name, _)| name == field).map(|(_, value)| value.clone());
+    choices.classes.extend(value("class_on").map(|class| (class, true)));
+    choices.classes.extend(value("class_off").map(|class| (class, false)));
     if let Some((start, end)) = value("quiet_start").zip(value("quiet_end")) {
         let hours = OwnQuietHours { start, end, time_zone: value("time_zone").filter(|zone| !zone.is_empty()) };
         choices.quiet_hours = Some((!hours.start.is_empty() || !hours.end.is_empty()).then_some(hours));

@@ -1,0 +1,80 @@
+//! Refusing a whole class: its `all` is set to off, and the opt-ins that would beat that are put aside.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::preferences::{ChannelToggles, Settings, is_unset};
+
+type TogglesByName = BTreeMap<String, ChannelToggles>;
+
+/// What undoing the refusal of a class puts back.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Refusal {
+    /// Whether it came from turning off the last switch of the class.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub implied: bool,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    categories: TogglesByName,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    overrides: TogglesByName,
+}
+
+fn take_opt_ins(by_name: &mut TogglesByName, names: &[&str]) -> TogglesByName {
+    let mut taken = TogglesByName::new();
+    by_name.retain(|name, toggles| {
+        if !names.contains(&name.as_str()) {
+            return true;
+        }
+        let mut opt_ins = ChannelToggles { all: toggles.all.filter(|is_on| *is_on), ..toggles.clone() };
+        opt_ins.channels.retain(|_, is_on| *is_on);
+        taken.extend((!is_unset(&opt_ins)).then(|| (name.clone(), opt_ins)));
+        toggles.retain_opt_outs()
+    });
+    taken
+}
+
+fn put_back(by_name: &mut TogglesByName, taken: TogglesByName) {
+    for (name, earlier) in taken {
+        let toggles = by_name.entry(name).or_default();
+        toggles.all = earlier.all.or(toggles.all);
+        toggles.channels.extend(earlier.channels);
+    }
+    by_name.retain(|_, toggles| !is_unset(toggles));
+}
+
+impl Settings {
+    /// Whether the class is off except for opt-ins.
+    #[must_use]
+    pub fn refuses(&self, class: &str) -> bool {
+        self.categories.get(class).is_some_and(|toggles| toggles.all == Some(false))
+    }
+
+    /// Turns a class off. `names` are the class and its categories.
+    pub fn refuse(&mut self, class: &str, names: &[&str], implied: bool) -> Refusal {
+        let mut categories = take_opt_ins(&mut self.categories, names);
+        if self.refuses(class) {
+            categories.entry(class.to_owned()).or_default().all = Some(false);
+        }
+        self.categories.entry(class.to_owned()).or_default().all = Some(false);
+        Refusal { implied, categories, overrides: take_opt_ins(&mut self.overrides, names) }
+    }
+
+    pub fn undo_refusal(&mut self, class: &str) {
+        if let Some(toggles) = self.categories.get_mut(class) {
+            toggles.all.take_if(|is_on| !*is_on);
+        }
+        let refusal = self.refusals.remove(class).unwrap_or_default();
+        put_back(&mut self.categories, refusal.categories);
+        put_back(&mut self.overrides, refusal.overrides);
+    }
+
+    /// Call this on an opt-out from a category or class, so that undoing an earlier refusal does not overwrite it.
+    pub fn forget_refused_opt_ins(&mut self, name: &str) {
+        for refusal in self.refusals.values_mut() {
+            take_opt_ins(&mut refusal.categories, &[name]);
+            take_opt_ins(&mut refusal.overrides, &[name]);
+        }
+    }
+}
