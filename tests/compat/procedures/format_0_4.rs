@@ -44,7 +44,7 @@ fn collapse_record(api: &Api, round: usize) {
     let request = json!({"class": "receipt", "to": {"recipient": "zelda"}, "channels": ["inbox"],
         "collapse": "zelda-order", "version": round + 1, "content": {"push": {"title": format!("Round {round}")}}});
     create(api, "/v1/notifications", &format!("collapse-{round}"), request);
-    let inbox = api.wait_for_value("/v1/inbox/zelda", "/data/0/title", format!("Round {round}"));
+    let inbox = api.wait_for_value("/v1/inbox/zelda", "/data/0/content/title", format!("Round {round}"));
     assert_eq!(inbox["data"].as_array().unwrap().len(), 1);
 }
 

@@ -121,7 +121,7 @@ fn a_device_id_with_a_number_sign_waits_for_format_0_4_and_then_gets_pushes() {
 #[test]
 #[ignore = "needs the last release's binary; run by scripts/check-upgrade"]
 fn the_last_release_sends_accepted_runs_and_rows_with_ids_that_it_would_refuse() {
-    let mut installation = open_release(&Fixture::last_release(), Store::Sqlite);
+    let mut installation = open_release(&Fixture::last_release(), Store::Redis);
     installation.keep_rollback = true;
     let api = installation.start_with(TODAY, "--roles api").with_idempotency_key("ids");
     api.call("PUT /v1/recipients/å'%23", json!({"email": "asa@example.com"}));

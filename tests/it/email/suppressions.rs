@@ -26,7 +26,7 @@ impl SmtpApp {
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
         let stub = runtime.block_on(SmtpStub::start(script));
         let config = smtp_config(&stub, "Shop <no-reply@example.com>");
-        Self { server: LiveServer::start(runtime, &config, &[]), stub }
+        Self { server: LiveServer::start_persistent(runtime, &config, &[]), stub }
     }
 
     fn config(&self, from: &str) -> String {
