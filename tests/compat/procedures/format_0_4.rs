@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::copy::{COPY, prepare};
 use super::restore::restore;
-use super::{NEW_KEY, TODAY, assert_rotation_misses_nothing, open, set_keys};
+use super::{NEW_KEY, OLD_KEY, TODAY, open, set_keys};
 use crate::api::{Api, expect_str};
 use crate::installation::{Installation, Store};
 use crate::program::copy_directory;
@@ -107,7 +107,8 @@ fn every_kind_survives_a_rotation_two_copies_and_a_restore() {
     let mut installation = open(Store::Sqlite);
     check_every_kind(&start_with_workflow(&mut installation), 0);
     installation.stop();
-    assert_rotation_misses_nothing(&installation);
+    set_keys(&installation, &[NEW_KEY, OLD_KEY]);
+    installation.run("store reencrypt", &[0]);
     set_keys(&installation, &[NEW_KEY]);
     prepare(&mut installation, |installation| installation.store = Store::Redis);
     installation.run(COPY, &[0]);
