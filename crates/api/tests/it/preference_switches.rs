@@ -135,7 +135,7 @@ async fn a_page_without_a_recipient_refuses_later_categories_and_keeps_ticked_on
         let tracker = Tracker::new().await;
         let send = async |category| {
             let mut request = message("north", category);
-            request["to"] = json!({"email": "cy@example.com"});
+            request["to"] = json!({"email": "cy@example.com", "locale": "en"});
             tracker.ok("POST /v1/notifications", request).await
         };
         let inputs = stored_inputs(&tracker.app, &send("mentions").await).await;
