@@ -14,7 +14,7 @@ use belfry_domain::workflow::{
 use belfry_domain::{NotificationId, UnixMs};
 use futures::future::try_join_all;
 
-use super::progress::ProgressReader;
+use super::progress::{ProgressReader, WaitStart};
 use super::record::{ActiveRun, RunRecords};
 use super::sends::Sends;
 use crate::lists::{Cursor, List, Page, list_keys, step_counter_group};
@@ -66,6 +66,14 @@ impl RunView {
             skipped_channels: BTreeMap::new(),
             render_problem: None,
             is_wait_held: false,
+        }
+    }
+
+    /// Corrects a wait's stored deadline, which may be only the time of its next check.
+    fn set_wait_start(&mut self, start: Option<WaitStart>) {
+        if let Some(WaitStart { at, is_estimate }) = start {
+            self.state.count_wait_from(&self.workflow, at);
+            self.is_wait_held = is_estimate;
         }
     }
 
@@ -143,7 +151,9 @@ impl Runs {
     /// A store error.
     pub async fn get_run(&self, owner: &Owner, id: RunId) -> Result<Option<RunView>> {
         let Some(mut run) = self.run_records.load_runs(owner, vec![id.0]).await?.pop() else { return Ok(None) };
-        let mut view = self.refreshed_view(&mut run).await?;
+        let wait_start = self.progress.refresh_progress(&mut run).await?;
+        let mut view = RunView::new(&run);
+        view.set_wait_start(wait_start);
         for (step, id) in view.notifications() {
             if view.workflow.sends().any(|(index, send)| index == step && send.channels.len() > 1)
                 && let Some(record) = self.deliveries.read(owner, id).await?
@@ -235,18 +245,13 @@ impl Runs {
         let page = list_keys(&self.records, list, after, limit).await?;
         let runs = self.run_records.load_runs(owner, page.items).await?;
         let views = runs.into_iter().map(|mut run| async move {
-            match run.state().open_wait(&run.trigger.workflow).map(|wait| &wait.target) {
-                Some(WaitTarget::Condition(_)) => self.refreshed_view(&mut run).await,
-                _ => Ok(RunView::new(&run)),
+            let mut view = RunView::new(&run);
+            if view.state.open_wait(&view.workflow).is_some_and(|wait| matches!(wait.target, WaitTarget::Condition(_)))
+            {
+                view.set_wait_start(self.progress.refresh_progress(&mut run).await?);
             }
+            Result::Ok(view)
         });
         Ok(Page { items: try_join_all(views).await?, next_cursor: page.next_cursor })
-    }
-
-    /// A wait's stored deadline is only the time of its next check, so this derives it from the awaited messages.
-    async fn refreshed_view(&self, run: &mut ActiveRun) -> Result<RunView> {
-        let Some(start) = self.progress.refresh_progress(run).await? else { return Ok(RunView::new(run)) };
-        run.record.value.state.count_wait_from(&run.trigger.workflow, start.at);
-        Ok(RunView { is_wait_held: start.is_estimate, ..RunView::new(run) })
     }
 }
