@@ -5,6 +5,8 @@ export interface ActionOptions extends CallOptions {
     /** An idempotency key, with which a task that runs again does not undo later changes. By default, a random one. */
     key?: string;
 }
+/** Returns an idempotency key for one call and its retries. The prefix lets the server forget it after an hour. */
+export declare function retryKey(): string;
 /** Returns the request options that carry `key` and `signal`. */
 export declare function withKey({ key, signal }: ActionOptions): {
     headers: Record<string, string>;

@@ -44,7 +44,7 @@ export declare abstract class RecipientMethods {
     /** Deletes the profile, devices and subscriptions. This is not an erasure: notifications are kept. */
     deleteRecipient(id: string, options?: ActionOptions): Promise<void>;
     /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
-    registerDevice(recipient: string, deviceId: string, device: Device, { signal }?: CallOptions): Promise<StoredDevice>;
+    registerDevice(recipient: string, deviceId: string, device: Device, options?: ActionOptions): Promise<StoredDevice>;
     removeDevice(recipient: string, deviceId: string, options?: ActionOptions): Promise<void>;
     /** Stores a chat or webhook destination, or replaces the one that has `id`. */
     putDestination(recipient: string, id: string, destination: NewDestination, { signal }?: CallOptions): Promise<Destination>;

@@ -1,5 +1,5 @@
 // The methods of `Belfry` that concern one recipient: profile, devices, destinations, preferences, topics, tokens and one-time codes.
-import { checked, inPath, paginate, unwrap, withKey } from "./calls.js";
+import { checked, inPath, paginate, retryKey, unwrap, withKey } from "./calls.js";
 const inWorkspace = (id, { brand, ...options }) => ({
     params: { ...inPath({ id }), query: { brand } },
     ...withKey(options),
@@ -30,9 +30,9 @@ export class RecipientMethods {
         unwrap(await this.api.DELETE("/v1/recipients/{id}", { params: inPath({ id }), ...withKey(options) }));
     }
     /** Registers a device for push notifications, or replaces the one that has `deviceId`. */
-    async registerDevice(recipient, deviceId, device, { signal } = {}) {
+    async registerDevice(recipient, deviceId, device, options = {}) {
         const params = inPath({ id: recipient, device: deviceId });
-        return unwrap(await this.api.PUT("/v1/recipients/{id}/devices/{device}", { params, body: device, signal }));
+        return unwrap(await this.api.PUT("/v1/recipients/{id}/devices/{device}", { params, body: device, ...withKey(options) }));
     }
     async removeDevice(recipient, deviceId, options = {}) {
         const params = inPath({ id: recipient, device: deviceId });
@@ -106,7 +106,7 @@ export class RecipientMethods {
      * Checks a code that the user entered. A wrong code does not throw, so test `valid`. Each call gets a random
      * idempotency key; pass `key` only to retry the same form submission yourself, and never derive it from the code.
      */
-    async checkCode(check, { key = crypto.randomUUID(), signal } = {}) {
+    async checkCode(check, { key = retryKey(), signal } = {}) {
         const params = { header: { "Idempotency-Key": checked(key) } };
         return unwrap(await this.api.POST("/v1/codes/check", { params, body: check, signal }));
     }

@@ -1,4 +1,5 @@
 // One call: sent, sent again, sent on to its region. Every generated call goes through here.
+import { retryKey } from "./calls.js";
 import { NoAnswer, NotFollowed, Refused } from "./errors.js";
 const MOST_HOPS = 3;
 const RETRY = { attempts: 6, baseMs: 250, capMs: 10_000, longestWaitMs: 60_000 };
@@ -64,7 +65,7 @@ export class Transport {
         const body = request.body ? await request.arrayBuffer() : undefined;
         const repeatable = request.method !== "POST" || request.headers.has("idempotency-key") || REPEATABLE.test(path);
         if (repeatable && !["GET", "HEAD"].includes(request.method) && !request.headers.has("idempotency-key")) {
-            request.headers.set("idempotency-key", crypto.randomUUID());
+            request.headers.set("idempotency-key", retryKey());
         }
         for (let hops = 0, failures = 0;;) {
             const got = await this.#attempt(home, path, request, body);

@@ -402,8 +402,8 @@ export interface paths {
          *     request, each with its name as the row id. Recipients stored later are not included.
          *     With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
          *
-         *     The same file may be uploaded again at any time, even after some of its rows were sent: rows are recognised by their
-         *     ids.
+         *     The same file may be uploaded again, even after some of its rows were sent: rows are recognised by their ids. Once
+         *     the class's deduplication window has passed since the first start, an upload gets 409.
          */
         put: operations["upload_audience"];
         post?: never;
@@ -1529,8 +1529,9 @@ export interface paths {
          * @description Stores the settings in the request and keeps all others, so concurrent changes to different settings do not
          *     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
          *
-         *     With a token, a channel under `categories` is a switch on a screen: a class's does not change its categories, and
-         *     turning one back on restores what was there.
+         *     With a token, a channel under `categories` is a switch on a screen: a class's does not change its existing
+         *     categories, and turning one back on restores what was there. A class's `all: false` refuses the class with all its
+         *     categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores what was there.
          */
         patch: operations["update_preferences"];
         trace?: never;
@@ -1769,8 +1770,8 @@ export interface paths {
         get: operations["device"];
         /**
          * Register a device
-         * @description The device becomes live, whatever its previous status. Any other device with the same token is removed. Idempotent;
-         *     best called whenever the app starts.
+         * @description The device becomes live, whatever its previous status. Any other device with the same token is removed. Call it
+         *     whenever the app starts. A repeat with the same `Idempotency-Key` shows a device that was removed since as `dead`.
          */
         put: operations["register_device"];
         post?: never;
@@ -3878,6 +3879,11 @@ export interface components {
             channels_in_use: components["schemas"]["Channel"][];
             /** @description Equal to `category` for a class. */
             class: string;
+            /**
+             * @description False if the recipient has refused the whole class. Absent for a category, for a required class, and in a
+             *     workspace that inherits the refusal.
+             */
+            class_enabled?: boolean;
             /** @description The frequencies to offer, if any. */
             frequencies: components["schemas"]["Frequency"][];
             frequency: components["schemas"]["Frequency"];
@@ -7050,7 +7056,7 @@ export interface components {
             version: string;
             /**
              * Format: date-time
-             * @description When its delay or wait ends, or its batch closes at the latest.
+             * @description When its delay or wait ends, or its batch closes at the latest. Absent until a wait's message has left.
              */
             waiting_until?: string;
             /** @description The workflow's name, or `@topic` for a topic notification. */
@@ -12413,7 +12419,10 @@ export interface operations {
     register_device: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. The recipient does not have to be stored first. */
                 id: components["schemas"]["Identifier"];
@@ -12431,6 +12440,8 @@ export interface operations {
             /** @description The existing device was registered again. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12442,6 +12453,8 @@ export interface operations {
             /** @description A new device was registered. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;

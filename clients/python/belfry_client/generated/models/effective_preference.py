@@ -29,6 +29,9 @@ class EffectivePreference:
             those with a provider that the class,
             its escalation or a workflow uses.
         class_ (str | Unset): Equal to `category` for a class.
+        class_enabled (bool | Unset): False if the recipient has refused the whole class. Absent for a category, for a
+            required class, and in a
+            workspace that inherits the refusal.
         frequencies (list[str] | Unset): The frequencies to offer, if any.
         frequency (str | Unset):
         in_use (bool | Unset): Whether a settings page should list it: false for a class that the tenant does not send
@@ -49,6 +52,7 @@ class EffectivePreference:
     frequency: str | Unset = UNSET
     receives: EffectivePreferenceReceives | Unset = UNSET
     suppressions: list[BlockingSuppression] | Unset = UNSET
+    class_enabled: bool | Unset = UNSET
     in_use: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
@@ -64,6 +68,8 @@ class EffectivePreference:
             channels_in_use = self.channels_in_use
 
         class_ = self.class_
+
+        class_enabled = self.class_enabled
 
         frequencies: list[str] | Unset = UNSET
         if not isinstance(self.frequencies, Unset):
@@ -99,6 +105,8 @@ class EffectivePreference:
             field_dict["channels_in_use"] = channels_in_use
         if class_ is not UNSET:
             field_dict["class"] = class_
+        if class_enabled is not UNSET:
+            field_dict["class_enabled"] = class_enabled
         if frequencies is not UNSET:
             field_dict["frequencies"] = frequencies
         if frequency is not UNSET:
@@ -131,6 +139,8 @@ class EffectivePreference:
 
         class_ = d.pop("class", UNSET)
 
+        class_enabled = d.pop("class_enabled", UNSET)
+
         frequencies = cast(list[str], d.pop("frequencies", UNSET))
 
         frequency = d.pop("frequency", UNSET)
@@ -161,6 +171,7 @@ class EffectivePreference:
             required=required,
             channels_in_use=channels_in_use,
             class_=class_,
+            class_enabled=class_enabled,
             frequencies=frequencies,
             frequency=frequency,
             in_use=in_use,

@@ -41,6 +41,7 @@ class WorkflowRun:
         error (RunFailure | Unset): Why a run failed.
         merged_into (str | Unset): For a merged run, the run that continues its batch.
         waiting_until (datetime.datetime | Unset): When its delay or wait ends, or its batch closes at the latest.
+            Absent until a wait's message has left.
     """
 
     id: str

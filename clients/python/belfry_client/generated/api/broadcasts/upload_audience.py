@@ -184,9 +184,9 @@ def sync_detailed(
     request, each with its name as the row id. Recipients stored later are not included.
     With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
 
-    The same file may be uploaded again at any time, even after some of its rows were sent: rows are
-    recognised by their
-    ids.
+    The same file may be uploaded again, even after some of its rows were sent: rows are recognised by
+    their ids. Once
+    the class's deduplication window has passed since the first start, an upload gets 409.
 
     Args:
         id (str):
@@ -251,9 +251,9 @@ def sync(
     request, each with its name as the row id. Recipients stored later are not included.
     With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
 
-    The same file may be uploaded again at any time, even after some of its rows were sent: rows are
-    recognised by their
-    ids.
+    The same file may be uploaded again, even after some of its rows were sent: rows are recognised by
+    their ids. Once
+    the class's deduplication window has passed since the first start, an upload gets 409.
 
     Args:
         id (str):
@@ -313,9 +313,9 @@ async def asyncio_detailed(
     request, each with its name as the row id. Recipients stored later are not included.
     With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
 
-    The same file may be uploaded again at any time, even after some of its rows were sent: rows are
-    recognised by their
-    ids.
+    The same file may be uploaded again, even after some of its rows were sent: rows are recognised by
+    their ids. Once
+    the class's deduplication window has passed since the first start, an upload gets 409.
 
     Args:
         id (str):
@@ -378,9 +378,9 @@ async def asyncio(
     request, each with its name as the row id. Recipients stored later are not included.
     With `recipients.topic`, it is those who subscribe to the topic at that time and have not muted it.
 
-    The same file may be uploaded again at any time, even after some of its rows were sent: rows are
-    recognised by their
-    ids.
+    The same file may be uploaded again, even after some of its rows were sent: rows are recognised by
+    their ids. Once
+    the class's deduplication window has passed since the first start, an upload gets 409.
 
     Args:
         id (str):

@@ -155,8 +155,11 @@ def sync_detailed(
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     With a token, a channel under `categories` is a switch on a screen: a class's does not change its
-    categories, and
-    turning one back on restores what was there.
+    existing
+    categories, and turning one back on restores what was there. A class's `all: false` refuses the
+    class with all its
+    categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores
+    what was there.
 
     Args:
         id (str):
@@ -202,8 +205,11 @@ def sync(
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     With a token, a channel under `categories` is a switch on a screen: a class's does not change its
-    categories, and
-    turning one back on restores what was there.
+    existing
+    categories, and turning one back on restores what was there. A class's `all: false` refuses the
+    class with all its
+    categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores
+    what was there.
 
     Args:
         id (str):
@@ -244,8 +250,11 @@ async def asyncio_detailed(
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     With a token, a channel under `categories` is a switch on a screen: a class's does not change its
-    categories, and
-    turning one back on restores what was there.
+    existing
+    categories, and turning one back on restores what was there. A class's `all: false` refuses the
+    class with all its
+    categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores
+    what was there.
 
     Args:
         id (str):
@@ -289,8 +298,11 @@ async def asyncio(
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
     With a token, a channel under `categories` is a switch on a screen: a class's does not change its
-    categories, and
-    turning one back on restores what was there.
+    existing
+    categories, and turning one back on restores what was there. A class's `all: false` refuses the
+    class with all its
+    categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores
+    what was there.
 
     Args:
         id (str):

@@ -9,7 +9,7 @@ from ...client import AuthenticatedClient, Client
 from ...models.device import Device
 from ...models.problem import Problem
 from ...models.stored_device import StoredDevice
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
@@ -17,8 +17,11 @@ def _get_kwargs(
     device: str,
     *,
     body: Device,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -140,16 +143,19 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: Device,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredDevice]:
     """Register a device
 
      The device becomes live, whatever its previous status. Any other device with the same token is
-    removed. Idempotent;
-    best called whenever the app starts.
+    removed. Call it
+    whenever the app starts. A repeat with the same `Idempotency-Key` shows a device that was removed
+    since as `dead`.
 
     Args:
         id (str):
         device (str):
+        idempotency_key (str | Unset):
         body (Device): A push device: a `token` or, for `web_push`, the `subscription` object from
             the browser.
 
@@ -165,6 +171,7 @@ def sync_detailed(
         id=id,
         device=device,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -180,16 +187,19 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: Device,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredDevice | None:
     """Register a device
 
      The device becomes live, whatever its previous status. Any other device with the same token is
-    removed. Idempotent;
-    best called whenever the app starts.
+    removed. Call it
+    whenever the app starts. A repeat with the same `Idempotency-Key` shows a device that was removed
+    since as `dead`.
 
     Args:
         id (str):
         device (str):
+        idempotency_key (str | Unset):
         body (Device): A push device: a `token` or, for `web_push`, the `subscription` object from
             the browser.
 
@@ -206,6 +216,7 @@ def sync(
         device=device,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -215,16 +226,19 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: Device,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredDevice]:
     """Register a device
 
      The device becomes live, whatever its previous status. Any other device with the same token is
-    removed. Idempotent;
-    best called whenever the app starts.
+    removed. Call it
+    whenever the app starts. A repeat with the same `Idempotency-Key` shows a device that was removed
+    since as `dead`.
 
     Args:
         id (str):
         device (str):
+        idempotency_key (str | Unset):
         body (Device): A push device: a `token` or, for `web_push`, the `subscription` object from
             the browser.
 
@@ -240,6 +254,7 @@ async def asyncio_detailed(
         id=id,
         device=device,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -253,16 +268,19 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: Device,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredDevice | None:
     """Register a device
 
      The device becomes live, whatever its previous status. Any other device with the same token is
-    removed. Idempotent;
-    best called whenever the app starts.
+    removed. Call it
+    whenever the app starts. A repeat with the same `Idempotency-Key` shows a device that was removed
+    since as `dead`.
 
     Args:
         id (str):
         device (str):
+        idempotency_key (str | Unset):
         body (Device): A push device: a `token` or, for `web_push`, the `subscription` object from
             the browser.
 
@@ -280,5 +298,6 @@ async def asyncio(
             device=device,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed
