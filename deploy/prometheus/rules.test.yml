@@ -307,6 +307,19 @@ tests:
           - { value: 1, labels: 'ALERTS{alertname="BelfryWorkflowRunsFailed", alertstate="firing", job="belfry", severity="warning", outcome="failed"}' }
       - { eval_time: 25m, expr: 'ALERTS{alertname="BelfryWorkflowRunsFailed", alertstate="firing"}', exp_samples: [] }
 
+  - name: workflow lag is judged by its tier
+    interval: 1m
+    input_series:
+      - { series: 'belfry_workflow_lag_seconds{job="belfry", instance="a", tier="urgent"}', values: '30x10' }
+      - { series: 'belfry_workflow_lag_seconds{job="belfry", instance="a", tier="ordinary"}', values: '30x10' }
+      - { series: 'belfry_workflow_lag_seconds{job="belfry", instance="a", tier="bulk"}', values: '900x10' }
+    promql_expr_test:
+      - { eval_time: 3m, expr: 'ALERTS{alertname="BelfryWorkflowLag", alertstate="firing"}', exp_samples: [] }
+      - eval_time: 8m
+        expr: 'ALERTS{alertname="BelfryWorkflowLag", alertstate="firing"}'
+        exp_samples:
+          - { value: 1, labels: 'ALERTS{alertname="BelfryWorkflowLag", alertstate="firing", job="belfry", severity="warning", tier="urgent"}' }
+
   - name: a bounce mailbox cannot be read
     interval: 1m
     input_series:

@@ -301,6 +301,21 @@ groups:
           description: "`belfry workflows runs --failed` lists them. Fix the cause, then redrive them."
           runbook: docs/runbooks.md#workflow_runs_failed
 
+      - alert: BelfryWorkflowLag
+        expr: |
+          max without (instance, pod) (
+            belfry_workflow_lag_seconds{tier="urgent"} > 5
+            or belfry_workflow_lag_seconds{tier="ordinary"} > 60
+            or belfry_workflow_lag_seconds{tier="bulk"} > 3600
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Due {{ $labels.tier }} workflow runs are waiting for a worker."
+          description: "Their messages are late. Check the store's latency, and add worker nodes."
+          runbook: docs/runbooks.md#workflow_lag
+
       - alert: BelfryMailboxAway
         expr: max without (instance, pod) (belfry_mailbox_away) == 1
         for: 15m

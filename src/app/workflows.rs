@@ -24,7 +24,6 @@ use crate::config::Config;
 impl AppComponents {
     pub(super) fn workflow_service(&self, services: &Arc<Services>, config: &Config) -> Arc<WorkflowService> {
         WorkflowService::new(WorkflowDeps {
-            throttle_after_urgent: config.workflows.throttle_after_urgent.0,
             run_event_sinks: config.sinks_for(SinkEventKind::Run),
             separate_live_store: self.separate_live_store(config),
             ..self.stores.workflow_deps(services, self.workflow_definitions.clone(), self.pauses.clone())
@@ -47,7 +46,7 @@ impl AppComponents {
 }
 
 impl Stores {
-    /// Returns the dependencies for workflows without throttling, run events or recovery.
+    /// Returns the dependencies for workflows without run events or recovery.
     pub(super) fn workflow_deps(
         &self,
         services: &Arc<Services>,
@@ -62,7 +61,6 @@ impl Stores {
             caps: self.caps.clone(),
             holds: self.holds.clone(),
             pauses,
-            throttle_after_urgent: Duration::ZERO,
             run_event_sinks: Vec::new(),
             separate_live_store: None,
         }

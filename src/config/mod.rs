@@ -14,10 +14,9 @@ use belfry_core::ports::callback;
 use belfry_domain::admission::AdmissionRules;
 use belfry_domain::caps::Cap;
 use belfry_domain::{ChannelKind, Class, Pace};
+use reader::ConfigReader;
 use secrecy::SecretString;
 use serde::Serialize;
-
-use reader::ConfigReader;
 
 mod alerts;
 mod aliases;
@@ -389,10 +388,6 @@ impl Config {
     pub fn keys_needing_restart(&self, new_config: &Self) -> Vec<&'static str> {
         let restart_only_keys = [
             ("http.listen", self.http.listen != new_config.http.listen),
-            (
-                "workflows.throttle_after_urgent",
-                self.workflows.throttle_after_urgent != new_config.workflows.throttle_after_urgent,
-            ),
             ("sandbox", self.sandbox != new_config.sandbox),
             ("http.header_timeout", self.http.header_timeout != new_config.http.header_timeout),
             ("http.body_timeout", self.http.body_timeout != new_config.http.body_timeout),

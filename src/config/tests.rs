@@ -398,7 +398,6 @@ fn keys_read_only_at_startup_need_a_restart() {
         ("http.write_timeout", "7s"),
         ("http.idle_timeout", "7s"),
         ("http.max_connections", "7"),
-        ("workflows.throttle_after_urgent", "0s"),
         ("outbox.max_messages", "7"),
         ("outbox.fault_injection", "false"),
     ] {

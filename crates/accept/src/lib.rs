@@ -37,7 +37,6 @@ pub mod submission;
 pub mod templates;
 mod tracking;
 pub mod unreadable;
-pub mod urgent_traffic;
 
 pub use candidate::Candidate;
 pub use prepare::{DerivedIntent, RowIntent, StepIntent};

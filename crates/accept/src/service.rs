@@ -25,7 +25,6 @@ use super::recent_renders::RecentRenders;
 use super::response::AcceptOutcome;
 use super::stored_recipients::RequestContext;
 use super::submission::{Submission, ValidationContext};
-use super::urgent_traffic::UrgentTraffic;
 use super::{Candidate, DerivedIntent};
 
 /// The entry point for new notifications: prepares requests, detects duplicates and stores the rest.
@@ -105,7 +104,6 @@ pub struct IntakeService {
     pub digests: Arc<dyn DigestStore>,
     pub link_sealer: Arc<LinkSealer>,
     pub content_check: Arc<dyn ContentCheck>,
-    pub urgent_traffic: Arc<UrgentTraffic>,
     pub recent_renders: Arc<RecentRenders>,
     /// Weak, because the worker's dependencies hold this intake.
     pub worker: OnceLock<Weak<dyn LocalWorker>>,

@@ -135,7 +135,6 @@ impl IntakeService {
     /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately. Otherwise
     /// the worker returns the batch as `Err`, and the batch is stored directly.
     async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
-        self.urgent_traffic.observe(&*self.platform.clock, &batch);
         let store = &self.deliveries;
         let worker_result = match self.worker.get().and_then(Weak::upgrade) {
             Some(worker) => worker.try_accept(store, batch),

@@ -30,4 +30,5 @@ pub mod text;
 pub mod timeout;
 pub mod tls;
 pub mod wake_queue;
+pub mod work_queue;
 pub mod worker;

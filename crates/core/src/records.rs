@@ -8,7 +8,6 @@ use std::sync::Arc;
 use belfry_domain::Key;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::sync::Notify;
 
 use crate::crypto::vault::Vault;
 use crate::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
@@ -17,9 +16,9 @@ use crate::ports::clock::Clock;
 use crate::ports::documents::version_stamp;
 use crate::ports::records::{
     CommitResult, CounterChange, Due, ListMembership, MAX_RECORDS_PER_CALL, RecordStore, RecordWrite, Transaction,
-    WorkQueue,
 };
 use crate::stored;
+use crate::work_queue::{QueueHeads, QueuedWork, lower_head};
 
 pub type Result<T> = std::result::Result<T, StoreError>;
 
@@ -115,10 +114,7 @@ pub struct Records {
     pub vault: Arc<Vault>,
     pub clock: Arc<dyn Clock>,
     pub telemetry: Arc<dyn TelemetrySink>,
-    /// Notified when this node commits work that is due now to the queues for small audiences.
-    pub urgent_work: Notify,
-    /// Notified when this node commits work that is due now to any other queue.
-    pub bulk_work: Notify,
+    pub queued: QueuedWork,
 }
 
 impl Records {
@@ -148,7 +144,7 @@ impl Records {
             if transactions.is_empty() {
                 return Ok(results);
             }
-            let due_queues = self.queues_due_now(&transactions);
+            let written_heads = earliest_due_times(&transactions);
             let chunk_results = self.commit_transactions(transactions).await?;
             if chunk_results.len() != events.len() {
                 return Err(StoreError::Corrupt("the store did not answer every transaction".into()));
@@ -158,12 +154,7 @@ impl Records {
                     self.telemetry.record(&TelemetryEvent::Workflow(event));
                 }
             }
-            for queue in due_queues {
-                match queue {
-                    WorkQueue::Triggers | WorkQueue::Runs => self.urgent_work.notify_one(),
-                    WorkQueue::BulkTriggers | WorkQueue::BulkRuns | WorkQueue::Inbox => self.bulk_work.notify_one(),
-                }
-            }
+            self.queued.add(written_heads, self.clock.now());
             results.extend(chunk_results);
         }
     }
@@ -203,12 +194,6 @@ impl Records {
             }
         }
         is_updated
-    }
-
-    fn queues_due_now(&self, transactions: &[Transaction]) -> BTreeSet<WorkQueue> {
-        let now = self.clock.now();
-        let writes = transactions.iter().flat_map(|transaction| &transaction.writes);
-        writes.filter_map(|write| write.due).filter(|due| due.at <= now).map(|due| due.queue).collect()
     }
 
     /// Commits changes, and returns whether none of them conflicted. Fails if any result is unknown.
@@ -260,4 +245,12 @@ impl Records {
 #[must_use]
 pub fn contention_error() -> StoreError {
     StoreError::Unavailable("too many concurrent updates to a record".into())
+}
+
+fn earliest_due_times(transactions: &[Transaction]) -> QueueHeads {
+    let mut heads = QueueHeads::new();
+    for due in transactions.iter().flat_map(|transaction| &transaction.writes).filter_map(|write| write.due) {
+        lower_head(&mut heads, due.queue, due.at);
+    }
+    heads
 }

@@ -13,11 +13,11 @@ use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::records::RecordStore;
 use belfry_core::records::{Records, Result};
 use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
+use belfry_core::work_queue::QueuedWork;
 use belfry_domain::inbox::MessageState;
 use belfry_domain::{DeliveryId, Key, UnixMs};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use tokio::sync::Notify;
 
 use crate::documents::DocumentInboxes;
 use crate::{
@@ -52,7 +52,7 @@ impl Inboxes {
     pub fn new(deps: InboxDeps) -> Arc<Self> {
         let InboxDeps { records: store, format, vault, clock, telemetry } = deps;
         let documents = DocumentInboxes { vault: vault.clone(), clock: clock.clone() };
-        let records = Records { store, vault, clock, telemetry, urgent_work: Notify::new(), bulk_work: Notify::new() };
+        let records = Records { store, vault, clock, telemetry, queued: QueuedWork::default() };
         Arc::new(Self {
             format,
             records: RecordInboxes {

@@ -6,7 +6,6 @@ use belfry_accept::content_check::ContentCheck;
 use belfry_accept::links::LinkSealer;
 use belfry_accept::loader::ReferenceLoader;
 use belfry_accept::recent_renders::RecentRenders;
-use belfry_accept::urgent_traffic::UrgentTraffic;
 use belfry_accept::{Intake, IntakeService};
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
@@ -88,7 +87,6 @@ pub struct Services {
     pub intake: Arc<dyn Intake>,
     pub link_sealer: Arc<LinkSealer>,
     pub recent_renders: Arc<RecentRenders>,
-    pub urgent_traffic: Arc<UrgentTraffic>,
     pub engagement_queue: Arc<EngagementQueue>,
     pub wake_queue: Arc<WakeQueue>,
     pub workflows: WorkflowHandle,
@@ -134,14 +132,12 @@ impl Services {
             digests: deps.digests.clone(),
             link_sealer: Arc::new(LinkSealer::new(deps.policy.clone(), secret, deps.telemetry.clone())),
             content_check: deps.content_check.clone(),
-            urgent_traffic: Arc::default(),
             recent_renders: Arc::default(),
             worker: OnceLock::new(),
         });
         Self {
             link_sealer: intake.link_sealer.clone(),
             recent_renders: intake.recent_renders.clone(),
-            urgent_traffic: intake.urgent_traffic.clone(),
             wake_queue: Arc::default(),
             workflows: WorkflowHandle::default(),
             deps,

@@ -66,7 +66,8 @@ impl RedisStore {
         };
         let key = decode_key(&entry.id)?;
         let keys = vec![self.key_names.workflows(self.key_names.shard_of(&key)), self.key_names.document(&key)];
-        let args = vec![operation.into(), entry.id, entry.stamp, value.body, decimal_arg(WorkQueue::ALL.len() as u64)];
+        let args =
+            vec![operation.into(), entry.id, entry.stamp, value.body, decimal_arg(WorkQueue::SHARED.len() as u64)];
         Ok(self.run_raw_script(keys, args, WaitFor::Durable).await? == Value::Int(1))
     }
 

@@ -8,6 +8,7 @@ use belfry_core::ports::records::{
     CommitResult, CounterChange, DueRecords, ListEntry, ListMembership, ListOrder, ListQuery, RecordStore,
     StoredRecord, TakeDueRequest, Transaction, WorkQueue,
 };
+use belfry_core::work_queue::lower_head;
 use belfry_domain::{Key, UnixMs};
 use futures::future::join_all;
 use redis::Value;
@@ -134,18 +135,23 @@ impl RecordStore for RedisStore {
     ) -> Result<DueRecords> {
         self.ensure_clock_in_sync()?;
         let shard_count = self.key_names.shard_count();
-        let mut args = vec![signed_arg(now.0), signed_arg(retry_at.0)];
-        for request in requests {
-            args.extend([decimal_arg(request.queue.number()), decimal_arg(request.limit.div_ceil(shard_count))]);
+        let mut queues = Vec::new();
+        for request in &requests {
+            queues.push(request.queue.number());
+            queues.extend(request.limit.div_ceil(shard_count).to_be_bytes());
         }
+        let args = vec![signed_arg(now.0), signed_arg(retry_at.0), decimal_arg(WorkQueue::SHARED.len() as u64), queues];
         let script = &self.scripts.workflow_due;
         let calls =
             (0..shard_count).map(|shard| self.run_workflow_script(shard, script, args.clone(), WaitFor::Executed));
         let mut due_records = DueRecords::default();
         for reply in successful_replies(join_all(calls).await)? {
-            let [next_due, records] = replies::into_array(reply)?;
-            due_records.next_due =
-                due_records.next_due.into_iter().chain(replies::parse_score(&next_due)?.map(UnixMs)).min();
+            let [heads, records] = replies::into_array(reply)?;
+            for [index, at] in replies::into_rows::<2>(heads)? {
+                let request = requests.get(replies::parse_i64(&index)? as usize);
+                let (request, at) = request.zip(replies::parse_score(&at)?).ok_or_else(|| corrupt("a script reply"))?;
+                lower_head(&mut due_records.heads, request.queue, UnixMs(at));
+            }
             for [key, body] in replies::into_rows::<2>(records)? {
                 let key = decode_key(&replies::into_bytes(key)?)?;
                 due_records.records.push(StoredRecord { key, body: replies::into_bytes(body)? });
@@ -194,7 +200,7 @@ impl RedisStore {
     async fn commit_on_shard(&self, shard: u16, batches: Vec<CommitBatch>) -> Result<Vec<(usize, CommitResult)>> {
         let mut results = Vec::new();
         for batch in batches {
-            let mut args = vec![decimal_arg(WorkQueue::ALL.len() as u64)];
+            let mut args = vec![decimal_arg(WorkQueue::SHARED.len() as u64)];
             args.extend(batch.args);
             let reply = self.run_workflow_script(shard, &self.scripts.workflow_commit, args, WaitFor::Durable).await?;
             for (index, code) in batch.indices.into_iter().zip(replies::into_list(reply)?) {

@@ -8,6 +8,7 @@ use belfry_core::ports::records::{
     CommitResult, CounterChange, DueRecords, ListEntry, ListOrder, ListQuery, RecordStore, RecordWrite, StoredRecord,
     TakeDueRequest, Transaction,
 };
+use belfry_core::work_queue::QueueHeads;
 use belfry_domain::{Key, UnixMs};
 use rusqlite::{OptionalExtension, params};
 
@@ -40,9 +41,9 @@ impl RecordStore for SqliteStore {
     ) -> StoreResult<DueRecords> {
         // Check with a read first, because usually nothing is due and no write is needed.
         let polled_queues = requests.clone();
-        let next_due = self.executor.read(move |reads, _| reads.next_workflow_due(&polled_queues)).await?;
-        if next_due.is_none_or(|next_due| next_due > now) {
-            return Ok(DueRecords { records: Vec::new(), next_due });
+        let heads = self.executor.read(move |reads, _| reads.queue_heads(&polled_queues)).await?;
+        if !requests.iter().any(|request| request.limit > 0 && heads.get(&request.queue).is_some_and(|at| *at <= now)) {
+            return Ok(DueRecords { records: Vec::new(), heads });
         }
         self.executor.write(Committed, move |db, _| db.take_due_records(&requests, now, retry_at)).await
     }
@@ -143,7 +144,7 @@ impl SqliteCore {
                 records.push(record);
             }
         }
-        Ok(DueRecords { records, next_due: self.reads().next_workflow_due(requests)? })
+        Ok(DueRecords { records, heads: self.reads().queue_heads(requests)? })
     }
 }
 
@@ -153,13 +154,21 @@ impl ReadQueries<'_> {
         Ok(self.conn.prepare_cached(sql)?.query_row([key.as_bytes()], |row| row.get(0)).optional()?.unwrap_or_default())
     }
 
-    fn next_workflow_due(&self, requests: &[TakeDueRequest]) -> Result<Option<UnixMs>> {
+    fn queue_heads(&self, requests: &[TakeDueRequest]) -> Result<QueueHeads> {
         let mut statement = self.conn.prepare_cached(sql::NEXT_WORKFLOW_DUE)?;
-        let mut due_times: Vec<i64> = Vec::with_capacity(requests.len());
+        let mut heads = QueueHeads::new();
+        // A lookup finds the next queue that has an entry, so consecutive empty queues cost only one.
+        let mut known_empty = 0..0;
         for request in requests {
-            let due_at: Option<i64> = statement.query_row([request.queue.number()], |row| row.get(0)).optional()?;
-            due_times.extend(due_at);
+            let number = i64::from(request.queue.number());
+            if known_empty.contains(&number) {
+                continue;
+            }
+            let next: Option<(i64, i64)> =
+                statement.query_row([number], |row| Ok((row.get(0)?, row.get(1)?))).optional()?;
+            known_empty = number..next.map_or(i64::MAX, |(found, _)| found);
+            heads.extend(next.filter(|(found, _)| *found == number).map(|(_, at)| (request.queue, UnixMs(at))));
         }
-        Ok(due_times.into_iter().min().map(UnixMs))
+        Ok(heads)
     }
 }

@@ -384,7 +384,7 @@ statements! {
     DUE_WORKFLOW_RECORDS = "SELECT seq, id, body FROM workflow_records WHERE queue = ?1 AND due_at <= ?2
         ORDER BY due_at LIMIT ?3";
     POSTPONE_WORKFLOW_RECORD = "UPDATE workflow_records SET due_at = ?2 WHERE seq = ?1";
-    NEXT_WORKFLOW_DUE = "SELECT due_at FROM workflow_records WHERE queue = ?1 ORDER BY due_at LIMIT 1";
+    NEXT_WORKFLOW_DUE = "SELECT queue, due_at FROM workflow_records WHERE queue >= ?1 ORDER BY queue, due_at LIMIT 1";
     JOIN_WORKFLOW_LIST = "INSERT OR IGNORE INTO workflow_lists (list, position, record) VALUES (?1, ?2, ?3)";
     LEAVE_WORKFLOW_LIST = "DELETE FROM workflow_lists WHERE list = ?1 AND position = ?2 AND record = ?3";
     WORKFLOW_LIST = "SELECT position, record FROM workflow_lists WHERE list = ?1 AND (position, record) > (?2, ?3)

@@ -1,10 +1,15 @@
 //! Log lines and metrics for workflow triggers and runs. Workflow names are chosen by callers, so they are not labels.
 
+use std::time::Duration;
+
 use belfry_core::observe::WorkflowEvent;
+use belfry_core::work_queue::Tier;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use tracing::{debug, warn};
+
+use crate::queue_depth::SecondsGauge;
 
 const LOG_TARGET: &str = "belfry::workflows";
 
@@ -14,7 +19,7 @@ type LabelledCounter = Family<[(&'static str, &'static str); 1], Counter>;
 pub(super) struct WorkflowMetrics {
     triggers: LabelledCounter,
     empty_topics: Counter,
-    throttled_steps: Counter,
+    lag: Family<[(&'static str, &'static str); 1], SecondsGauge>,
     lost_sends: LabelledCounter,
     runs_started: Counter,
     runs_ended: LabelledCounter,
@@ -26,8 +31,13 @@ impl WorkflowMetrics {
         registry.register("workflow_triggers", "Workflow triggers, by result", metrics.triggers.clone());
         let help = "Topics that had no subscribers when a trigger named them";
         registry.register("workflow_empty_topics", help, metrics.empty_topics.clone());
-        let help = "Steps of large triggers that were throttled to give way to urgent messages";
-        registry.register("workflow_throttled_steps", help, metrics.throttled_steps.clone());
+        let help = "Always zero, because large triggers are no longer throttled";
+        registry.register("workflow_throttled_steps", help, Counter::<u64>::default());
+        let help = "Time for which the oldest due trigger, run or batch has waited for a worker, by tier";
+        registry.register("workflow_lag_seconds", help, metrics.lag.clone());
+        for tier in Tier::ALL {
+            metrics.observe(&WorkflowEvent::Lag { tier, lag: Duration::ZERO });
+        }
         let help = "Workflow steps whose notification the live store lost, by outcome";
         registry.register("workflow_lost_sends", help, metrics.lost_sends.clone());
         registry.register("workflow_runs_started", "Workflow runs started", metrics.runs_started.clone());
@@ -46,8 +56,8 @@ impl WorkflowMetrics {
                 self.empty_topics.inc_by(*empty_topics as u64);
                 debug!(target: LOG_TARGET, fact = "trigger_fanned_out", %trigger, empty_topics, "a trigger's fan-out finished");
             }
-            WorkflowEvent::StepThrottled => {
-                self.throttled_steps.inc();
+            WorkflowEvent::Lag { tier, lag } => {
+                self.lag.get_or_create(&[("tier", tier.name())]).set(lag.as_secs_f64());
             }
             WorkflowEvent::SendLost { run, notification, outcome } => {
                 self.lost_sends.get_or_create(&[("outcome", *outcome)]).inc();

@@ -3,6 +3,7 @@
 
 mod batches;
 pub mod definitions;
+mod due_queues;
 mod expected_results;
 mod fetches;
 mod lists;

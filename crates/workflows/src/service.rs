@@ -39,8 +39,6 @@ pub struct WorkflowDeps {
     pub caps: Arc<dyn CapStore>,
     pub holds: Arc<dyn HoldStore>,
     pub pauses: Arc<PauseCache>,
-    /// How long after an urgent message the work of large triggers stays throttled.
-    pub throttle_after_urgent: Duration,
     /// The name and owner of each sink that receives an event when this node ends a run.
     pub run_event_sinks: Vec<(String, Owner)>,
     /// Set if the record store is separate from the live store.

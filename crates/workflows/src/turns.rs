@@ -1,6 +1,6 @@
 //! Keeps one tenant's slow templates or conditions from delaying the workflows of others.
 //!
-//! The urgent loop normally finishes one poll's work before it polls again. It stops waiting for a tenant whose work
+//! A loop normally finishes one poll's work before it polls again. It stops waiting for a tenant whose work
 //! occupies the sandbox for long. That work continues in the background, and the tenant's further work queues behind it.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -14,9 +14,10 @@ use futures::future::{BoxFuture, select_all};
 use futures::stream::FuturesUnordered;
 
 use crate::WORK_LEASE;
+use crate::due_queues::MAX_TRIGGERS_PER_POLL;
 use crate::runs::record::Run;
 use crate::triggers::record::TriggerState;
-use crate::worker::{LeasedWork, MAX_TRIGGERS_PER_POLL, Worker, process_urgent};
+use crate::worker::{LeasedWork, Worker, process_small};
 
 /// How long the loop waits for one tenant's jobs in the sandbox.
 const MAX_SANDBOX_WAIT: Duration = Duration::from_millis(150);
@@ -86,7 +87,7 @@ impl<'a> TenantTurns<'a> {
     fn start(&mut self, tenant: String, work: LeasedWork) {
         let worker = self.worker;
         self.running.push(Box::pin(async move {
-            process_urgent(worker, work).await;
+            process_small(worker, work).await;
             tenant
         }));
     }

@@ -3,12 +3,12 @@
 use std::sync::{Arc, Mutex};
 
 use belfry_core::records::Records;
-use tokio::sync::{Notify, Semaphore};
+use belfry_core::work_queue::QueuedWork;
+use tokio::sync::Semaphore;
 
 use crate::batches::Batches;
 use crate::batches::actors::ActorErasure;
 use crate::fetches::{Attempts, Fetches};
-use crate::pacing::BulkThrottle;
 use crate::privacy::Exports;
 use crate::recovery::Recovery;
 use crate::recovery::versions::VersionCopies;
@@ -94,8 +94,7 @@ fn storage(deps: &WorkflowDeps) -> Storage {
         vault: deps.services.platform.vault.clone(),
         clock: deps.services.platform.clock.clone(),
         telemetry: deps.services.platform.telemetry.clone(),
-        urgent_work: Notify::new(),
-        bulk_work: Notify::new(),
+        queued: QueuedWork::default(),
     });
     let versions = Arc::new(VersionCopies {
         definitions: deps.definitions.clone(),
@@ -104,6 +103,8 @@ fn storage(deps: &WorkflowDeps) -> Storage {
         copied: Mutex::default(),
     });
     let trigger_records = Arc::new(TriggerRecords {
+        format: deps.services.platform.format.clone(),
+        policy: deps.services.platform.policy.clone(),
         versions: versions.clone(),
         records: records.clone(),
         clock: deps.services.platform.clock.clone(),
@@ -308,14 +309,10 @@ fn recovery(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Option<Arc
 fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Cleanup) -> Arc<Worker> {
     let runner = runner(deps, storage, steps);
     let waker = Arc::new(RunWaker {
+        trigger_records: storage.trigger_records.clone(),
         wake_queue: deps.services.wake_queue.clone(),
         records: storage.records.clone(),
         clock: deps.services.platform.clock.clone(),
-    });
-    let throttle = Arc::new(BulkThrottle {
-        urgent_traffic: deps.services.urgent_traffic.clone(),
-        clock: deps.services.platform.clock.clone(),
-        throttle_after_urgent: deps.throttle_after_urgent,
     });
     let fan_outs = Arc::new(FanOuts {
         trigger_records: storage.trigger_records.clone(),
@@ -323,7 +320,6 @@ fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Clean
         people: storage.people.clone(),
         runner: runner.clone(),
         trigger_erasure: cleanup.trigger_erasure.clone(),
-        throttle: throttle.clone(),
         records: storage.records.clone(),
         topics: deps.topics.clone(),
         clock: deps.services.platform.clock.clone(),
@@ -336,16 +332,13 @@ fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Clean
         batches: steps.batches.clone(),
         runner,
         retention: cleanup.retention.clone(),
-        throttle,
         fan_outs,
         waker,
         recovery: recovery(deps, storage, steps),
-        urgent_traffic: deps.services.urgent_traffic.clone(),
         sandbox: deps.services.loader.sandbox().clone(),
         records: storage.records.clone(),
         deliveries: deps.services.deps.deliveries.clone(),
         holds: deps.holds.clone(),
         clock: deps.services.platform.clock.clone(),
-        telemetry: deps.services.platform.telemetry.clone(),
     })
 }

@@ -1,34 +1,32 @@
 //! The workflow worker: fans out triggers, resumes runs and closes batches when they are due. Any number of nodes may
 //! run it, and it may be dropped at any point.
 //!
-//! It has two independent loops. The urgent one serves small audiences at once. The bulk one serves large audiences at
-//! the pace that `pacing` sets, so that they delay neither small triggers nor other notifications.
+//! Each [`Tier`] has an independent loop. Two serve small audiences at once. The bulk one serves large audiences as
+//! fast as their lanes send.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_accept::urgent_traffic::UrgentTraffic;
-use belfry_core::observe::TelemetrySink;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::holds::HoldStore;
-use belfry_core::ports::records::{StoredRecord, TakeDueRequest, WorkQueue};
+use belfry_core::ports::records::StoredRecord;
 use belfry_core::records::{Records, Result, Tracked};
 use belfry_core::timeout::with_store_timeout;
+use belfry_core::work_queue::Tier;
 use belfry_core::worker::{Supervisor, WorkerContext};
 use belfry_domain::workflow::TriggerId;
-use belfry_domain::{Lane, Priority, UnixMs};
+use belfry_domain::{Lane, UnixMs};
 use belfry_sandbox::Sandbox;
 use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
-use tokio::sync::Notify;
 
-use crate::WORK_LEASE;
 use crate::batches::{Batch, Batches};
+use crate::due_queues::{DueQueues, IDLE_SCAN_INTERVAL, MAX_RUNS_PER_POLL};
 use crate::fetches::Fetches;
-use crate::pacing::{BulkThrottle, Pacer};
+use crate::pacing::Pacer;
 use crate::recovery::Recovery;
 use crate::runs::events::{RunEvent, RunEvents};
 use crate::runs::record::{Run, RunRecords};
@@ -41,16 +39,15 @@ use crate::turns::{TenantTurns, group_by_tenant};
 use crate::waits::EventReceipt;
 use crate::waits::wakes::RunWaker;
 
-/// Maximum time between polls, and so the time to notice work that another node added.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A poll that takes longer is abandoned, on the assumption that the store hangs.
 const POLL_TIMEOUT: Duration = Duration::from_secs(60);
-pub(crate) const MAX_TRIGGERS_PER_POLL: u16 = 32;
-/// Maximum number of runs that are resumed together.
-const MAX_RUNS_PER_STEP: u16 = 128;
 /// Number of runs that the large fan-outs of one poll may create in total, before the worker moves on to other bulk
 /// work.
 const MAX_NEW_RUNS_PER_POLL: u16 = 2048;
+/// Number of runs that a tenant's small triggers start together, which bounds what is ahead of urgent work in a store.
+const MAX_CONCURRENT_NEW_RUNS: usize = 512;
+/// What a topic counts for in that limit, since its size is unknown until it is read.
+const ASSUMED_TOPIC_SIZE: usize = 32;
 /// Number of batches closed concurrently.
 const MAX_CONCURRENT_BATCHES: usize = 16;
 
@@ -62,26 +59,23 @@ pub struct Worker {
     pub(crate) batches: Arc<Batches>,
     pub(crate) runner: Arc<StepRunner>,
     pub(crate) retention: Arc<TriggerRetention>,
-    pub(crate) throttle: Arc<BulkThrottle>,
     pub(crate) fan_outs: Arc<FanOuts>,
     pub(crate) waker: Arc<RunWaker>,
     pub(crate) recovery: Option<Arc<Recovery>>,
-    pub(crate) urgent_traffic: Arc<UrgentTraffic>,
     pub(crate) sandbox: Sandbox,
     pub(crate) records: Arc<Records>,
     pub(crate) deliveries: Arc<dyn DeliveryStore>,
     pub(crate) holds: Arc<dyn HoldStore>,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) telemetry: Arc<dyn TelemetrySink>,
 }
 
 impl Worker {
     fn pacer(&self) -> Pacer<'_> {
-        Pacer::new(&self.throttle, &*self.deliveries, &*self.telemetry)
+        Pacer::new(&*self.clock, &*self.deliveries)
     }
 }
 
-/// Starts both loops. At shutdown, each first finishes its current work, which no other node could take over until its
+/// Starts the loops. At shutdown, each first finishes its current work, which no other node could take over until its
 /// lease expired.
 pub fn start(worker: Arc<Worker>, supervisor: &Supervisor) {
     if let Some(recovery) = &worker.recovery {
@@ -89,7 +83,9 @@ pub fn start(worker: Arc<Worker>, supervisor: &Supervisor) {
     }
     start_waker(&worker, supervisor);
     supervisor.spawn_graceful("workflow fetches", worker.fetches.clone(), crate::fetches::run);
-    supervisor.spawn_graceful("workflows", worker.clone(), run_urgent);
+    for tier in [Tier::Urgent, Tier::Ordinary] {
+        supervisor.spawn_graceful("workflows", worker.clone(), move |worker, context| run_small(worker, context, tier));
+    }
     supervisor.spawn_graceful("workflows", worker, run_bulk);
 }
 
@@ -98,20 +94,22 @@ pub fn start_waker(worker: &Worker, supervisor: &Supervisor) {
     supervisor.spawn("workflow wakes", worker.waker.clone(), crate::waits::run_waker);
 }
 
-async fn run_urgent(worker: Arc<Worker>, context: WorkerContext) {
+async fn run_small(worker: Arc<Worker>, context: WorkerContext, tier: Tier) {
+    let mut queues = DueQueues::new(&worker.records, tier);
     let mut turns = TenantTurns::new(&worker);
     while !context.is_stopping() {
-        let delay = run_guarded_poll(&worker, poll_urgent(&worker, &mut turns)).await;
-        turns.drive(wait_for_next_poll(&context, &worker.records.urgent_work, delay)).await;
+        let delay = run_guarded_poll(&worker, poll_small(&worker, &mut queues, &mut turns)).await;
+        turns.drive(wait_for_next_poll(&context, &worker, tier, delay)).await;
     }
     turns.finish().await;
 }
 
 async fn run_bulk(worker: Arc<Worker>, context: WorkerContext) {
     let mut pacer = worker.pacer();
+    let mut queues = DueQueues::new(&worker.records, Tier::Bulk);
     while !context.is_stopping() {
-        let delay = run_guarded_poll(&worker, poll_bulk(&worker, &mut pacer)).await;
-        wait_for_next_poll(&context, &worker.records.bulk_work, delay).await;
+        let delay = run_guarded_poll(&worker, poll_bulk(&worker, &mut queues, &mut pacer)).await;
+        wait_for_next_poll(&context, &worker, Tier::Bulk, delay).await;
     }
 }
 
@@ -121,13 +119,21 @@ async fn run_bulk(worker: Arc<Worker>, context: WorkerContext) {
 /// A store error.
 pub async fn run_until_idle(worker: &Worker) -> Result<()> {
     let mut pacer = worker.pacer();
+    let mut tiers = Tier::ALL.map(|tier| (tier, DueQueues::new(&worker.records, tier)));
     loop {
         while worker.waker.wake_queued().await? {}
         join_all(worker.fetches.take_fetches()).await;
-        let mut turns = TenantTurns::new(worker);
-        let urgent_delay = poll_urgent(worker, &mut turns).await?;
-        turns.finish().await;
-        let delays = [urgent_delay, poll_bulk(worker, &mut pacer).await?];
+        let mut delays = Vec::new();
+        for (tier, queues) in &mut tiers {
+            queues.scan_at_next_poll();
+            if *tier == Tier::Bulk {
+                delays.push(poll_bulk(worker, queues, &mut pacer).await?);
+            } else {
+                let mut turns = TenantTurns::new(worker);
+                delays.push(poll_small(worker, queues, &mut turns).await?);
+                turns.finish().await;
+            }
+        }
         if !delays.contains(&Duration::ZERO) {
             return Ok(());
         }
@@ -138,19 +144,19 @@ pub async fn run_until_idle(worker: &Worker) -> Result<()> {
 async fn run_guarded_poll(worker: &Worker, poll: impl Future<Output = Result<Duration>> + Send) -> Duration {
     with_store_timeout(&*worker.clock, POLL_TIMEOUT, poll).await.unwrap_or_else(|error| {
         worker.records.report(error);
-        POLL_INTERVAL
+        IDLE_SCAN_INTERVAL
     })
 }
 
 /// Waits for `delay`, for new work, or for a shutdown, which an idle worker must not hold up.
-async fn wait_for_next_poll(context: &WorkerContext, work_signal: &Notify, delay: Duration) {
+async fn wait_for_next_poll(context: &WorkerContext, worker: &Worker, tier: Tier, delay: Duration) {
     context.report_progress();
     if delay.is_zero() {
         return tokio::task::yield_now().await;
     }
     tokio::select! {
         biased;
-        () = work_signal.notified() => {}
+        () = worker.records.queued.wait(tier) => {}
         () = context.wait_for_stop() => {}
         () = context.sleep(delay) => {}
     }
@@ -181,24 +187,18 @@ impl LeasedWork {
     }
 }
 
-async fn lease_due_work(worker: &Worker, trigger_queue: WorkQueue, run_queue: WorkQueue) -> Result<LeasedWork> {
-    let (records, now) = (&worker.records, worker.clock.now());
-    let requests = vec![
-        TakeDueRequest { queue: trigger_queue, limit: MAX_TRIGGERS_PER_POLL },
-        TakeDueRequest { queue: run_queue, limit: MAX_RUNS_PER_STEP },
-    ];
-    let due = records.store.take_due_records(requests, now, now.plus(WORK_LEASE)).await?;
+async fn lease_due_work(worker: &Worker, queues: &mut DueQueues<'_>) -> Result<LeasedWork> {
+    let records = &worker.records;
+    let leased = queues.lease().await?;
     let mut work = LeasedWork::default();
-    if due.records.is_empty() {
-        // Always sleep a little, so that a stopped clock cannot make the loop spin.
-        let until_due = due.next_due.map_or(POLL_INTERVAL, |at| at.since(now));
-        work.delay = until_due.clamp(Duration::from_millis(1), POLL_INTERVAL);
+    if leased.is_empty() {
+        work.delay = queues.idle_delay();
         return Ok(work);
     }
     work.restored_at = worker.holds.active_hold().await?;
     let mut expired_events = Vec::new();
     let mut deletions = Vec::new();
-    for StoredRecord { key, body } in due.records {
+    for StoredRecord { key, body } in leased {
         // A record does not say what kind it is. Read as another kind, it is corrupt.
         let mut result = records.open::<Run>(key, &body).map(|run| work.runs.push(run));
         if let Err(StoreError::Corrupt(_)) = result {
@@ -242,44 +242,46 @@ async fn resume_runs(worker: &Worker, runs: Vec<Tracked<Run>>, restored_at: Opti
     worker.runner.resume(runs, restored_at).await
 }
 
-async fn poll_urgent(worker: &Worker, turns: &mut TenantTurns<'_>) -> Result<Duration> {
-    let work = turns.drive(lease_due_work(worker, WorkQueue::Triggers, WorkQueue::Runs)).await?;
+async fn poll_small(worker: &Worker, queues: &mut DueQueues<'_>, turns: &mut TenantTurns<'_>) -> Result<Duration> {
+    let work = turns.drive(lease_due_work(worker, queues)).await?;
     let delay = work.delay;
     let work_by_tenant = turns.drive(group_by_tenant(worker, work)).await;
     turns.run(work_by_tenant).await;
     Ok(delay)
 }
 
-/// Does one tenant's share of the urgent loop's work.
-pub(crate) async fn process_urgent(worker: &Worker, work: LeasedWork) {
-    let processing = advance_urgent(worker, work).map(Ok);
+/// Does one tenant's share of a poll of small audiences.
+pub(crate) async fn process_small(worker: &Worker, work: LeasedWork) {
+    let processing = advance_small(worker, work).map(Ok);
     report_failure(worker, with_store_timeout(&*worker.clock, POLL_TIMEOUT, processing).await);
 }
 
-async fn advance_urgent(worker: &Worker, work: LeasedWork) {
+async fn advance_small(worker: &Worker, work: LeasedWork) {
     let LeasedWork { triggers, runs, batches, restored_at, .. } = work;
-    let fan_outs: Vec<_> =
-        triggers.into_iter().map(|trigger| worker.fan_outs.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at)).collect();
-    let mut lanes = join_all(fan_outs).await;
-    lanes.push(resume_runs(worker, runs, restored_at).await);
-    if lanes.iter().flatten().any(|lane| lane.priority == Priority::High) {
-        worker.urgent_traffic.record(worker.clock.monotonic());
+    let mut fan_outs = Vec::new();
+    let mut run_count = 0;
+    for trigger in triggers {
+        if let Phase::FanOut(audience) = &trigger.value.phase {
+            run_count += audience.recipients.len() + audience.topics.len() * ASSUMED_TOPIC_SIZE;
+        }
+        fan_outs.push(worker.fan_outs.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at));
+        if run_count >= MAX_CONCURRENT_NEW_RUNS {
+            join_all(std::mem::take(&mut fan_outs)).await;
+            run_count = 0;
+        }
     }
+    join_all(fan_outs).await;
+    resume_runs(worker, runs, restored_at).await;
     close_batches(worker, batches, restored_at).await;
 }
 
-async fn poll_bulk(worker: &Worker, pacer: &mut Pacer<'_>) -> Result<Duration> {
-    let work = lease_due_work(worker, WorkQueue::BulkTriggers, WorkQueue::BulkRuns).await?;
-    let LeasedWork { triggers, runs, mut batches, restored_at, delay } = limit_to_budgets(worker, work).await;
+async fn poll_bulk(worker: &Worker, queues: &mut DueQueues<'_>, pacer: &mut Pacer<'_>) -> Result<Duration> {
+    let work = lease_due_work(worker, queues).await?;
+    let LeasedWork { triggers, runs, batches, restored_at, delay } = limit_to_budgets(worker, work).await;
     let (fan_outs, maintenance_triggers): (Vec<_>, Vec<_>) =
         triggers.into_iter().partition(|trigger| matches!(trigger.value.phase, Phase::FanOut(_)));
-    maintain_triggers(worker, pacer, maintenance_triggers).await;
-    while !batches.is_empty() {
-        let limit = pacer.start_step().await;
-        let step_batches: Vec<_> = batches.drain(..batches.len().min(limit.into())).collect();
-        close_batches(worker, step_batches, restored_at).await;
-        pacer.end_step();
-    }
+    maintain_triggers(worker, maintenance_triggers).await;
+    close_batches(worker, batches, restored_at).await;
     let runs_per_fan_out = MAX_NEW_RUNS_PER_POLL / u16::try_from(fan_outs.len().max(1)).unwrap_or(u16::MAX);
     for trigger in fan_outs {
         let id = TriggerId(trigger.key);
@@ -299,7 +301,7 @@ async fn poll_bulk(worker: &Worker, pacer: &mut Pacer<'_>) -> Result<Duration> {
     for (id, mut runs) in runs_by_trigger {
         while !runs.is_empty() {
             let Some(limit) = pacer.start_run_step(id).await? else { break };
-            let step_runs: Vec<_> = runs.drain(..runs.len().min(limit.min(MAX_RUNS_PER_STEP).into())).collect();
+            let step_runs: Vec<_> = runs.drain(..runs.len().min(limit.min(MAX_RUNS_PER_POLL).into())).collect();
             pacer.end_run_step(id, resume_runs(worker, step_runs, restored_at).await);
         }
     }
@@ -320,17 +322,10 @@ async fn limit_to_budgets(worker: &Worker, work: LeasedWork) -> LeasedWork {
     limited
 }
 
-/// Continues cancellations and expiries. If any trigger is large, this is paced as a step of bulk work.
-async fn maintain_triggers(worker: &Worker, pacer: &mut Pacer<'_>, triggers: Vec<Tracked<TriggerState>>) {
-    let is_paced = triggers.iter().any(|trigger| trigger.value.is_bulk);
-    if is_paced {
-        pacer.start_step().await;
-    }
+/// Continues cancellations and expiries.
+async fn maintain_triggers(worker: &Worker, triggers: Vec<Tracked<TriggerState>>) {
     let maintenance: Vec<_> = triggers.into_iter().map(|trigger| worker.retention.maintain_trigger(trigger)).collect();
     for result in join_all(maintenance).await {
         report_failure(worker, result);
-    }
-    if is_paced {
-        pacer.end_step();
     }
 }

@@ -76,9 +76,11 @@ impl TopicStore for FaultyStore {
     }
 }
 
-/// Whether the transaction's first write puts a record in one of these queues.
+/// Whether the transaction's first write puts a record in one of these shared queues, or a group's equivalent.
 fn is_queued_in(transaction: &Transaction, queues: [WorkQueue; 2]) -> bool {
-    transaction.writes[0].due.is_some_and(|due| queues.contains(&due.queue))
+    let shared =
+        transaction.writes[0].due.and_then(|due| Some(WorkQueue::new(due.queue.tier(), None, due.queue.kind()?)));
+    shared.is_some_and(|queue| queues.contains(&queue))
 }
 
 fn writes_trigger(transaction: &Transaction) -> bool {

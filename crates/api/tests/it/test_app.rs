@@ -161,7 +161,6 @@ fn workflow_service(services: &Arc<Services>, store: &Arc<SqliteStore>) -> Arc<W
         caps: store.clone(),
         holds: store.clone(),
         pauses: Arc::new(PauseCache::new(store.clone())),
-        throttle_after_urgent: Duration::from_secs(10),
         run_event_sinks: Vec::new(),
         separate_live_store: None,
     })

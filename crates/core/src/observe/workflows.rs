@@ -1,7 +1,11 @@
 //! Telemetry events of workflow triggers and runs.
 
+use std::time::Duration;
+
 use belfry_domain::NotificationId;
 use belfry_domain::workflow::{RunId, TriggerId};
+
+use crate::work_queue::Tier;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WorkflowEvent {
@@ -15,8 +19,11 @@ pub enum WorkflowEvent {
         trigger: TriggerId,
         empty_topic_count: usize,
     },
-    /// Background work on a large trigger was throttled to a smaller batch, so that urgent messages take priority.
-    StepThrottled,
+    /// The time for which a tier's oldest due work has waited for a worker has changed.
+    Lag {
+        tier: Tier,
+        lag: Duration,
+    },
     /// The live store has lost a step's notification. `outcome` is `accepted_again`, `unknown` or `unrecoverable`.
     SendLost {
         run: RunId,

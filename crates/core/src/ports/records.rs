@@ -10,40 +10,11 @@ use async_trait::async_trait;
 use belfry_domain::{Key, UnixMs};
 
 use super::StoreError;
+use crate::work_queue::QueueHeads;
+pub use crate::work_queue::WorkQueue;
 
 /// Maximum number of transactions, keys, list entries or due records per queue in one call.
 pub const MAX_RECORDS_PER_CALL: usize = 256;
-
-/// A queue of records ordered by due time. A record is in at most one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum WorkQueue {
-    /// New triggers.
-    Triggers,
-    /// Runs and batches of triggers with a small audience.
-    Runs,
-    /// Fan-out to large audiences, cancellation and expiry.
-    BulkTriggers,
-    /// Runs and batches of triggers with a large audience.
-    BulkRuns,
-    /// Timed changes to inboxes, such as the expiry of a message.
-    Inbox,
-}
-
-impl WorkQueue {
-    pub const ALL: [Self; 5] = [Self::Triggers, Self::Runs, Self::BulkTriggers, Self::BulkRuns, Self::Inbox];
-
-    /// Returns the number that identifies the queue in a store. These numbers are persisted and must never change.
-    #[must_use]
-    pub const fn number(self) -> u8 {
-        match self {
-            Self::Triggers => 0,
-            Self::Runs => 1,
-            Self::BulkTriggers => 2,
-            Self::BulkRuns => 3,
-            Self::Inbox => 4,
-        }
-    }
-}
 
 /// When a record must next be processed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,8 +93,8 @@ pub struct StoredRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TakeDueRequest {
     pub queue: WorkQueue,
-    /// Maximum number of records; at least one. A sharded store may return up to this many from each shard, but should
-    /// aim for this many in total.
+    /// Maximum number of records. Zero only reads the queue's head. A sharded store may return up to this many from each
+    /// shard, but should aim for this many in total.
     pub limit: u16,
 }
 
@@ -131,8 +102,16 @@ pub struct TakeDueRequest {
 pub struct DueRecords {
     /// In any order.
     pub records: Vec<StoredRecord>,
-    /// The earliest due time in the requested queues after the call. It is in the past if more records are due.
-    pub next_due: Option<UnixMs>,
+    /// The earliest due time after the call in each requested queue that is not empty.
+    pub heads: QueueHeads,
+}
+
+impl DueRecords {
+    /// Returns the earliest of the heads. It is in the past if more records are due.
+    #[must_use]
+    pub fn next_due(&self) -> Option<UnixMs> {
+        self.heads.values().copied().min()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

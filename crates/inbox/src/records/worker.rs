@@ -45,7 +45,7 @@ impl Inboxes {
             }
             tokio::select! {
                 biased;
-                () = records.bulk_work.notified() => {}
+                () = records.queued.wait(WorkQueue::Inbox.tier()) => {}
                 () = context.sleep(POLL_INTERVAL) => {}
             }
         }

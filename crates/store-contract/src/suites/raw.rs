@@ -80,12 +80,12 @@ async fn a_scan_finds_every_value_and_a_rewrite_needs_its_stamp(h: Harness) {
 }
 
 async fn a_rewrite_keeps_the_expiry_and_the_due_time(h: Harness) {
-    let due = Due { queue: WorkQueue::Runs, at: h.now().plus(Duration::from_secs(60)) };
+    let due = Due { queue: WorkQueue::all().last().unwrap(), at: h.now().plus(Duration::from_secs(60)) };
     put_record(&h, key(0), Some(due)).await;
     for (stamp_byte, body, next_due) in [(1, &[2; 20][..], Some(due.at)), (2, &[], None)] {
         assert!(rewrite(&h, Collection::Records, key(0).as_bytes(), stamp_byte, body).await);
         let requests = vec![TakeDueRequest { queue: due.queue, limit: 1 }];
-        assert_eq!(h.store.take_due_records(requests, h.now(), due.at).await.unwrap().next_due, next_due);
+        assert_eq!(h.store.take_due_records(requests, h.now(), due.at).await.unwrap().next_due(), next_due);
     }
 
     // Redis expires keys by its own clock, possibly before the rewrite.

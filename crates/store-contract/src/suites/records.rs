@@ -147,7 +147,7 @@ async fn a_transaction_is_atomic_and_idempotent(h: impl RecordHarness) {
     }
     assert_eq!(h.bodies(&[first_key, second_key]).await, [workflow_body(1), workflow_body(1)]);
     assert_eq!(h.read_whole_list(list, false).await, []);
-    assert_eq!(h.take_due(&WorkQueue::ALL, 10, 0).await, DueRecords::default());
+    assert_eq!(h.take_due(&WorkQueue::SHARED, 10, 0).await, DueRecords::default());
     assert_eq!(h.store().get_counters(COUNTER_GROUP).await, Ok([("open".to_owned(), 2)].into()));
 
     let delete = with_counter(vec![workflow_write(first_key, 1, 0), workflow_write(second_key, 1, 0)], "open", -2);
@@ -181,19 +181,24 @@ async fn only_one_of_several_concurrent_writers_wins(h: impl RecordHarness) {
 
 async fn a_record_is_in_at_most_one_queue(h: impl RecordHarness) {
     let key = workflow_key(2, 1);
-    for (version, queue) in (1..).zip(WorkQueue::ALL) {
+    let grouped = |number| WorkQueue::from_number(number).unwrap();
+    let all = Vec::from_iter(WorkQueue::all());
+    let queues = [grouped(64), grouped(255)].into_iter().chain(WorkQueue::SHARED).chain([grouped(130)]);
+    for (version, queue) in (1..).zip(queues) {
         h.write_records(vec![queued(workflow_write(key, version - 1, version), queue, 500)]).await;
-        let other_queues: Vec<WorkQueue> = WorkQueue::ALL.into_iter().filter(|other| *other != queue).collect();
+        let other_queues: Vec<WorkQueue> = WorkQueue::all().filter(|other| *other != queue).collect();
         assert_eq!(h.take_due(&other_queues, 1, 9_000).await, DueRecords::default());
-        assert_eq!(h.take_due(&[queue], 1, 499).await, DueRecords { records: Vec::new(), next_due: Some(at(500)) });
+        let only_head = DueRecords { records: Vec::new(), heads: [(queue, at(500))].into() };
+        assert_eq!(h.take_due(&[queue], 1, 499).await, only_head);
+        assert_eq!(h.take_due(&all, 0, 500).await, only_head);
         let records = vec![StoredRecord { key, body: workflow_body(version) }];
-        assert_eq!(h.take_due(&[queue], 1, 500).await, DueRecords { records, next_due: Some(at(1_500)) });
+        assert_eq!(h.take_due(&[queue], 1, 500).await, DueRecords { records, heads: [(queue, at(1_500))].into() });
     }
-    h.write_records(vec![workflow_write(key, 5, 6)]).await;
-    assert_eq!(h.take_due(&WorkQueue::ALL, 1, 9_000).await, DueRecords::default());
-    h.write_records(vec![queued(workflow_write(key, 6, 7), WorkQueue::Runs, 0)]).await;
-    h.write_records(vec![workflow_write(key, 7, 0)]).await;
-    assert_eq!(h.take_due(&WorkQueue::ALL, 1, -1).await, DueRecords::default());
+    h.write_records(vec![workflow_write(key, 8, 9)]).await;
+    assert_eq!(h.take_due(&all, 1, 9_000).await, DueRecords::default());
+    h.write_records(vec![queued(workflow_write(key, 9, 10), grouped(65), 0)]).await;
+    h.write_records(vec![workflow_write(key, 10, 0)]).await;
+    assert_eq!(h.take_due(&all, 1, -1).await, DueRecords::default());
 }
 
 async fn the_longest_overdue_records_are_leased_first(h: impl RecordHarness) {
@@ -205,15 +210,15 @@ async fn the_longest_overdue_records_are_leased_first(h: impl RecordHarness) {
         .zip(queues_and_due_times)
         .map(|(key, (queue, due_ms))| queued(workflow_write(key, 0, 1), queue, due_ms));
     h.write_records(writes.collect()).await;
-    let first_batch = h.take_due(&WorkQueue::ALL, 2, 100).await;
+    let first_batch = h.take_due(&WorkQueue::SHARED, 2, 100).await;
     assert_eq!(
-        (sorted_keys(&first_batch), first_batch.next_due),
+        (sorted_keys(&first_batch), first_batch.next_due()),
         (keys[1..].to_vec(), Some(at(30))),
         "each queue has its own limit"
     );
-    let second_batch = h.take_due(&WorkQueue::ALL, 2, 200).await;
-    assert_eq!((sorted_keys(&second_batch), second_batch.next_due), (keys[..1].to_vec(), Some(at(1_100))));
-    assert_eq!(sorted_keys(&h.take_due(&WorkQueue::ALL, 2, 1_100).await), keys[1..], "their leases have expired");
+    let second_batch = h.take_due(&WorkQueue::SHARED, 2, 200).await;
+    assert_eq!((sorted_keys(&second_batch), second_batch.next_due()), (keys[..1].to_vec(), Some(at(1_100))));
+    assert_eq!(sorted_keys(&h.take_due(&WorkQueue::SHARED, 2, 1_100).await), keys[1..], "their leases have expired");
     h.write_records(vec![workflow_write(keys[1], 1, 2)]).await;
     assert_eq!(h.bodies(&keys[1..2]).await, [workflow_body(2)], "a lease does not change the stamp");
 }

@@ -1,5 +1,7 @@
 //! Merges concurrent calls of one kind into one statement. Calls queue up while the previous statement runs. No call
 //! waits for a timer, and no result comes from a statement that began before its call.
+//!
+//! Small calls, such as those for one person's run, go first, so they never queue behind the pages of a fan-out.
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::records::MAX_RECORDS_PER_CALL;
@@ -9,6 +11,7 @@ use tokio::task::JoinSet;
 use crate::error::{self, Error};
 
 const MAX_YIELDS: usize = 4;
+const MAX_SMALL_CALL_INPUTS: usize = 8;
 
 struct Call<I, O> {
     inputs: Vec<I>,
@@ -16,7 +19,8 @@ struct Call<I, O> {
 }
 
 pub(super) struct Batcher<I, O> {
-    calls: mpsc::Sender<Call<I, O>>,
+    small_calls: mpsc::Sender<Call<I, O>>,
+    large_calls: mpsc::Sender<Call<I, O>>,
     _task: JoinSet<()>,
 }
 
@@ -27,16 +31,25 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
         S: Clone + Send + 'static,
         F: Future<Output = error::Result<Vec<O>>> + Send + 'static,
     {
-        let (calls, mut receiver) = mpsc::channel(MAX_RECORDS_PER_CALL);
+        let (small_calls, mut small) = mpsc::channel(MAX_RECORDS_PER_CALL);
+        let (large_calls, mut large) = mpsc::channel(MAX_RECORDS_PER_CALL);
         let mut task = JoinSet::new();
         task.spawn(async move {
-            while let Some(first) = receiver.recv().await {
-                let_ready_tasks_join(&receiver).await;
-                let queued = std::iter::once(first).chain(std::iter::from_fn(|| receiver.try_recv().ok()));
-                run_batch(take_batch(queued), state.clone(), execute).await;
+            loop {
+                let first = tokio::select! {
+                    biased;
+                    Some(call) = small.recv() => call,
+                    Some(call) = large.recv() => call,
+                    else => break,
+                };
+                let_ready_tasks_join(&small).await;
+                let mut batch = Vec::new();
+                fill_batch(&mut batch, std::iter::once(first).chain(std::iter::from_fn(|| small.try_recv().ok())));
+                fill_batch(&mut batch, std::iter::from_fn(|| large.try_recv().ok()));
+                run_batch(batch, state.clone(), execute).await;
             }
         });
-        Self { calls, _task: task }
+        Self { small_calls, large_calls, _task: task }
     }
 
     /// Returns one output per input.
@@ -45,8 +58,9 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
             return Ok(Vec::new());
         }
         let (reply, outputs) = oneshot::channel();
+        let calls = if inputs.len() <= MAX_SMALL_CALL_INPUTS { &self.small_calls } else { &self.large_calls };
         // A failed send drops `reply`, which is handled below.
-        drop(self.calls.send(Call { inputs, reply }).await);
+        drop(calls.send(Call { inputs, reply }).await);
         outputs.await.map_err(|_| StoreError::Unavailable("the store is closing".into()))?
     }
 }
@@ -62,10 +76,9 @@ async fn let_ready_tasks_join<T>(queue: &mpsc::Receiver<T>) {
     }
 }
 
-/// Takes calls until the batch is full. Skips those whose caller has given up.
-fn take_batch<I, O>(queued: impl Iterator<Item = Call<I, O>>) -> Vec<Call<I, O>> {
-    let mut batch = Vec::new();
-    let mut input_count = 0;
+/// Adds calls until the batch is full, but at least one, so that none starves. Skips those whose caller has given up.
+fn fill_batch<I, O>(batch: &mut Vec<Call<I, O>>, queued: impl Iterator<Item = Call<I, O>>) {
+    let mut input_count: usize = batch.iter().map(|call| call.inputs.len()).sum();
     for call in queued.filter(|call| !call.reply.is_closed()) {
         input_count += call.inputs.len();
         batch.push(call);
@@ -73,7 +86,6 @@ fn take_batch<I, O>(queued: impl Iterator<Item = Call<I, O>>) -> Vec<Call<I, O>>
             break;
         }
     }
-    batch
 }
 
 async fn run_batch<S, I, O, F>(mut batch: Vec<Call<I, O>>, state: S, execute: fn(S, Vec<I>) -> F)
@@ -93,5 +105,23 @@ where
     for (call, count) in batch.into_iter().zip(counts) {
         let outputs = result.as_mut().map(|outputs| outputs.take(count).collect());
         drop(call.reply.send(outputs.map_err(|error| error.clone())));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_small_call_overtakes_queued_pages() {
+        let batcher = Batcher::start(Arc::new(AtomicUsize::new(0)), |statements, inputs: Vec<u8>| async move {
+            Ok(vec![statements.fetch_add(1, Ordering::SeqCst); inputs.len()])
+        });
+        let statement_of = async |size| batcher.run(vec![0; size]).await.unwrap()[0];
+        let statements = tokio::join!(biased; statement_of(128), statement_of(128), statement_of(128), statement_of(1));
+        assert_eq!(statements, (0, 0, 1, 0));
     }
 }

@@ -47,7 +47,7 @@ fn tables_of(section: Section) -> &'static [Table] {
 
 fn record(key: Key, _: &[u8], row: &Row) -> Option<Item> {
     let number: Option<i16> = row.try_get(2).ok()?;
-    let queue = WorkQueue::ALL.into_iter().find(|queue| Some(queue.number().into()) == number);
+    let queue = number.and_then(|number| WorkQueue::from_number(number.try_into().ok()?));
     let due = match number {
         Some(_) => Some(Due { queue: queue?, at: UnixMs(row.try_get(3).ok()?) }),
         None => None,

@@ -48,7 +48,11 @@ impl ScanStarts {
 
     fn begin_poll(&self, queue: WorkQueue, now: UnixMs) -> UnixMs {
         let mut starts = self.lock();
-        starts.retain(|_, start| u128::from(now.0.abs_diff(start.full_scan_at.0)) < FULL_SCAN_INTERVAL.as_millis());
+        let is_stale =
+            |start: &ScanStart| u128::from(now.0.abs_diff(start.full_scan_at.0)) >= FULL_SCAN_INTERVAL.as_millis();
+        if starts.get(&queue).is_some_and(is_stale) {
+            starts.remove(&queue);
+        }
         let start = starts.entry(queue).or_insert(ScanStart { at: HEAD, earliest_written: None, full_scan_at: now });
         start.at = start.earliest_written.take().map_or(start.at, |at| at.min(start.at));
         start.at
@@ -88,7 +92,7 @@ impl Database {
                 due.records.push(StoredRecord { key: decode_key(key)?, body });
             }
             self.scan_starts.end_poll(request.queue, now, next_due);
-            due.next_due = due.next_due.into_iter().chain(next_due).min();
+            due.heads.extend(next_due.map(|at| (request.queue, at)));
         }
         Ok(due)
     }

@@ -171,15 +171,23 @@ fn journal_entry(entry: Entry) -> Result<Item> {
 }
 
 async fn records(slot: &Slot<'_>, entries: Vec<Entry>) -> Result<Vec<Item>> {
-    let queue_keys = WorkQueue::ALL.map(|queue| slot.key("wf:q", queue.number().to_string().as_bytes()));
-    let members = entries.iter().flat_map(|entry| queue_keys.clone().map(|key| [key, entry.field.clone()])).collect();
-    let scores = slot.scores(members).await?;
-    let to_item = |(entry, scores): (Entry, &[Option<i64>])| {
-        let due =
-            WorkQueue::ALL.into_iter().zip(scores).find_map(|(queue, at)| at.map(|at| Due { queue, at: UnixMs(at) }));
+    let mut queues = WorkQueue::SHARED.to_vec();
+    for entry in slot.read_all(vec![slot.key("wf:g", b"")]).await? {
+        queues
+            .push(text(&entry.field)?.parse().ok().and_then(WorkQueue::from_number).ok_or_else(|| corrupt("a name"))?);
+    }
+    let mut dues = vec![None; entries.len()];
+    for queue in queues {
+        let key = slot.key("wf:q", queue.number().to_string().as_bytes());
+        let members = entries.iter().map(|entry| [key.clone(), entry.field.clone()]).collect();
+        for (due, score) in dues.iter_mut().zip(slot.scores(members).await?) {
+            *due = due.or(score.map(|at| Due { queue, at: UnixMs(at) }));
+        }
+    }
+    let to_item = |(entry, due): (Entry, Option<Due>)| {
         Ok(Item::Record { key: decode_key(&entry.field)?, body: entry.value, due, counters: Vec::new() })
     };
-    entries.into_iter().zip(scores.chunks(queue_keys.len())).map(to_item).collect()
+    entries.into_iter().zip(dues).map(to_item).collect()
 }
 
 fn list_entry(entry: &Entry) -> Result<Item> {

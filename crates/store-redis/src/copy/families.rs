@@ -1,13 +1,13 @@
 //! Every family of keys, and what a copy does with it. A copy refuses a store that has any other key.
 
+use Place::{Installation, Schedules, Shards};
+use Route::{Chunk, Field, FieldText, Fixed, Name};
+use Suffix::{Any, Bytes, Digits, Empty};
 use belfry_core::message::attachments::DIGEST_LEN;
 use belfry_core::ports::copy::{Kind, Section};
 use belfry_core::store_rules::devices::TIME_DIGITS;
 
 use crate::codec::layout::{ID_LEN, NAME_DIGEST_LEN};
-use Place::{Installation, Schedules, Shards};
-use Route::{Chunk, Field, FieldText, Fixed, Name};
-use Suffix::{Any, Bytes, Digits, Empty};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
@@ -87,6 +87,7 @@ pub(super) const FAMILIES: &[Family] = &[
     skipped(Shards, "d r i", ID),
     skipped(Shards, "att", Bytes(DIGEST_LEN)),
     skipped(Shards, "wf:q", Digits),
+    skipped(Shards, "wf:g", Empty),
     family(Shards, "z", Digits, Handling::Tombstones),
     family(Shards, "named", Empty, Handling::Sinks),
     family(Shards, "j:", Any, Handling::Journals),

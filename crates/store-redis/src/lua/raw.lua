@@ -55,7 +55,7 @@ function verbs.rewrite_document()
   return 1
 end
 
--- ARGV[5]: the number of queues.
+-- ARGV[5]: the number of shared queues.
 function verbs.rewrite_record()
   local body = call('HGET', records, ARGV[2])
   if not body or sub(body, ${document.STAMP.range}) ~= ARGV[3] then return 0 end
@@ -64,6 +64,9 @@ function verbs.rewrite_record()
     return 1
   end
   for number = 0, ARGV[5] - 1 do call('ZREM', queue_key(number), ARGV[2]) end
+  for _, number in ipairs(call('ZRANGE', grouped_queues, 0, -1)) do
+    if call('ZREM', queue_key(number), ARGV[2]) == 1 then forget_if_empty(number) end
+  end
   return call('HDEL', records, ARGV[2])
 end
 

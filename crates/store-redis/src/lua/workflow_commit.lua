@@ -1,5 +1,5 @@
 -- Applies transactions in order, and returns DONE or CONFLICT for each.
--- ARGV[1]: the number of queues. Then, per transaction: the number of writes, the counter changes, and the writes.
+-- ARGV[1]: the number of shared queues. Then, per transaction: the number of writes, the counter changes, and the writes.
 -- A write: key, expected stamp, body (empty deletes), queue number or empty, due time, lists to leave, lists to join.
 -- Each of the last two is a concatenation of list keys, each followed by a position.
 -- The counter changes are a concatenation too. Each is a group, a delta, the length of a name, and the name.
@@ -7,7 +7,7 @@ local WRITE_ARGS, MEMBERSHIP_LEN, COUNTER_FORMAT = 7, ${ID_LEN} + 4, '>c${ID_LEN
 -- Even, so that pairs stay together, and well below the number of values that `unpack` can return.
 local MAX_COMMAND_ARGS = 1000
 local argv = ARGV
-local queue_count = tonumber(argv[1])
+local shared_count = tonumber(argv[1])
 
 -- Runs a command with any number of arguments, and returns the sum of its replies.
 local function call_all(command, key, args)
@@ -50,10 +50,24 @@ end
 
 -- Removes records from every queue but `kept`, until `count` were found. The last queues are the busiest.
 local function dequeue(keys, count, kept)
-  for number = queue_count - 1, 0, -1 do
+  for number = shared_count - 1, 0, -1 do
     if count == 0 then return end
     if number ~= kept then count = count - call_all('ZREM', queue_key(number), keys) end
   end
+  if count == 0 then return end
+  -- A record usually leaves the queue in which it was just written or leased.
+  for _, number in ipairs(call('ZREVRANGE', grouped_queues, 0, -1)) do
+    local removed = tonumber(number) == kept and 0 or call_all('ZREM', queue_key(number), keys)
+    if removed > 0 then forget_if_empty(number) end
+    count = count - removed
+    if count == 0 then return end
+  end
+end
+
+-- Returns the number of records that were not in the queue yet.
+local function add_to_queue(number, entries)
+  if tonumber(number) >= shared_count then mark_used(number) end
+  return call_all('ZADD', queue_key(number), entries)
 end
 
 -- Moves the records of the writes at these positions in ARGV to their queues. A record is in at most one.
@@ -69,9 +83,9 @@ local function write_queues(writes)
       append(new_entries, queue, argv[at + 4], key)
     end
   end
-  for queue, args in pairs(new_entries) do call_all('ZADD', queue_key(queue), args) end
+  for queue, args in pairs(new_entries) do add_to_queue(queue, args) end
   for queue, queue_keys in pairs(keys) do
-    local moved_count = queue == '' and #queue_keys or call_all('ZADD', queue_key(queue), entries[queue])
+    local moved_count = queue == '' and #queue_keys or add_to_queue(queue, entries[queue])
     dequeue(queue_keys, moved_count, tonumber(queue))
   end
 end

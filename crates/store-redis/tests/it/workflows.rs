@@ -19,7 +19,9 @@ use belfry_test_support::redis::{RedisServer, unique_instance_id};
 
 use crate::script_client::retry_until_ok;
 
-const DUE_AT_START: Option<Due> = Some(Due { queue: WorkQueue::BulkRuns, at: START });
+fn due_at_start() -> Due {
+    Due { queue: WorkQueue::all().last().unwrap(), at: START }
+}
 
 fn single_shard_store(server: &RedisServer) -> Arc<RedisStore> {
     let clock = ManualClock::new();
@@ -43,7 +45,7 @@ fn sleeping_run(run_number: u32) -> Transaction {
     let join_lists = [workflow_key(1, 1), key("recipient")].map(|list| ListMembership { list, position: run_number });
     transaction(RecordWrite {
         body: vec![1; 150],
-        due: DUE_AT_START,
+        due: Some(due_at_start()),
         join_lists: join_lists.to_vec(),
         ..workflow_write(key("run"), 0, 1)
     })
@@ -73,7 +75,7 @@ async fn records_and_topics_can_be_deleted_but_not_added_when_memory_is_full() {
     let add_ann = SubscriberChanges { add: vec!["ann".into()], remove: Vec::new() };
     store.update_subscribers(&acme(), "news", &add_ann).await.unwrap();
     store
-        .commit_records(vec![transaction(RecordWrite { due: DUE_AT_START, ..workflow_write(key, 0, 1) })])
+        .commit_records(vec![transaction(RecordWrite { due: Some(due_at_start()), ..workflow_write(key, 0, 1) })])
         .await
         .unwrap();
 
@@ -83,7 +85,7 @@ async fn records_and_topics_can_be_deleted_but_not_added_when_memory_is_full() {
         store.update_subscribers(&acme(), "sport", &add_ann).await.unwrap_err(),
     ];
     assert!(errors.iter().all(|error| error.to_string().contains("out of memory")), "{errors:?}");
-    let requests = vec![TakeDueRequest { queue: WorkQueue::BulkRuns, limit: 10 }];
+    let requests = vec![TakeDueRequest { queue: due_at_start().queue, limit: 10 }];
     assert_eq!(store.take_due_records(requests, START, START).await.unwrap().records.len(), 1);
     assert_eq!(store.commit_records(vec![transaction(workflow_write(key, 1, 0))]).await, Ok(vec![CommitResult::Done]));
     assert_eq!(store.delete_topic(&acme(), "news").await, Ok(1));

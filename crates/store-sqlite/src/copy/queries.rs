@@ -162,7 +162,7 @@ const LIVE: &[Query] = &[
 const RECORDS: &[Query] = &[
     query("workflow_records", "t.seq", "", |row| {
         let to_due = |number: u8| -> Result<Due> {
-            let queue = WorkQueue::ALL.into_iter().find(|queue| queue.number() == number);
+            let queue = WorkQueue::from_number(number);
             Ok(Due { queue: queue.ok_or(DbError::Newer("a record"))?, at: row.time("due_at")? })
         };
         let due = row.get::<Option<_>>("queue")?.map(to_due).transpose()?;

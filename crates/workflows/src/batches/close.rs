@@ -6,7 +6,7 @@
 //! Each turn stores its decisions.
 
 use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
-use belfry_core::ports::records::Due;
+use belfry_core::ports::records::{Due, WorkQueue};
 use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Result, Tracked, contention_error};
 use belfry_domain::workflow::{ItemDecision, RunError, RunId, RunState, RunStatus, Step, decide_item};
 use belfry_domain::{Key, UnixMs};
@@ -14,7 +14,7 @@ use belfry_service::background::TENANT_ROUND_BUDGET;
 use futures::future::try_join_all;
 
 use super::{Batch, Batches};
-use crate::runs::record::{ActiveRun, Run, run_queue};
+use crate::runs::record::{ActiveRun, Run};
 
 /// Maximum number of items whose `drop_if` is evaluated in one turn.
 const MAX_DECISIONS_PER_TURN: usize = 128;
@@ -129,7 +129,11 @@ impl Batches {
         let items = kept.iter().chain(undecided);
         record.value.items = items.map(|item| (item.id(), item.trigger.content.data.len())).collect();
         record.value.kept_count = Some(kept.len());
-        let due = Due { queue: run_queue(record.value.is_bulk), at: self.clock.now() };
+        let queue = kept
+            .first()
+            .or(undecided.first())
+            .map_or(WorkQueue::Runs, |item| item.trigger.run_queue(record.value.is_bulk));
+        let due = Due { queue, at: self.clock.now() };
         self.records.put(change, record, Some(due), |_| Index::default());
     }
 

@@ -99,7 +99,7 @@ impl Batches {
         let mut record = match open_batch {
             Some(mut overdue) if overdue.value.closes_at <= now => {
                 let batch = std::mem::replace(&mut overdue.value, new_batch);
-                self.put_batch(&mut change, &mut Tracked::new(batch.id.0, batch));
+                self.put_batch(&mut change, &mut Tracked::new(batch.id.0, batch), &run.trigger);
                 overdue
             }
             Some(open_batch) => open_batch,
@@ -125,7 +125,7 @@ impl Batches {
             change.delete(&record, |_| Index::default());
             record = Tracked::new(record.value.id.0, record.value);
         }
-        self.put_batch(&mut change, &mut record);
+        self.put_batch(&mut change, &mut record, &run.trigger);
         Ok(change)
     }
 

@@ -23,8 +23,9 @@ use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::runs::decisions::Conditions;
-use crate::runs::record::{RunRecords, run_queue};
+use crate::runs::record::RunRecords;
 use crate::runs::sends::Sends;
+use crate::triggers::record::Trigger;
 
 /// A batch closes early once its items have this many bytes of data.
 const MAX_BATCH_DATA_BYTES: usize = 512 * 1024;
@@ -69,8 +70,8 @@ pub(crate) struct Batches {
 }
 
 impl Batches {
-    fn put_batch(&self, change: &mut Change, record: &mut Tracked<Batch>) {
-        let due = Due { queue: run_queue(record.value.is_bulk), at: record.value.closes_at };
+    fn put_batch(&self, change: &mut Change, record: &mut Tracked<Batch>, trigger: &Trigger) {
+        let due = Due { queue: trigger.run_queue(record.value.is_bulk), at: record.value.closes_at };
         self.records.put(change, record, Some(due), |_| Index::default());
     }
 }

@@ -7,7 +7,7 @@ use belfry_core::observe::WorkflowEvent;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::Profile;
-use belfry_core::ports::records::{Due, ListMembership, WorkQueue};
+use belfry_core::ports::records::{Due, ListMembership};
 use belfry_core::records::{Change, Index, Records, Result, Tracked};
 use belfry_domain::frequency::Frequency;
 use belfry_domain::inbox::MessageSources;
@@ -279,12 +279,8 @@ impl ActiveRun {
             RunStatus::Ended { at, .. } if run.is_dead_letter() => at.plus(self.trigger.state.window),
             RunStatus::Ended { .. } => return None,
         };
-        Some(Due { queue: run_queue(run.is_bulk), at })
+        Some(Due { queue: self.trigger.run_queue(run.is_bulk), at })
     }
-}
-
-pub(crate) const fn run_queue(is_bulk: bool) -> WorkQueue {
-    if is_bulk { WorkQueue::BulkRuns } else { WorkQueue::Runs }
 }
 
 /// Reads and writes the records of runs.

@@ -18,7 +18,7 @@ use futures::{StreamExt as _, stream};
 
 use super::decisions::Conditions;
 use super::progress::ProgressReader;
-use super::record::{ActiveRun, RunRecords, run_queue};
+use super::record::{ActiveRun, RunRecords};
 use super::sends::{PendingSend, Sends};
 use crate::WORK_LEASE;
 use crate::batches::Batches;
@@ -110,7 +110,8 @@ impl StepRunner {
                 ready_runs.push(run);
                 continue;
             }
-            let due = Due { queue: run_queue(run.record.value.is_bulk), at: self.clock.now().plus(WORK_LEASE) };
+            let due =
+                Due { queue: run.trigger.run_queue(run.record.value.is_bulk), at: self.clock.now().plus(WORK_LEASE) };
             let mut change = Change::default();
             self.records.put(&mut change, &mut run.record, Some(due), |_| Index::default());
             changes.push(change);

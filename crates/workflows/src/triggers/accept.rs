@@ -386,7 +386,7 @@ impl Triggers {
             is_bulk: content.attachments.as_ref().is_some_and(|attachments| attachments.need_pacing(&request.audience)),
             phase: Phase::FanOut(request.audience),
             due_at: now,
-
+            is_urgent: self.trigger_records.is_urgent(workflow),
             was_restored: false,
             skipped: request.skipped,
             cancelled_at: None,

@@ -80,8 +80,6 @@ impl SkippedRecipients {
 
 /// One page of an audience.
 pub(super) struct AudiencePage {
-    /// The page size that was requested.
-    pub limit: u16,
     /// The recipients who get a run.
     pub recipients: BTreeSet<String>,
     /// The audience after this page.
@@ -134,6 +132,6 @@ impl FanOuts {
             skipped.other_region += u64::from(is_in_other_region);
             !is_excluded && !is_in_other_region
         });
-        Ok(AudiencePage { limit, recipients, rest: audience, skipped })
+        Ok(AudiencePage { recipients, rest: audience, skipped })
     }
 }

@@ -21,7 +21,6 @@ use super::erasure::TriggerErasure;
 use super::people::TriggerPeople;
 use super::record::{Phase, Trigger, TriggerContent, TriggerRecords, TriggerState, content_key};
 use crate::WORK_LEASE;
-use crate::pacing::BulkThrottle;
 use crate::runs::record::{ActiveRun, Run, RunRecords};
 use crate::runs::runner::StepRunner;
 
@@ -48,7 +47,6 @@ pub(crate) struct FanOuts {
     pub people: Arc<TriggerPeople>,
     pub runner: Arc<StepRunner>,
     pub trigger_erasure: Arc<TriggerErasure>,
-    pub throttle: Arc<BulkThrottle>,
     pub records: Arc<Records>,
     pub topics: Arc<dyn TopicStore>,
     pub clock: Arc<dyn Clock>,
@@ -94,25 +92,20 @@ impl FanOuts {
     /// Creates the next page of runs and advances the cursor. Returns the runs to start, and the fan-out if this worker
     /// should continue it.
     async fn create_page(&self, fan_out: FanOut) -> Result<(Vec<ActiveRun>, Option<FanOut>)> {
-        let FanOut { mut record, trigger, mut remaining_count, next_page } = fan_out;
+        let FanOut { mut record, trigger, remaining_count, next_page } = fan_out;
         if record.value.has_pending_profiles() {
             return self.people.write_pending_profiles(record).await.map(|()| (Vec::new(), None));
-        }
-        if record.value.is_bulk {
-            // Shorten this step of bulk work if an urgent message has arrived since it began.
-            remaining_count = remaining_count.min(self.throttle.max_bulk_step_size());
         }
         let (id, owner, now) = (TriggerId(record.key), record.value.owner(), self.clock.now());
         let Phase::FanOut(audience) = &record.value.phase else { return Ok((Vec::new(), None)) };
         let page_size = remaining_count.min(MAX_SMALL_AUDIENCE);
-        let next_page = next_page.filter(|page| page.limit == page_size);
         let read_page = async {
             match next_page {
                 Some(page) => Ok(page),
                 None => self.read_audience_page(&owner, audience, &record.value.skipped, page_size).await,
             }
         };
-        let (AudiencePage { recipients, rest, skipped, .. }, trigger) =
+        let (AudiencePage { recipients, rest, skipped }, trigger) =
             futures::future::try_join(read_page, self.trigger_of_fan_out(&record, trigger)).await?;
         let Some(trigger) = trigger else { return Ok((Vec::new(), None)) };
         record.value.due_at = now;

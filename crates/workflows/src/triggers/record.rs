@@ -6,15 +6,18 @@ use std::time::Duration;
 
 use belfry_core::brand::Brand;
 use belfry_core::crypto::actors::FrozenActor;
+use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::{Due, WorkQueue};
 use belfry_core::records::{Change, Index, JsonRecord, Records, Result, Tracked};
+use belfry_core::store_format::{FormatGate, StoreFormat};
+use belfry_core::work_queue::{TenantGroup, Tier, WorkKind};
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::time::duration_ms;
 use belfry_domain::workflow::{Definition, RunId, SendStep, TEST_SUFFIX, TriggerId, Workflow};
-use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
+use belfry_domain::{Key, KeyKind, Priority, UnixMs, derive_key};
 use belfry_request::caller::Caller;
 pub use belfry_service::workflows::TOPIC_NOTIFICATION_WORKFLOW;
 use serde::{Deserialize, Serialize};
@@ -60,6 +63,9 @@ pub(crate) struct TriggerState {
     pub due_at: UnixMs,
     /// Whether the audience is larger than one page.
     pub is_bulk: bool,
+    /// Whether the workflow can send a high-priority message. Known only at accept and in a [`Trigger`].
+    #[serde(skip)]
+    pub is_urgent: bool,
     /// Whether the store was restored from a backup before the fan-out had finished.
     pub was_restored: bool,
     #[serde(default, skip_serializing_if = "SkippedRecipients::is_empty")]
@@ -78,6 +84,16 @@ impl TriggerState {
         Owner { tenant: self.tenant.clone(), environment: self.environment.clone() }
     }
 
+    const fn tier(&self, is_bulk: bool) -> Tier {
+        if is_bulk {
+            Tier::Bulk
+        } else if self.is_urgent {
+            Tier::Urgent
+        } else {
+            Tier::Ordinary
+        }
+    }
+
     pub fn index(&self) -> Index {
         let fan_out_list = matches!(self.phase, Phase::FanOut(_)).then(|| List::unfinished_fan_outs(&self.owner()).key);
         Index {
@@ -90,11 +106,6 @@ impl TriggerState {
                 .collect(),
             ..Index::default()
         }
-    }
-
-    fn due(&self) -> Due {
-        let is_urgent = matches!(self.phase, Phase::FanOut(_)) && !self.is_bulk;
-        Due { queue: if is_urgent { WorkQueue::Triggers } else { WorkQueue::BulkTriggers }, at: self.due_at }
     }
 }
 
@@ -199,9 +210,15 @@ pub(crate) struct Trigger {
     pub workflow: Arc<Workflow>,
     /// The key of the group that holds the workflow's per-step counters.
     pub step_counters: Key,
+    group: Option<TenantGroup>,
 }
 
 impl Trigger {
+    /// Returns the queue for one of the trigger's runs or batches.
+    pub const fn run_queue(&self, is_bulk: bool) -> WorkQueue {
+        WorkQueue::new(self.state.tier(is_bulk), self.group, WorkKind::Runs)
+    }
+
     /// Returns the list of the triggers with this one's cancel key. The key itself is not stored.
     pub fn cancel_key_list(&self) -> Option<Key> {
         let owner = self.state.owner();
@@ -232,21 +249,44 @@ pub(crate) type Triggers = BTreeMap<TriggerId, Result<Option<Arc<Trigger>>>>;
 
 /// Reads and writes the records of triggers.
 pub(crate) struct TriggerRecords {
+    pub format: Arc<FormatGate>,
+    pub policy: PolicySource,
     pub versions: Arc<VersionCopies>,
     pub records: Arc<Records>,
     pub clock: Arc<dyn Clock>,
 }
 
 impl TriggerRecords {
+    /// Returns `None` while version 0.3.0, which reads only the shared queues, may still need the store.
+    fn group_of(&self, state: &TriggerState) -> Option<TenantGroup> {
+        self.format.is_known_to_allow(StoreFormat::V0_4).then(|| TenantGroup::of(&state.tenant))
+    }
+
+    pub(super) fn is_urgent(&self, workflow: &Workflow) -> bool {
+        let policy = (self.policy)();
+        workflow
+            .sends()
+            .filter_map(|(_, send)| policy.classes.get(&send.class))
+            .any(|class| class.priority == Priority::High)
+    }
+
+    fn due(&self, state: &TriggerState) -> Due {
+        let queue = match state.phase {
+            Phase::FanOut(_) => WorkQueue::new(state.tier(state.is_bulk), self.group_of(state), WorkKind::Triggers),
+            _ => WorkQueue::BulkTriggers,
+        };
+        Due { queue, at: state.due_at }
+    }
+
     /// Adds a write of a trigger's state to `change`.
     pub(crate) fn put_trigger(&self, change: &mut Change, record: &mut Tracked<TriggerState>) {
-        let due = record.value.due();
+        let due = self.due(&record.value);
         self.records.put(change, record, Some(due), TriggerState::index);
     }
 
     /// Like [`Self::put_trigger`], but renews this worker's lease. Any other write makes the trigger due again.
     pub(super) fn put_leased_trigger(&self, change: &mut Change, record: &mut Tracked<TriggerState>) {
-        let due = Due { at: self.clock.now().plus(WORK_LEASE), ..record.value.due() };
+        let due = Due { at: self.clock.now().plus(WORK_LEASE), ..self.due(&record.value) };
         self.records.put(change, record, Some(due), TriggerState::index);
     }
 
@@ -288,7 +328,7 @@ impl TriggerRecords {
     pub(crate) async fn assemble_trigger(
         &self,
         id: TriggerId,
-        state: TriggerState,
+        mut state: TriggerState,
         content: TriggerContent,
     ) -> Result<Arc<Trigger>> {
         let workflow = match &content.program {
@@ -305,6 +345,8 @@ impl TriggerRecords {
         };
         let workflow = with_classes(workflow, &content.categories);
         let step_counters = step_counter_group(&state.owner(), &state.workflow);
-        Ok(Arc::new(Trigger { id, state, content, workflow, step_counters }))
+        state.is_urgent = self.is_urgent(&workflow);
+        let group = self.group_of(&state);
+        Ok(Arc::new(Trigger { id, state, content, workflow, step_counters, group }))
     }
 }

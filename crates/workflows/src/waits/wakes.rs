@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
-use belfry_core::ports::records::{CommitResult, Due};
+use belfry_core::ports::records::{CommitResult, Due, WorkQueue};
 use belfry_core::records::{Change, Index, MAX_WRITE_ATTEMPTS, Records, Result, Tracked, contention_error};
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::wake_queue::WakeQueue;
@@ -16,7 +16,8 @@ use belfry_domain::Key;
 use belfry_domain::workflow::RunId;
 
 use crate::WORK_LEASE;
-use crate::runs::record::{Run, run_queue};
+use crate::runs::record::Run;
+use crate::triggers::record::{TriggerRecords, Triggers};
 
 /// How long after a wake a condition is checked again, for a change that was about to be written.
 pub(crate) const SECOND_CHECK_DELAY: Duration = Duration::from_secs(15);
@@ -37,6 +38,7 @@ pub(crate) async fn run_waker(waker: Arc<RunWaker>, context: WorkerContext) {
 
 /// Makes waiting runs due.
 pub(crate) struct RunWaker {
+    pub trigger_records: Arc<TriggerRecords>,
     pub wake_queue: Arc<WakeQueue>,
     pub records: Arc<Records>,
     pub clock: Arc<dyn Clock>,
@@ -65,10 +67,13 @@ impl RunWaker {
             let keys = Vec::from_iter(pending.iter().copied());
             let mut wakes = Vec::new();
             let mut outage = Ok(());
-            for (key, read) in keys.iter().zip(self.records.get_each::<Run>(keys.clone()).await) {
+            let reads = self.records.get_each::<Run>(keys.clone()).await;
+            let trigger_ids = reads.iter().flatten().flatten().map(|run| run.value.trigger).collect();
+            let triggers = self.trigger_records.load_triggers(trigger_ids).await;
+            for (key, read) in keys.iter().zip(reads) {
                 match read {
                     Ok(Some(run)) if run.value.runnable_at().is_some() && !run.value.is_tombstone() => {
-                        wakes.push((key, self.plan_wake(run)))
+                        wakes.push((key, self.plan_wake(run, &triggers)))
                     }
                     Err(error @ StoreError::Unavailable(_)) => outage = Err(error),
                     other => {
@@ -90,12 +95,17 @@ impl RunWaker {
         Err(contention_error())
     }
 
-    fn plan_wake(&self, mut run: Tracked<Run>) -> Change {
+    fn plan_wake(&self, mut run: Tracked<Run>, triggers: &Triggers) -> Change {
         let now = self.clock.now();
         // Always later than the last write, so that the record changes whatever the clocks say.
         let last_write = run.value.woken_at.map_or(run.value.updated_at, |at| at.max(run.value.updated_at));
         run.value.woken_at = Some(now.max(last_write.plus(Duration::from_millis(1))));
-        let due = Due { queue: run_queue(run.value.is_bulk), at: now };
+        let queue = match triggers.get(&run.value.trigger) {
+            Some(Ok(Some(trigger))) => trigger.run_queue(run.value.is_bulk),
+            // The wake must not be lost, and any queue reaches a worker.
+            _ => WorkQueue::BulkRuns,
+        };
+        let due = Due { queue, at: now };
         let mut change = Change::default();
         self.records.put(&mut change, &mut run, Some(due), |_| Index::default());
         change

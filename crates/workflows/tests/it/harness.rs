@@ -1,7 +1,7 @@
 //! A workflow service without an engine: notifications are accepted, and nothing sends them.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -19,14 +19,16 @@ use belfry_core::ports::records::{
     CommitResult, DueRecords, ListEntry, ListQuery, RecordStore, TakeDueRequest, Transaction,
 };
 use belfry_core::ports::topics::{SubscriberChanges, TopicStore as _};
+use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_core::system::SystemRng;
+use belfry_core::work_queue::Tier;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{Key, NotificationId, State, UnixMs};
 use belfry_request::address::parse_stored_mailbox;
 use belfry_request::caller::Caller;
 use belfry_request::json::parse;
-use belfry_service::{ServiceDeps, Services};
+use belfry_service::{ServiceDeps, ServiceOptions, Services};
 use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
 use belfry_test_support::policy::policy;
@@ -65,7 +67,7 @@ impl Clock for VirtualClock {
 #[derive(Default)]
 pub struct TelemetrySpy {
     accepted_ids: Mutex<Vec<NotificationId>>,
-    pub throttled_step_count: AtomicU64,
+    pub lags: Mutex<Vec<(Tier, Duration)>>,
 }
 
 impl TelemetrySink for TelemetrySpy {
@@ -73,8 +75,8 @@ impl TelemetrySink for TelemetrySpy {
         if let TelemetryEvent::IntentAccepted { notification, .. } = event {
             self.accepted_ids.lock().unwrap().push(*notification);
         }
-        if matches!(event, TelemetryEvent::Workflow(WorkflowEvent::StepThrottled)) {
-            self.throttled_step_count.fetch_add(1, Ordering::SeqCst);
+        if let TelemetryEvent::Workflow(WorkflowEvent::Lag { tier, lag }) = event {
+            self.lags.lock().unwrap().push((*tier, *lag));
         }
     }
 }
@@ -127,6 +129,8 @@ impl Stall {
 pub struct FailingStore {
     inner: Arc<SqliteStore>,
     pub commit_count: AtomicU64,
+    /// Counts the records that were read by key and the queues that were polled.
+    pub read_count: AtomicUsize,
     /// The 1-based number of the commit that fails, and whether it is applied before the error is returned.
     pub failure: Mutex<Option<(u64, bool)>>,
     /// Whether a commit first yields, so that other work can happen between a worker's reads and its writes.
@@ -157,6 +161,7 @@ impl RecordStore for FailingStore {
     }
 
     async fn get_records(&self, keys: Vec<Key>) -> Vec<Result<Vec<u8>, StoreError>> {
+        self.read_count.fetch_add(keys.len(), Ordering::SeqCst);
         self.inner.get_records(keys).await
     }
 
@@ -166,6 +171,7 @@ impl RecordStore for FailingStore {
         now: UnixMs,
         retry_at: UnixMs,
     ) -> Result<DueRecords, StoreError> {
+        self.read_count.fetch_add(requests.len(), Ordering::SeqCst);
         self.inner.take_due_records(requests, now, retry_at).await
     }
 
@@ -265,6 +271,7 @@ impl Harness {
         let records = Arc::new(FailingStore {
             inner: previous.map_or(&store, |previous| &previous.records.inner).clone(),
             commit_count: AtomicU64::new(0),
+            read_count: AtomicUsize::new(0),
             failure: Mutex::new(None),
             is_slow: AtomicBool::new(false),
             stall: Stall::default(),
@@ -280,7 +287,6 @@ impl Harness {
             caps: store.clone(),
             holds: store.clone(),
             pauses: pauses.clone(),
-            throttle_after_urgent: Duration::from_secs(10),
             run_event_sinks: Vec::new(),
             separate_live_store: None,
         };
@@ -295,6 +301,17 @@ impl Harness {
     pub fn rebuild_service(&mut self, edit: impl FnOnce(&mut WorkflowDeps)) {
         edit(&mut self.deps);
         self.service = WorkflowService::new(self.deps.clone());
+    }
+
+    /// Replaces the service with one whose store has this format.
+    pub async fn use_format(&mut self, stored: StoreFormat) {
+        let installation = SqliteStore::in_memory(self.clock.clone());
+        stored.write(&*installation).await.unwrap();
+        let format = FormatGate::new(installation, true, self.telemetry_spy.clone());
+        assert_eq!(format.read().await, Ok(stored));
+        let options = ServiceOptions { format, ..ServiceOptions::default() };
+        let services = Arc::new(Services::with_options(self.services.deps.clone(), &[7; 32], options));
+        self.rebuild_service(|deps| deps.services = services);
     }
 
     pub async fn define(&self, steps: &[Value]) {

@@ -11,6 +11,7 @@ mod choices;
 mod crashes;
 mod erasure;
 mod events;
+mod fairness;
 mod fan_out;
 mod fetches;
 mod harness;

@@ -13,6 +13,7 @@ use belfry_core::ports::raw::{Collection, ScanCursor};
 use belfry_core::ports::records::{RecordStore as _, TakeDueRequest, WorkQueue};
 use belfry_core::ports::workflows::RunEraser as _;
 use belfry_core::records::Result;
+use belfry_core::work_queue::{TenantGroup, Tier, WorkKind};
 use belfry_domain::State;
 use belfry_domain::engagement::Tracked;
 use belfry_domain::timeline::{ReceiptKind, TimelineEvent};
@@ -180,8 +181,9 @@ async fn a_waiting_run_is_small_and_is_not_due_before_its_timeout() {
         let body = harness.store.get_records(vec![RunId::new(id, recipient).0]).await.remove(0).unwrap();
         assert!((1..=150).contains(&body.len()), "{}", body.len());
         let now = harness.clock.now();
-        let due = harness.store.take_due_records(vec![TakeDueRequest { queue: WorkQueue::Runs, limit: 1 }], now, now);
-        assert_eq!(due.await.unwrap().next_due, Some(now.plus(DAY)));
+        let queue = WorkQueue::Grouped(Tier::Ordinary, TenantGroup::of("acme"), WorkKind::Runs);
+        let due = harness.store.take_due_records(vec![TakeDueRequest { queue, limit: 1 }], now, now);
+        assert_eq!(due.await.unwrap().next_due(), Some(now.plus(DAY)));
     }
 }
 

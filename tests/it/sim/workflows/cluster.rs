@@ -133,7 +133,6 @@ where
         caps: store,
         holds: holds.clone(),
         pauses: Arc::new(PauseCache::new(holds.clone())),
-        throttle_after_urgent: Duration::from_secs(10),
         run_event_sinks: Vec::new(),
         separate_live_store,
     });
