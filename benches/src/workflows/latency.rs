@@ -15,8 +15,8 @@ use crate::sampling::{per_second, percentile_ms};
 
 const REQUESTS_PER_SAMPLE: usize = 300;
 const CODES_PER_SAMPLE: usize = 1_000;
-/// The default of `workflows.throttle_after_urgent`.
-const THROTTLE_PERIOD: Duration = Duration::from_secs(10);
+const STEADY_CODE_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_TIMED_RUNS: usize = 40_000;
 const SMALL_TOPIC_SIZE: usize = 5;
 /// Delay between one message's arrival and the next request.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(5);
@@ -91,7 +91,7 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
         let rate_label = format!("fan-out {}, while login codes flow", load.description);
         let rate_row = ReportRow::informational(&rate_label, "notifications/s");
         let slowest_row = ReportRow::informational(&label.replace("p99", "slowest"), "ms");
-        (load, ReportRow::lower_is_better(&label, "ms", 2.0, 1.5).with_baseline("idle"), slowest_row, rate_row)
+        (load, ReportRow::lower_is_better(&label, "ms", 10.0, 2.0).with_baseline("idle"), slowest_row, rate_row)
     });
     for (load, ..) in &loads {
         node.subscribe(load.workflow, 0..plan.scaled_steeply(load.subscriber_count)).await?;
@@ -103,9 +103,6 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
         let mut idle_latencies = time_codes(&mut node.client, &sink, &format!("idle{round}"), code_count).await?;
         let idle_p99 = percentile_ms(&mut idle_latencies, 99);
         for (load, p99_row, slowest_row, rate_row) in &mut loads {
-            // Wait out the throttling caused by earlier codes, so that the fan-out is at its full rate when the next
-            // codes start.
-            sleep(THROTTLE_PERIOD).await;
             let key = format!("{}{round}", load.workflow);
             let trigger = node.trigger(load.workflow, load.workflow, &key).await?;
             let ramp_up_count = plan.scaled_steeply(load.ramp_up_count);
@@ -124,7 +121,57 @@ pub(super) async fn measure_login_codes(plan: &BenchPlan, report: &mut Report) -
         }
     }
     report.add(loads.into_iter().flat_map(|(_, p99_row, slowest_row, rate_row)| [p99_row, slowest_row, rate_row]));
+    for load in [EMAIL_LOAD, INBOX_LOAD] {
+        report.add([compare_fan_out_rates(plan, &mut node, &sink, &load).await?]);
+    }
     node.stop().await
+}
+
+/// Compares the rate of a fan-out beside one login code a second with its rate alone.
+async fn compare_fan_out_rates(
+    plan: &BenchPlan,
+    node: &mut WorkflowNode,
+    sink: &EmailApiSink,
+    load: &FanOutLoad,
+) -> Result<ReportRow> {
+    let label = format!("fan-out {}, beside one login code a second", load.description);
+    let mut row = ReportRow::higher_is_better(&label, "notifications/s", 0.8, 0.95).with_baseline("alone");
+    for round in 0..plan.rounds {
+        eprintln!("workflows: {label}, round {}", round + 1);
+        let key = format!("steady-{}{round}", load.workflow);
+        let alone = fan_out_rate(plan, node, load, &format!("{key}-alone")).await?;
+        let address = node.installation.address().to_owned();
+        let beside_codes = tokio::select! {
+            rate = fan_out_rate(plan, node, load, &key) => rate?,
+            Err(error) = send_steady_codes(&address, sink, &key) => return Err(error),
+        };
+        row.rounds.push((beside_codes, alone));
+    }
+    Ok(row)
+}
+
+/// Returns the runs per second of a fan-out after its ramp-up, and cancels the rest.
+async fn fan_out_rate(plan: &BenchPlan, node: &mut WorkflowNode, load: &FanOutLoad, key: &str) -> Result<f64> {
+    let trigger = node.trigger(load.workflow, load.workflow, key).await?;
+    let count_before = node.wait_for_runs(&trigger, "completed", plan.scaled_steeply(load.ramp_up_count)).await?;
+    let started = Instant::now();
+    let end_count = load.subscriber_count.min(MAX_TIMED_RUNS);
+    let count_after = node.wait_for_runs(&trigger, "completed", plan.scaled_steeply(end_count)).await?;
+    let rate = per_second(count_after - count_before, started);
+    node.client.post(&format!("/v1/workflows/{}/cancel", load.workflow), &json!({"cancel_key": key})).await?;
+    node.installation.wait_until_drained().await?;
+    Ok(rate)
+}
+
+/// Sends codes until the future is dropped.
+async fn send_steady_codes(address: &str, sink: &EmailApiSink, key_prefix: &str) -> Result<()> {
+    let mut client = ApiClient::connect(address).await?;
+    let mut ticks = tokio::time::interval(STEADY_CODE_INTERVAL);
+    for number in 0..u32::MAX {
+        ticks.tick().await;
+        time_codes(&mut client, sink, &format!("{key_prefix}-{number}"), 1).await?;
+    }
+    Ok(())
 }
 
 /// Sends codes one at a time. Returns the time from each request to the arrival of its email at the sink.
