@@ -69,6 +69,17 @@ impl List {
         Self { key, is_in_one_partition: true }
     }
 
+    pub fn runs_awaiting_events(owner: &Owner, workflow: &str, recipient: &str) -> Self {
+        let key =
+            owner.document_key("awaiting runs", &[workflow, recipient]).in_partition_of(recipient_partition(recipient));
+        Self { key, is_in_one_partition: true }
+    }
+
+    /// The triggers whose runs are missing from [`Self::runs_awaiting_events`] because of the store's format.
+    pub fn unindexed_triggers(owner: &Owner, workflow: &str) -> Self {
+        Self::across_partitions(owner.document_key("unindexed triggers", &[workflow]))
+    }
+
     pub fn step_data_of_recipient(owner: &Owner, recipient: &str) -> Self {
         let key = owner.document_key("step data", &[recipient]).in_partition_of(recipient_partition(recipient));
         Self { key, is_in_one_partition: true }

@@ -144,6 +144,7 @@ impl Run {
             return index;
         }
         index.lists.insert(newest_first(recipient_list, self.state.started_at));
+        index.lists.extend(crate::waits::index::membership(self, &trigger.state));
         let failed_at = self.ended_at().filter(|_| self.is_dead_letter());
         index.lists.extend(failed_at.map(|at| newest_first(List::failed_runs(&trigger.state.owner()).key, at)));
         let counter_group = trigger.step_counters;

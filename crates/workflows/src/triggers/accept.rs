@@ -41,6 +41,7 @@ use crate::lists::List;
 use crate::recovery::versions::VersionCopies;
 use crate::runs::decisions::Conditions;
 use crate::runs::sends::load_templates;
+use crate::waits::index::position_of;
 
 /// The parts of a trigger request other than its body.
 #[derive(Clone, Debug)]
@@ -370,10 +371,14 @@ impl Triggers {
         let mut classes: Vec<_> = classes.filter_map(|class| policy.classes.get(class)).collect();
         let window = classes.iter().map(|class| class.dedup_window).max();
         classes.retain(|class| Some(class.dedup_window) < window && self.has_separate_store);
+        let cancel_list = request.cancel_key.map(|key| List::triggers_with_cancel_key(&owner, &workflow.name, &key));
+        let awaits_events = workflow.steps.iter().any(|step| step.awaited_event().is_some());
+        let may_index = self.format.is_known_to_allow(StoreFormat::V0_4);
         let people = content.actor.iter().chain(&content.only_recipient);
         let lists = (people.map(|person| List::triggers_of_person(&owner, person)))
-            .chain(request.cancel_key.map(|key| List::triggers_with_cancel_key(&owner, &workflow.name, &key)))
+            .chain(cancel_list)
             .chain([List::triggers_of_workflow(&owner, &workflow.name)])
+            .chain((awaits_events && !may_index).then(|| List::unindexed_triggers(&owner, &workflow.name)))
             .chain(List::resettable_triggers(&owner));
         TriggerState {
             tenant: caller.tenant.clone(),
@@ -384,6 +389,7 @@ impl Triggers {
             shorter_windows: classes.iter().map(|class| (class.name.clone(), class.dedup_window.as_secs())).collect(),
             lists: lists.map(|list| list.key).collect(),
             is_bulk: content.attachments.as_ref().is_some_and(|attachments| attachments.need_pacing(&request.audience)),
+            event_position: (awaits_events && may_index).then(|| cancel_list.map_or(0, position_of)),
             phase: Phase::FanOut(request.audience),
             due_at: now,
             is_urgent: self.trigger_records.is_urgent(workflow),

@@ -59,6 +59,9 @@ pub(crate) struct TriggerState {
     pub shorter_windows: BTreeMap<String, u64>,
     /// The lists that the trigger is in: those of its people, its cancel key, its workflow and an erased actor, in order.
     pub lists: Vec<Key>,
+    /// Set if the runs are in [`List::runs_awaiting_events`]. Needs format 0.4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub event_position: Option<u32>,
     pub phase: Phase,
     pub due_at: UnixMs,
     /// Whether the audience is larger than one page.

@@ -15,8 +15,8 @@ use belfry_core::records::{
     Change, Index, JsonRecord, MAX_WRITE_ATTEMPTS, Record, Records, Result, Tracked, contention_error,
 };
 use belfry_core::store_deadline;
-use belfry_domain::UnixMs;
 use belfry_domain::workflow::{ReceivedEvent, RunId, Step, TriggerId, Workflow, parse_event_name};
+use belfry_domain::{Key, UnixMs};
 use belfry_request::caller::Caller;
 use belfry_request::canonical::fingerprint;
 use belfry_request::fields::FieldProblem;
@@ -26,6 +26,7 @@ use belfry_request::schema::Kind;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 
+use super::index::find_open_runs;
 use super::wakes::RunWaker;
 use crate::definitions::Definitions;
 use crate::lists::{List, MAX_PAGE_SIZE, list_keys};
@@ -238,9 +239,13 @@ impl Waits {
             let triggers = run.items.iter().chain([&run.trigger]).filter(|_| may_continue || run.is_dead_letter());
             Vec::from_iter(triggers.map(|id| (*id, run.state.unfinished_step())))
         };
-        triggers.extend(
-            self.find_triggers(List::runs_of_recipient(owner, &request.recipient), request, trigger_if_open).await?,
-        );
+        let open_runs =
+            find_open_runs(&self.records, owner, request.workflow, &request.recipient, request.cancel_key.as_deref());
+        let all_runs = List::runs_of_recipient(owner, &request.recipient);
+        triggers.extend(match open_runs.await? {
+            Some(keys) => self.find_triggers_among(keys, request, trigger_if_open).await?,
+            None => self.find_triggers(all_runs, request, trigger_if_open).await?,
+        });
         let window = (self.policy)().classes.values().map(|class| class.dedup_window).max().unwrap_or_default();
         Ok(EventReceipt {
             workflow: request.workflow.to_owned(),
@@ -264,21 +269,32 @@ impl Waits {
         let mut after = None;
         loop {
             let page = list_keys(&self.records, list, after, MAX_PAGE_SIZE).await?;
-            let positions: Vec<(TriggerId, u8)> =
-                self.records.get_all(page.items).await?.into_iter().flat_map(&candidates).collect();
-            for positions in positions.chunks(MAX_PAGE_SIZE.into()) {
-                let triggers = self.trigger_records.load_triggers(positions.iter().map(|(id, _)| *id).collect()).await;
-                for (id, next_step) in positions {
-                    let trigger = triggers.get(id).cloned().unwrap_or(Ok(None))?;
-                    found.extend(trigger.filter(|trigger| request.counts_for(trigger, *next_step)).map(|_| *id));
-                }
-            }
+            found.extend(self.find_triggers_among(page.items, request, &candidates).await?);
             store_deadline::renew();
             after = page.next_cursor;
             if after.is_none() || found.len() > MAX_TRIGGERS {
                 return Ok(found);
             }
         }
+    }
+
+    async fn find_triggers_among<T: Record, I: IntoIterator<Item = (TriggerId, u8)>>(
+        &self,
+        keys: Vec<Key>,
+        request: &EventRequest<'_>,
+        candidates: impl Fn(Tracked<T>) -> I,
+    ) -> Result<BTreeSet<TriggerId>> {
+        let mut found = BTreeSet::new();
+        let positions: Vec<(TriggerId, u8)> =
+            self.records.get_all(keys).await?.into_iter().flat_map(&candidates).collect();
+        for positions in positions.chunks(MAX_PAGE_SIZE.into()) {
+            let triggers = self.trigger_records.load_triggers(positions.iter().map(|(id, _)| *id).collect()).await;
+            for (id, next_step) in positions {
+                let trigger = triggers.get(id).cloned().unwrap_or(Ok(None))?;
+                found.extend(trigger.filter(|trigger| request.counts_for(trigger, *next_step)).map(|_| *id));
+            }
+        }
+        Ok(found)
     }
 
     async fn save_receipt(&self, receipt: &mut Tracked<EventReceipt>) -> Result<bool> {

@@ -2,6 +2,7 @@
 //! woken second. Only a worker decides the wait, by a compare-and-set of the run.
 
 pub(crate) mod events;
+pub(crate) mod index;
 pub(crate) mod wakes;
 
 pub(crate) use events::EventReceipt;

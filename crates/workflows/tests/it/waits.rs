@@ -13,6 +13,7 @@ use belfry_core::ports::raw::{Collection, ScanCursor};
 use belfry_core::ports::records::{RecordStore as _, TakeDueRequest, WorkQueue};
 use belfry_core::ports::workflows::RunEraser as _;
 use belfry_core::records::Result;
+use belfry_core::store_format::StoreFormat;
 use belfry_core::work_queue::{TenantGroup, Tier, WorkKind};
 use belfry_domain::State;
 use belfry_domain::engagement::Tracked;
@@ -371,4 +372,68 @@ async fn a_wait_for_an_outcome_times_out_while_the_message_is_held() {
     let id = harness.start("k", &to(&["ann"])).await;
     harness.advance_time(DAY).await;
     assert_eq!(harness.outcomes(id).await[1], "timed_out");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_reads_neither_ended_runs_nor_those_of_other_cancel_keys() {
+    for has_key in [false, true] {
+        let harness = Harness::new(&[wait(), send("thanks", "inbox", "welcome")]).await;
+        let mut read_counts = Vec::new();
+        for (key, unrelated) in [("first", 0..1), ("second", 1..10)] {
+            for number in unrelated {
+                harness.start(&number.to_string(), &to(&["ann"])).await;
+            }
+            let mut event = paid(1);
+            if has_key {
+                event["cancel_key"] = key.into();
+            } else {
+                harness.cancel(&json!({"cancel_key": "all"})).await;
+            }
+            harness.start(key, &json!({"to": {"recipients": ["ann"]}, "cancel_key": key})).await;
+            harness.records.read_count.store(0, Ordering::SeqCst);
+            assert_eq!(harness.event(key, &event).await, stored(1, false));
+            read_counts.push(harness.records.read_count.load(Ordering::SeqCst));
+        }
+        assert_eq!(read_counts[0], read_counts[1]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_reaches_runs_of_both_store_formats() {
+    // A node learns of a raised format a few seconds late, so either can come first.
+    for formats in [[StoreFormat::V0_3, StoreFormat::V0_4], [StoreFormat::V0_4, StoreFormat::V0_3]] {
+        let mut harness = Harness::new(&[wait(), send("thanks", "inbox", "welcome")]).await;
+        for format in formats {
+            harness.use_format(format).await;
+            harness.start(format.name(), &to(&["ann"])).await;
+            harness.advance_time(MINUTE).await;
+        }
+        assert_eq!(harness.event("e", &paid(1)).await, stored(2, false));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_reaches_more_than_a_page_of_open_runs() {
+    let harness = Harness::new(&[wait(), send("thanks", "inbox", "welcome")]).await;
+    for number in 0..130 {
+        harness.trigger(&number.to_string(), &to(&["ann"])).await;
+    }
+    harness.advance_time(NOW).await;
+    assert_eq!(harness.event("e", &paid(1)).await, stored(130, false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_with_a_cancel_key_reaches_the_run_that_continues_its_batch() {
+    let harness = Harness::new(&[
+        json!({"name": "collect", "batch": {"window": "1m"}}),
+        wait(),
+        send("thanks", "inbox", "welcome"),
+    ])
+    .await;
+    for key in ["a", "b"] {
+        harness.start(key, &json!({"to": {"recipients": ["ann"]}, "cancel_key": key})).await;
+    }
+    harness.advance_time(MINUTE).await;
+    let event = json!({"event": "paid", "recipient": "ann", "cancel_key": "a"});
+    assert_eq!(harness.event("e", &event).await, stored(1, false));
 }
