@@ -1,7 +1,6 @@
 //! Builds the workflow service and starts its worker.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};

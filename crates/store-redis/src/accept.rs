@@ -48,6 +48,15 @@ pub(super) struct ShardAcceptRequest {
     reply: oneshot::Sender<Result<Vec<AcceptItemResult>>>,
 }
 
+impl ShardAcceptRequest {
+    fn is_urgent(&self) -> bool {
+        self.items
+            .iter()
+            .flat_map(|item| &item.waiting_deliveries)
+            .any(|delivery| delivery.lane.priority == Priority::High)
+    }
+}
+
 /// Result of storing one notification.
 pub(super) struct AcceptItemResult {
     outcome: AcceptResult,
@@ -87,9 +96,10 @@ pub(super) async fn run_batches(
         while !pending.is_empty() {
             store.store_and_reply(take_next_round(&mut pending, store.shards.len())).await;
             if !pending.is_empty() {
-                // New requests must not wait for the backlog of another shard.
+                // New requests must not wait for the backlog of another shard, nor urgent ones for any backlog.
                 let room = max_pending.saturating_sub(pending.len());
                 pending.extend(std::iter::from_fn(|| receiver.try_recv().ok()).take(room));
+                pending.sort_by_cached_key(|request| !request.is_urgent());
             }
         }
     }
@@ -99,9 +109,8 @@ pub(super) async fn run_batches(
 /// costs Redis as much as several items. There is no timer, so this adds latency only on a busy node.
 async fn fill_batch(receiver: &mut mpsc::Receiver<ShardAcceptRequest>, pending: &mut Vec<ShardAcceptRequest>) {
     for _ in 0..MAX_FILL_ROUNDS {
-        let items = || pending.iter().flat_map(|request| &request.items);
-        let is_urgent = |delivery: &WaitingDelivery| delivery.lane.priority == Priority::High;
-        if items().count() >= FULL_BATCH_ITEMS || items().flat_map(|item| &item.waiting_deliveries).any(is_urgent) {
+        let item_count: usize = pending.iter().map(|request| request.items.len()).sum();
+        if item_count >= FULL_BATCH_ITEMS || pending.iter().any(ShardAcceptRequest::is_urgent) {
             return;
         }
         tokio::task::yield_now().await;
