@@ -61,7 +61,11 @@ fn a_recipient_import_stores_the_opt_outs() {
     std::fs::write(dir.join("file"), file).unwrap();
     let output = run(dir, &["recipients", "import", "file"], &[]);
     assert!(output.stdout.starts_with("Stored the opt-outs of 3 rows.\n4 rows: 4 created"), "{output:?}");
-    for (id, expected) in [("ann", [false; 3]), ("bob", [false, true, true]), ("cy", [false; 3]), ("di", [true; 3])] {
+    std::fs::write(dir.join("file"), "id,email,Unsubscribed\ned,ed@example.com,no\ned,work@example.com,yes").unwrap();
+    assert_eq!(run(dir, &["recipients", "import", "file"], &[]).code, 3);
+    for (id, expected) in
+        [("ed", [false; 3]), ("ann", [false; 3]), ("bob", [false, true, true]), ("cy", [false; 3]), ("di", [true; 3])]
+    {
         let output = run(dir, &["preferences", "show", id, "--output", "json"], &[]);
         let preferences: Value = serde_json::from_str(&output.stdout).unwrap();
         let rows = preferences["effective"].as_array().unwrap();

@@ -138,7 +138,8 @@ async fn the_duplicates_of_an_opted_out_row_are_skipped_and_an_unknown_value_is_
     let first_chunk = "1,Ann <ANN@example.com>,,,no\n".repeat(128);
     let file = format!(
         "id,email,recipient,phone,Unsubscribed\n{first_chunk}2,ann@example.com,ann,+46701234567,yes\n\
-         3,work@example.com,ann,,\n2,home@example.com,,,\n4,bob@example.com,,+46701234567,perhaps\n"
+         3,work@example.com,ann,,\n2,home@example.com,,,\n4,bob@example.com,,+46701234567,perhaps\n\
+         5,cy@example.com,,,no\n5,,,,yes\n6,di@example.com,,,no\n6,invalid,,,yes\n"
     );
     let report = upload(&app, &path, CSV, &file).await.text;
     assert!(report.contains("of a row that has opted out") && report.contains("unrecognised value"), "{report}");

@@ -220,6 +220,10 @@ impl<T: Target> Import<'_, T> {
                 let hash = self.first_rows.hasher().hash_one(&item);
                 let (line, first_hash) = *self.first_rows.entry(id.to_owned()).or_insert((row.line, hash));
                 if hash != first_hash {
+                    // The profile keeps the first row's addresses, so the opt-out must also name the recipient.
+                    for column in parser.opt_outs(row) {
+                        self.opt_outs.extend(OptOut::from_column(row.line, &json!({"id": id}), &parser.header, column));
+                    }
                     return Err(format!("repeats the id of line {line} with other values"));
                 }
             }

@@ -10,7 +10,9 @@ use belfry_request::address;
 use belfry_request::phone::strip_trunk_prefix;
 use belfry_tables::values::phone::Country;
 use belfry_tables::values::{email, id, locale, number, phone, words, zone};
+use belfry_tables::{Header, OptOutColumn, Row};
 use belfry_templates::json::JsonEscaped;
+use serde_json::json;
 
 use super::opt_outs::OptOutFilter;
 use super::row_ids::{ROUNDED_ID_WARNING, RowIdDeriver, SharedIdDetector};
@@ -129,6 +131,32 @@ impl RowBuilder {
         }
         to_json.push('}');
         Ok((id, to_json))
+    }
+
+    /// As [`Self::build`], but returns `None` for a row that has opted out. An invalid row's opt-out counts too, because
+    /// the person may have another row.
+    pub fn build_unless_opted_out(
+        &mut self,
+        cells: &RowCells<'_>,
+        header: &Header,
+        columns: &[OptOutColumn],
+        row: &Row,
+    ) -> Result<Option<(String, String)>, RowProblem> {
+        let built = self.build(cells);
+        let has_opted_out = match &built {
+            Ok((id, to)) => self.opt_outs.skips(header, columns, row, id, to),
+            Err(_) => {
+                // With a recipient, even an empty one, the opt-out applies on channels for which the row has no address.
+                let mut to = json!({"recipient": ""});
+                for cell in &cells.fields {
+                    if let Ok(member) = parse_member(cell, self.country) {
+                        to[cell.field] = json!(member.text);
+                    }
+                }
+                self.opt_outs.skips(header, columns, row, cells.id.map_or("", |(_, id)| id), &to.to_string())
+            }
+        };
+        if has_opted_out { Ok(None) } else { built.map(Some) }
     }
 }
 

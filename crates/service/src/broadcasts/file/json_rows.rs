@@ -64,14 +64,12 @@ impl JsonRows {
             header
         });
         let row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or_default()));
-        let (id, to) = builder.build(&row_cells(header, &row))?;
-        if !self.opt_out_columns.is_empty() {
-            // `row` has empty cells for JSON booleans, so build a second row that has `true` and `false` as text.
-            let raw_row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or(value.raw)));
-            if builder.opt_outs.skips(header, &self.opt_out_columns, &raw_row, &id, &to) {
-                return Ok(None);
-            }
-        }
+        // `row` has empty cells for JSON booleans, so opt-outs are read from a second row that has them as text.
+        let raw_row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or(value.raw)));
+        let cells = row_cells(header, &row);
+        let Some((id, to)) = builder.build_unless_opted_out(&cells, header, &self.opt_out_columns, &raw_row)? else {
+            return Ok(None);
+        };
         let named_values = header.columns.iter().zip(members);
         let named_values: Vec<(&str, &str)> =
             named_values.filter_map(|(column, (_, value))| Some((column.data_name.as_deref()?, value.raw))).collect();

@@ -48,10 +48,10 @@ impl TableRows {
     }
 
     pub fn parse(&mut self, row: &Row, builder: &mut RowBuilder) -> FilteredRow {
-        let (id, to) = builder.build(&row_cells(&self.header, row))?;
-        if builder.opt_outs.skips(&self.header, &self.opt_out_columns, row, &id, &to) {
+        let cells = row_cells(&self.header, row);
+        let Some((id, to)) = builder.build_unless_opted_out(&cells, &self.header, &self.opt_out_columns, row)? else {
             return Ok(None);
-        }
+        };
         let mut template_data = String::from("{");
         for (position, column) in self.data_columns.iter_mut().enumerate() {
             let (comma, cell) = (if position == 0 { "" } else { "," }, row.cell(column.index));
