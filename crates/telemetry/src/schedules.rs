@@ -91,7 +91,7 @@ pub(super) fn log_event(schedule: &ScheduleLabel, event: &ScheduleEvent) {
         ScheduleEvent::Refused { pointers, .. } => {
             let pointers = pointers.join(" ");
             warn!(target: LOG_TARGET, fact = "schedule_refused", tenant, environment, name, pointers,
-                "a scheduled notification was rejected; the schedule continues with its next run");
+                "a scheduled notification was rejected; the schedule's last_run has the reasons");
         }
         ScheduleEvent::Missed { slot_count: slots, has_older_missed } => {
             warn!(target: LOG_TARGET, fact = "schedule_missed", tenant, environment, name, slots,
