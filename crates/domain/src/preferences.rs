@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::channel::ChannelKind;
+use crate::class_refusal::Refusal;
 use crate::frequency::Frequency;
 use crate::quiet_hours::OwnQuietHours;
-use crate::refusal::Refusal;
 use crate::time::UnixMs;
 
 /// Number of consents kept per recipient.

@@ -146,3 +146,20 @@ async fn a_page_without_a_recipient_refuses_later_categories_and_keeps_ticked_on
         assert_eq!(send("mentions").await.json()["state"], mentions_state, "{form}");
     }
 }
+
+#[tokio::test]
+async fn turning_a_class_off_everywhere_suspends_the_opt_ins_in_workspaces() {
+    for opt_in in [json!({"categories": {"comments": {"email": true}}}), json!({"every": {"email": true}})] {
+        let tracker = Tracker::new().await;
+        tracker.ok("PATCH /v1/preferences/ann", json!({"categories": {"comments": {"email": false}}})).await;
+        tracker.ok("PATCH /v1/preferences/ann?brand=north", opt_in).await;
+        let before = tracker.received().await;
+        assert_eq!(before.len(), 3);
+        for _ in 0..2 {
+            switch(&tracker, "marketing", "all", false).await;
+        }
+        assert_eq!(tracker.received().await, [""; 0]);
+        switch(&tracker, "marketing", "all", true).await;
+        assert_eq!(tracker.received().await, before);
+    }
+}

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use belfry_core::category::Categories;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
+use belfry_domain::class_refusal::Refusal;
 use belfry_domain::precedence::{Level, MessageKind, Precedence};
 use belfry_domain::preferences::Preferences;
 
@@ -32,7 +33,10 @@ impl Snapshot<'_> {
     pub fn apply(&self, preferences: &mut Preferences, rows: &[EffectivePreference], changes: &ScreenChanges) {
         for (class, change) in &changes.classes {
             match change {
-                ClassChange::Refuse => self.refuse(preferences, class, false),
+                ClassChange::Refuse => {
+                    self.refuse(preferences, class, false);
+                    self.extend_to_workspaces(preferences, class);
+                }
                 ClassChange::Restore => self.restore(preferences, class),
                 ClassChange::OptIn => self.opt_in(preferences, class),
             }
@@ -146,7 +150,7 @@ impl Snapshot<'_> {
         let is_off = self.is_off(preferences, class);
         preferences.edit(self.scope.workspace.as_deref(), |settings| {
             if is_off && settings.refuses(class) {
-                settings.refusals.entry(class.to_owned()).and_modify(|refusal| refusal.implied = false);
+                settings.refusals.entry(class.to_owned()).and_modify(Refusal::make_explicit);
                 return;
             }
             let refusal = settings.refuse(class, &self.names_in(class), is_implied);
@@ -156,7 +160,27 @@ impl Snapshot<'_> {
         });
     }
 
+    /// Repeats a general refusal in each workspace where the recipient's own opt-in would beat it.
+    fn extend_to_workspaces(&self, preferences: &mut Preferences, class: &str) {
+        if self.scope.workspace.is_some() {
+            return;
+        }
+        let names = self.names_in(class);
+        for settings in preferences.workspaces.values_mut().filter(|settings| settings.has_opt_in(class, &names)) {
+            let mut refusal = settings.refuse(class, &names, false);
+            refusal.follows_general = true;
+            if self.allows_overrides {
+                settings.refusals.insert(class.to_owned(), refusal);
+            }
+        }
+    }
+
     fn restore(&self, preferences: &mut Preferences, class: &str) {
+        for settings in preferences.workspaces.values_mut().filter(|_| self.scope.workspace.is_none()) {
+            if settings.refusals.get(class).is_some_and(|refusal| refusal.follows_general) {
+                settings.undo_refusal(class);
+            }
+        }
         // The first undo may bring back an earlier refusal whose exceptions are gone.
         for _ in 0..2 {
             if self.is_off(preferences, class) {

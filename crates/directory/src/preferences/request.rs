@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use belfry_domain::channel::ChannelGroup;
+use belfry_domain::class_refusal::Refusal;
 use belfry_domain::frequency::Frequency;
 use belfry_domain::preferences::{ChannelToggles, Settings};
 use belfry_domain::quiet_hours::{OwnQuietHours, parse_time_of_day};
@@ -254,7 +255,7 @@ impl SettingsChange {
                 settings.forget_refused_opt_ins(name);
             }
             if toggles.all.is_some() {
-                settings.refusals.entry(name.clone()).and_modify(|refusal| refusal.implied = false);
+                settings.refusals.entry(name.clone()).and_modify(Refusal::make_explicit);
             }
             // Expo would still follow an override of APNs or FCM.
             if let Some(overrides) = settings.overrides.get_mut(name) {

@@ -15,10 +15,21 @@ pub struct Refusal {
     /// Whether it came from turning off the last switch of the class.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub implied: bool,
+    /// Whether it is in a workspace only because of a general refusal, and ends with that.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub follows_general: bool,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     categories: TogglesByName,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     overrides: TogglesByName,
+}
+
+impl Refusal {
+    /// Records that the refusal was asked for itself, so that no other change ends it.
+    pub const fn make_explicit(&mut self) {
+        self.implied = false;
+        self.follows_general = false;
+    }
 }
 
 fn take_opt_ins(by_name: &mut TogglesByName, names: &[&str]) -> TogglesByName {
@@ -51,6 +62,15 @@ impl Settings {
         self.categories.get(class).is_some_and(|toggles| toggles.all == Some(false))
     }
 
+    /// Whether a setting turns on any of `names`, which are the class and its categories.
+    #[must_use]
+    pub fn has_opt_in(&self, class: &str, names: &[&str]) -> bool {
+        let named = names.iter().flat_map(|name| [self.categories.get(*name), self.overrides.get(*name)]).flatten();
+        named
+            .chain((!self.refuses(class)).then_some(&self.every))
+            .any(|toggles| toggles.all.iter().chain(toggles.channels.values()).any(|is_on| *is_on))
+    }
+
     /// Turns a class off. `names` are the class and its categories.
     pub fn refuse(&mut self, class: &str, names: &[&str], implied: bool) -> Refusal {
         let mut categories = take_opt_ins(&mut self.categories, names);
@@ -58,7 +78,7 @@ impl Settings {
             categories.entry(class.to_owned()).or_default().all = Some(false);
         }
         self.categories.entry(class.to_owned()).or_default().all = Some(false);
-        Refusal { implied, categories, overrides: take_opt_ins(&mut self.overrides, names) }
+        Refusal { implied, follows_general: false, categories, overrides: take_opt_ins(&mut self.overrides, names) }
     }
 
     pub fn undo_refusal(&mut self, class: &str) {
