@@ -119,8 +119,14 @@ fn an_import_reports_errors_by_line_and_is_idempotent() {
     // The export lists every suppression, with masked addresses.
     let export = run_suppressions(dir, &["export"]);
     assert_eq!((export.code, export.stdout.lines().count()), (0, 65), "{export:?}");
-    assert!(export.stdout.starts_with("id,channel,address,kind,category,sender,since,until,origin,note,brand\nsup_"));
-    assert!(export.stdout.contains(",email,o…@example.com,hard_bounce,,,20") && export.stdout.contains(",\"a, b\",\n"));
+    assert!(
+        export
+            .stdout
+            .starts_with("id,channel,address,kind,category,sender,since,until,origin,note,brand,restore_token\nsup_")
+    );
+    assert!(
+        export.stdout.contains(",email,o…@example.com,hard_bounce,,,20") && export.stdout.contains(",\"a, b\",,spx_")
+    );
     assert!(
         export.stdout.contains(",sms,'+46…67,manual,")
             && !export.stdout.contains("one@")
@@ -219,4 +225,26 @@ fn an_aborted_import_reports_its_progress() {
     std::fs::write(dir.join("list.csv"), format!("address\n{rows}")).unwrap();
     let output = run_suppressions(dir, &["import", "list.csv"]);
     assert!(output.code == 75 && output.stderr.contains("Progress so far: 5 rows: 5 suppressed"), "{output:?}");
+}
+
+#[test]
+fn an_export_is_imported_by_its_own_installation_and_refused_by_another() {
+    let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [own, other] = dirs.each_ref().map(tempfile::TempDir::path);
+    let _servers = [own, other].map(|dir| ServerProcess::start(dir, &["--port", "0"], &[]));
+    run_suppressions_json(own, &["add", "ann@example.com", "--kind", "unsubscribe", "--category", "marketing"], 0);
+    run_suppressions_json(own, &["add", "+46701234567", "--note", "by letter, twice"], 0);
+    let listed = fetch_suppressions(own, &["list"]);
+    let file = own.join("export.csv");
+    std::fs::write(&file, run_suppressions(own, &["export"]).stdout).unwrap();
+    for suppression in &listed {
+        run_suppressions_json(own, &["remove", suppression["id"].as_str().unwrap()], 0);
+    }
+
+    let import = ["import", file.to_str().unwrap()];
+    assert_eq!(run_suppressions_json(own, &import, 0)["suppressed"], 2);
+    assert_eq!(run_suppressions_json(own, &import, 0)["before"], 2);
+    assert_eq!(fetch_suppressions(own, &["list"]), listed);
+    let report = run_suppressions_json(other, &import, 3);
+    assert!(report["suppressed"] == 0 && report.to_string().contains("another tenant, installation"), "{report}");
 }

@@ -10,7 +10,7 @@ use belfry_core::ports::suppressions::{MAX_SUPPRESSIONS_PER_PAGE, SuppressionEnt
 use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::UNKNOWN_BRAND;
 use belfry_directory::suppressions::{
-    SuppressionQuery, SuppressionRequest, limit_reached_message, parse_lookup_request,
+    SuppressionQuery, SuppressionRequest, SuppressionWrite, limit_reached_message, parse_lookup_request,
 };
 use belfry_domain::ChannelKind;
 use belfry_domain::suppression::Resubscription;
@@ -67,6 +67,10 @@ pub struct SuppressionView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub note: Option<String>,
+    /// Only in the list. Pass it to `POST /v1/suppressions` to restore the suppression in this tenant and installation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub restore_token: Option<String>,
 }
 
 page!(
@@ -98,6 +102,7 @@ impl SuppressionView {
             until: suppression.until.map(rfc3339),
             origin: suppression.origin,
             note: suppression.note,
+            restore_token: None,
         }
     }
 }
@@ -141,22 +146,31 @@ pub async fn put(
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let owner = auth.caller.owner();
     let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
-    let suppression =
-        api.directory.suppressions.parse(&parse_json(&body.bytes)?, &catalog).map_err(Problem::invalid)?;
-    if let Some(id) = &suppression.brand {
-        let brand = api.call_store("brand", api.directory.brands.read(&owner, id)).await?;
-        // Only a workspace has preferences, where the person can see the suppression and undo it.
-        if !brand.as_ref().is_some_and(|brand| brand.workspace) {
-            let detail = brand.map_or(UNKNOWN_BRAND, |_| "is not a brand with `workspace: true`");
-            return Err(Problem::invalid(vec![FieldProblem::new("/brand", detail)]));
+    let suppressions = &api.directory.suppressions;
+    let write = suppressions.parse(&owner, &parse_json(&body.bytes)?, &catalog).map_err(Problem::invalid)?;
+    let maybe_saved = match write {
+        SuppressionWrite::New(suppression) => {
+            if let Some(id) = &suppression.brand {
+                let brand = api.call_store("brand", api.directory.brands.read(&owner, id)).await?;
+                // Only a workspace has preferences, where the person can see the suppression and undo it.
+                if !brand.as_ref().is_some_and(|brand| brand.workspace) {
+                    let detail = brand.map_or(UNKNOWN_BRAND, |_| "is not a brand with `workspace: true`");
+                    return Err(Problem::invalid(vec![FieldProblem::new("/brand", detail)]));
+                }
+                api.require_format(StoreFormat::V0_3, "brand").await?;
+            }
+            if let Some(channel) = ChannelKind::find_newer([suppression.target.channel]) {
+                api.require_format(StoreFormat::V0_3, channel).await?;
+            }
+            api.call_store("suppress", suppressions.put(&owner, &auth.key.id, suppression)).await?
         }
-        api.require_format(StoreFormat::V0_3, "brand").await?;
-    }
-    if let Some(channel) = ChannelKind::find_newer([suppression.target.channel]) {
-        api.require_format(StoreFormat::V0_3, channel).await?;
-    }
-    let maybe_saved =
-        api.call_store("suppress", api.directory.suppressions.put(&owner, &auth.key.id, suppression)).await?;
+        SuppressionWrite::Restore(entry) => {
+            if entry.brand.is_some() || !entry.except.is_empty() || ChannelKind::find_newer([entry.channel]).is_some() {
+                api.require_format(StoreFormat::V0_3, "restore_token").await?;
+            }
+            api.call_store("suppress", suppressions.restore(&owner, entry)).await?
+        }
+    };
     let saved = maybe_saved.ok_or_else(|| Problem::new(Code::TooManySuppressions, limit_reached_message()))?;
     let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(SuppressionView::new(&owner, saved.value))))
@@ -213,7 +227,11 @@ pub async fn list(
         SuppressionPager::from_uri(&uri, NOT_FROM_ENDPOINT, |text| is_cursor(text).then(|| text.to_owned()))?;
     let owner = auth.caller.owner();
     let page = api.call_store("suppressions", api.directory.suppressions.list(&owner, after.as_deref(), limit)).await?;
-    let views = page.entries.into_iter().map(|suppression| SuppressionView::new(&owner, suppression));
+    let tokens = api.directory.suppressions.tokens(&owner);
+    let views = page
+        .entries
+        .into_iter()
+        .map(|entry| SuppressionView { restore_token: tokens.seal(&entry), ..SuppressionView::new(&owner, entry) });
     Ok(Json(Page::new(views, page.next_cursor)))
 }
 

@@ -73,7 +73,10 @@ async fn an_address_is_suppressed_checked_listed_and_lifted() {
     // Another spelling of the address is the same address.
     let other_spelling = json!({"channel": "email", "address": "ann@xn--exmple-cua.test"});
     assert_eq!(post(&app, CHECK_PATH, &other_spelling).await.json(), json!({"data": [expected]}));
-    assert_eq!(app.get(SUPPRESSIONS_PATH).await.json(), json!({"data": [expected], "has_more": false}));
+    let page = app.get(SUPPRESSIONS_PATH).await.json();
+    let mut expected = expected;
+    expected["restore_token"] = page["data"][0]["restore_token"].clone();
+    assert_eq!(page, json!({"data": [expected], "has_more": false}));
     // An expired suppression is still listed, but blocks nothing.
     app.clock.advance(Duration::from_secs(60));
     assert_eq!(post(&app, CHECK_PATH, &other_spelling).await.json(), json!({"data": []}));
@@ -83,6 +86,24 @@ async fn an_address_is_suppressed_checked_listed_and_lifted() {
         assert_eq!(app.get(SUPPRESSIONS_PATH).await.json(), json!({"data": [], "has_more": false}));
     }
     assert!(!format!("{:?}", app.telemetry_events()).to_lowercase().contains("ann@"));
+}
+
+#[tokio::test]
+async fn a_restored_suppression_blocks_its_address_and_shortens_no_later_one() {
+    let app = TestApp::new().await;
+    let mut body = ann_address();
+    body["until"] = rfc3339(UnixMs(app.clock.now().0 + 60_000)).into();
+    let original = suppress(&app, &body).await;
+    let token = app.get(SUPPRESSIONS_PATH).await.json()["data"][0]["restore_token"].take();
+    let restore = json!({"channel": "email", "address": original["address"], "restore_token": token});
+    lift_suppression(&app, &original["id"]).await;
+    app.clock.advance(Duration::from_secs(1));
+    assert_eq!(post(&app, SUPPRESSIONS_PATH, &restore).await.status, 201);
+    assert_eq!(post(&app, CHECK_PATH, &ann_address()).await.json()["data"], json!([original]));
+
+    let permanent = suppress(&app, &ann_address()).await;
+    assert_eq!(post(&app, SUPPRESSIONS_PATH, &restore).await.status, 200);
+    assert_eq!(post(&app, CHECK_PATH, &ann_address()).await.json()["data"], json!([permanent]));
 }
 
 #[tokio::test]

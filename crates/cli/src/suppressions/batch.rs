@@ -52,6 +52,12 @@ impl Batch {
         }
     }
 
+    /// Adds a row of an export, which lists each suppression once.
+    pub fn add_exported(&mut self, line: u64, body: String) {
+        self.body_bytes += body.len();
+        self.rows.push(ChosenRow { line, body, expires_at: Timestamp::MAX });
+    }
+
     pub const fn is_full(&self) -> bool {
         self.body_bytes >= MAX_BATCH_BYTES
     }

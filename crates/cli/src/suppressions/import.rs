@@ -113,6 +113,9 @@ impl<'o> Import<'o> {
             self.report.is_damaged = true;
             self.report.warn(row.line, JOINED_ROWS_MESSAGE);
         }
+        if let Some(request) = parser.restore_request(row) {
+            return self.batch.add_exported(row.line, request.to_string());
+        }
         match parser.parse(row) {
             Ok(request) => match parser.screen(row, &request) {
                 Verdict::Import { warnings } => {

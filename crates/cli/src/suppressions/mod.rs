@@ -265,7 +265,7 @@ async fn remove(context: &CommandContext, client: &Client, id_or_address: &str, 
 }
 
 async fn export(client: &Client) -> anyhow::Result<()> {
-    print("id,channel,address,kind,category,sender,since,until,origin,note,brand\n")?;
+    print("id,channel,address,kind,category,sender,since,until,origin,note,brand,restore_token\n")?;
     let request = Request::from_path(Method::GET, SUPPRESSIONS_PATH).query("limit", EXPORT_PAGE_SIZE);
     let mut pager = Pager::default();
     while let Some(response) = client.next_page(&mut pager, &request, flag_for_pointer).await? {
@@ -283,6 +283,7 @@ async fn export(client: &Client) -> anyhow::Result<()> {
                 suppression.origin,
                 or_empty(suppression.note),
                 or_empty(suppression.brand),
+                or_empty(suppression.restore_token),
             ];
             print(&csv::format_row(&row))?;
         }

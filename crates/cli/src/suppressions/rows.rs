@@ -29,6 +29,7 @@ pub static SCHEMA: Schema = Schema {
         },
         Field { name: "reason", synonyms: &["error", "bouncereason", "unsubreason", "grund"], marks_header: false },
         Field { name: "category", synonyms: &[], marks_header: false },
+        Field { name: "restore_token", synonyms: &[], marks_header: false },
         // Not `brand`: a contact list's own column of that name must not narrow its opt-outs.
         Field { name: "only_brand", synonyms: &[], marks_header: false },
         Field {
@@ -123,6 +124,13 @@ impl<'o> RowParser<'o> {
         let index = self.header.column_index(field)?;
         let text = row.cell(index);
         (!text.is_empty() && !words::is_missing(text)).then_some((self.header.columns[index].name.as_str(), text))
+    }
+
+    /// Returns the request that restores a row of Belfry's own export, and `None` for any other row.
+    pub fn restore_request(&self, row: &Row) -> Option<Value> {
+        let text = |field| self.header.column_index(field).map(|index| row.cell(index));
+        let (_, token) = self.cell(row, "restore_token")?;
+        Some(json!({ "channel": text("channel"), "address": text("address"), "restore_token": token }))
     }
 
     /// # Errors

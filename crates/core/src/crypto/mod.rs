@@ -6,6 +6,7 @@ pub mod links;
 pub mod mail_mark;
 pub mod secret;
 pub mod snapshots;
+pub mod suppression_tokens;
 pub mod tracked_links;
 pub mod vault;
 pub mod webhook_signing;

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use belfry_core::brand::DEFAULT_BRAND;
+use belfry_core::crypto::suppression_tokens::SuppressionTokens;
 use belfry_core::message::Address;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
@@ -30,6 +31,8 @@ pub const MAX_NOTE_CHARS: usize = 255;
 pub const SETTABLE_KINDS: &[SuppressionKind] =
     &[SuppressionKind::Manual, SuppressionKind::HardBounce, SuppressionKind::Complaint, SuppressionKind::Unsubscribe];
 const INVALID_KIND_MESSAGE: &str = "must be manual, hard_bounce, complaint or unsubscribe";
+const INVALID_TOKEN_MESSAGE: &str =
+    "is damaged, or was exported by another tenant, installation or version; import the full address instead";
 
 request! {
     /// Blocks all messages, or those of one category, to an address.
@@ -53,6 +56,9 @@ request! {
         pub note: Option<String> = text(MAX_NOTE_CHARS),
         /// If true, an existing suppression that lasts longer stays unchanged, so that requests may arrive in any order.
         pub keep_longer: Option<bool> = boolean(),
+        /// Restores a listed suppression as it was, but never weakens a stored one. `address` may then be masked, and the
+        /// other fields have no effect.
+        pub restore_token: Option<String> = text(65_536),
     }
 
     /// The address to look up.
@@ -81,6 +87,13 @@ pub struct NewSuppression {
     pub on_conflict: OnConflict,
 }
 
+/// What a valid request asks to store.
+#[derive(Debug)]
+pub enum SuppressionWrite {
+    New(NewSuppression),
+    Restore(SuppressionEntry),
+}
+
 /// Service for managing and looking up suppressions manually.
 pub struct SuppressionService {
     pub(crate) platform: Arc<Platform>,
@@ -92,8 +105,57 @@ impl SuppressionService {
     ///
     /// # Errors
     /// Every invalid field.
-    pub fn parse(&self, node: &Node<'_>, catalog: &Catalog) -> Result<NewSuppression, Vec<FieldProblem>> {
-        parse_new_suppression(node, catalog, self.platform.clock.now())
+    pub fn parse(
+        &self,
+        owner: &Owner,
+        node: &Node<'_>,
+        catalog: &Catalog,
+    ) -> Result<SuppressionWrite, Vec<FieldProblem>> {
+        SuppressionRequest::parse_with(node, |request, problems| {
+            let Some(token) = &request.restore_token else {
+                return validate_new(request, catalog, self.platform.clock.now(), problems).map(SuppressionWrite::New);
+            };
+            let entry = self.tokens(owner).open(token);
+            if entry.is_none() {
+                problems.add("/restore_token", INVALID_TOKEN_MESSAGE);
+            }
+            entry.map(SuppressionWrite::Restore)
+        })
+    }
+
+    #[must_use]
+    pub fn tokens(&self, owner: &Owner) -> SuppressionTokens {
+        SuppressionTokens::new(&self.platform.secret, &owner.tenant)
+    }
+
+    /// Stores an exported entry. If it is already stored, the later end and only the exceptions of both apply.
+    ///
+    /// # Errors
+    /// As [`Self::put`].
+    pub async fn restore(
+        &self,
+        owner: &Owner,
+        mut entry: SuppressionEntry,
+    ) -> Result<Option<Upserted<SuppressionEntry>>, StoreError> {
+        let now = self.platform.clock.now();
+        let end = |entry: &SuppressionEntry| entry.until.unwrap_or(UnixMs(i64::MAX));
+        let existing = self.get(owner, entry.id(owner)).await?;
+        let is_new = existing.is_none();
+        if let Some(mut existing) = existing {
+            if end(&existing) >= end(&entry) {
+                let narrow = |stored: &mut SuppressionEntry| {
+                    stored.except.retain(|exception| entry.is_expired(now) || entry.except.contains(exception));
+                };
+                update_entry(&*self.store, owner, existing.clone(), narrow).await?;
+                narrow(&mut existing);
+                return Ok(Some(Upserted { value: existing, is_new }));
+            }
+            entry.except.retain(|exception| existing.is_expired(now) || existing.except.contains(exception));
+        }
+        Ok(match self.store.write_suppression(owner, &entry, OnConflict::KeepLonger).await? {
+            suppressions::PutSuppressionResult::Stored(stored) => Some(Upserted { value: *stored, is_new }),
+            suppressions::PutSuppressionResult::TooMany => None,
+        })
     }
 
     /// Stores a suppression set by `actor`. Returns `None` if the address already has the maximum number.
@@ -248,24 +310,27 @@ pub fn parse_lookup_request(node: &Node<'_>) -> Result<ChannelAddress, Vec<Field
     SuppressionQuery::parse_with(node, |query, problems| validate_address(query.channel, query.address?, problems))
 }
 
-fn parse_new_suppression(node: &Node<'_>, catalog: &Catalog, now: UnixMs) -> Result<NewSuppression, Vec<FieldProblem>> {
-    SuppressionRequest::parse_with(node, |request, problems| {
-        let SuppressionRequest { channel, address, kind, category, brand, until, note, keep_longer } = request;
-        let kind = kind.unwrap_or(SuppressionKind::Manual);
-        if let Some(detail) = category.as_deref().and_then(|name| category_error(name, kind, catalog)) {
-            problems.add("/category", detail);
-        }
-        let brand = brand.filter(|id| id != DEFAULT_BRAND);
-        if brand.is_some() && !matches!(kind, SuppressionKind::Unsubscribe | SuppressionKind::Manual) {
-            problems.add("/brand", format!("is not allowed with {kind}, which applies in every workspace"));
-        }
-        if until.is_some_and(|until| until <= now) {
-            problems.add("/until", "must be in the future");
-        }
-        let on_conflict = if keep_longer == Some(true) { OnConflict::KeepLonger } else { OnConflict::Replace };
-        let target = validate_address(channel, address?, problems)?;
-        Some(NewSuppression { target, kind, category, brand, until, note, on_conflict })
-    })
+fn validate_new(
+    request: SuppressionRequest,
+    catalog: &Catalog,
+    now: UnixMs,
+    problems: &mut Problems,
+) -> Option<NewSuppression> {
+    let SuppressionRequest { channel, address, kind, category, brand, until, note, keep_longer, .. } = request;
+    let kind = kind.unwrap_or(SuppressionKind::Manual);
+    if let Some(detail) = category.as_deref().and_then(|name| category_error(name, kind, catalog)) {
+        problems.add("/category", detail);
+    }
+    let brand = brand.filter(|id| id != DEFAULT_BRAND);
+    if brand.is_some() && !matches!(kind, SuppressionKind::Unsubscribe | SuppressionKind::Manual) {
+        problems.add("/brand", format!("is not allowed with {kind}, which applies in every workspace"));
+    }
+    if until.is_some_and(|until| until <= now) {
+        problems.add("/until", "must be in the future");
+    }
+    let on_conflict = if keep_longer == Some(true) { OnConflict::KeepLonger } else { OnConflict::Replace };
+    let target = validate_address(channel, address?, problems)?;
+    Some(NewSuppression { target, kind, category, brand, until, note, on_conflict })
 }
 
 fn suppressed_channel<'a>() -> Rule<impl Reader<'a, ChannelKind>> {
