@@ -16,6 +16,7 @@ mod keys;
 mod listener;
 mod maintenance;
 pub mod monitoring;
+mod owners;
 mod policy;
 pub mod probe;
 mod provider_templates;

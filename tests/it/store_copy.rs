@@ -8,9 +8,10 @@ use belfry::app::copy::{Counts, Event, InUseError, Phase, abandon, copy};
 use belfry::app::probe::open_store;
 use belfry::config::{Config, ConfigSources};
 use belfry_core::ports::StoreError;
+use belfry_core::ports::raw::RawValue;
 use belfry_domain::UnixMs;
 use belfry_test_support::postgres::PostgresServer;
-use belfry_test_support::redis::{shared, unique_prefix};
+use belfry_test_support::redis::{RedisServer, shared, unique_prefix};
 use redis::Commands;
 use tempfile::TempDir;
 use tokio::sync::Notify;
@@ -220,4 +221,22 @@ async fn a_second_copy_is_refused() {
     for from in [&from, &other_source.config("")] {
         assert!(copy(from, &to, &|_| Ok(())).await.unwrap_err().is::<InUseError>());
     }
+}
+
+#[tokio::test]
+async fn a_target_without_room_is_refused_before_the_source_is_retired() {
+    let source = Source::new();
+    let from = source.config("");
+    let Ok(stores) = open_store(&from).await else { panic!("the source does not open") };
+    let body = format!(r#"{{"text.txt":"{}"}}"#, "x".repeat(4 << 20)).into_bytes();
+    stores.installation.put_raw_snapshot("large", RawValue { body, attachments: Vec::new() }).await.unwrap();
+    stores.close().await;
+    let redis = RedisServer::start_default();
+    let to = source.config(&format!("store.kind = 'redis'\nstore.redis.url = '{}'", redis.url()));
+
+    redis.query::<()>(&["CONFIG", "SET", "maxmemory", "4mb"]);
+    let error = copy(&from, &to, &|_| Ok(())).await.unwrap_err().to_string();
+    assert!(error.contains("the copy needs about 5 MiB") && is_usable(&from).await, "{error}");
+    redis.query::<()>(&["CONFIG", "SET", "maxmemory", "64mb"]);
+    copy(&from, &to, &|_| Ok(())).await.unwrap();
 }

@@ -4,11 +4,9 @@ use std::sync::Arc;
 
 use anyhow::bail;
 use belfry_admin::heartbeat::running_nodes;
-use belfry_core::generation::Generations;
 use belfry_core::observe::NoopTelemetry;
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::api_keys::MAX_KEY_PAGE_SIZE;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::copy::Export;
 use belfry_core::ports::deliveries::Owner;
@@ -21,7 +19,7 @@ use tokio::task::JoinSet;
 use super::InUseError;
 use crate::app::components::{generate_secret, open_vault};
 use crate::app::stores::{StoreBackend, redis_location};
-use crate::app::{StoreNotInitializedError, StoreOptions, Stores, keys};
+use crate::app::{StoreNotInitializedError, StoreOptions, Stores};
 use crate::config::{Config, StoreKind};
 
 pub(super) struct Endpoint {
@@ -127,24 +125,6 @@ impl Endpoint {
         self.stores.clone().with_history(config, false, Arc::new(SystemClock), Arc::new(NoopTelemetry)).await
     }
 
-    /// Returns the owners of all API keys, including revoked ones and the bootstrap key, in every generation.
-    pub async fn owners(&self, config: &Config) -> anyhow::Result<Vec<Owner>> {
-        let vault = open_vault(config, &self.stores).await?;
-        let mut owners = Vec::new();
-        loop {
-            let page = self.stores.api_keys.list_owner_page(owners.last(), MAX_KEY_PAGE_SIZE).await?;
-            if page.is_empty() {
-                owners.push(Owner { tenant: keys::TENANT.into(), environment: keys::ENVIRONMENT.into() });
-                for owner in owners.clone() {
-                    let generations = 1..=Generations::load(&vault, &owner).await?.current;
-                    owners.extend(generations.map(|generation| owner.in_generation(generation)));
-                }
-                return Ok(owners);
-            }
-            owners.extend(page);
-        }
-    }
-
     pub fn redis(&self, owners: &[Owner]) -> anyhow::Result<RedisCopy> {
         let StoreBackend::Redis(store) = &self.stores.backend else { bail!("{} is not Redis", self.location) };
         Ok(RedisCopy::new(store.clone(), owners))
@@ -153,7 +133,7 @@ impl Endpoint {
     pub async fn exporter(&self, config: &Config) -> anyhow::Result<Arc<dyn Export>> {
         Ok(match &self.stores.backend {
             StoreBackend::Sqlite(store) => store.clone(),
-            _ => Arc::new(self.redis(&self.owners(config).await?)?),
+            _ => Arc::new(self.redis(&self.stores.owners(config).await?)?),
         })
     }
 

@@ -4,6 +4,7 @@
 mod abandon;
 mod checks;
 mod endpoint;
+mod memory;
 mod procedure;
 mod state;
 mod transfer;
@@ -15,9 +16,9 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Rng as _;
 use belfry_core::ports::copy::Kind;
 use belfry_core::system::SystemRng;
+use endpoint::{Endpoint, Opened};
 
 use crate::config::{Config, StoreKind};
-use endpoint::{Endpoint, Opened};
 
 pub type Counts = BTreeMap<Kind, usize>;
 

@@ -112,14 +112,15 @@ impl Run<'_> {
                 "--to: the history database holds other workflow runs or inboxes; see docs/store-copy.md#go-back"
             );
         }
-        let total = self.count_source(state.moves_records).await?;
+        let size = self.measure_source(state.moves_records).await?;
         if !self.is_in_place {
             self.open_target(true).await?;
+            self.ensure_target_has_room(size.redis_bytes).await?;
             self.ensure_empty_target().await?;
             self.save_state(&self.source, Marker::Retired, &state).await?;
         }
         self.save_state(self.destination(), Marker::CopyInProgress, &state).await?;
-        Ok((state, Some(total)))
+        Ok((state, Some(size.item_count)))
     }
 
     async fn transfer(

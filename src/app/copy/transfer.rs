@@ -1,5 +1,6 @@
 //! Moves the items, and compares their numbers.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::ensure;
@@ -16,6 +17,7 @@ use belfry_store_postgres::PostgresRecords;
 use belfry_store_redis::copy::RedisCopy;
 use belfry_workflows::runs::trigger_counter_shares;
 
+use super::memory::estimate_bytes;
 use super::state::CopyState;
 use super::{Counts, Event, Observer, Phase, Run};
 use crate::app::components::open_vault;
@@ -30,14 +32,22 @@ struct Tally<'a> {
     phase: Phase,
     total: Option<usize>,
     counts: Mutex<Counts>,
+    redis_bytes: AtomicU64,
+}
+
+pub(super) struct SourceSize {
+    pub item_count: usize,
+    /// An estimate of what goes to the target's live store.
+    pub redis_bytes: u64,
 }
 
 impl<'a> Tally<'a> {
     fn new(run: &Run<'a>, phase: Phase, total: Option<usize>) -> Self {
-        Self { observer: run.observer, phase, total, counts: Mutex::default() }
+        Self { observer: run.observer, phase, total, counts: Mutex::default(), redis_bytes: AtomicU64::new(0) }
     }
 
     fn add(&self, items: &[Item]) -> Result<(), StoreError> {
+        self.redis_bytes.fetch_add(items.iter().map(estimate_bytes).sum(), Ordering::Relaxed);
         let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
         items.iter().filter_map(Item::kind).for_each(|kind| *counts.entry(kind).or_default() += 1);
         (self.observer)(Event::Progress { phase: self.phase, done: counts.values().sum(), total: self.total })
@@ -84,11 +94,18 @@ impl Run<'_> {
         }
     }
 
-    pub(super) async fn count_source(&self, moves_records: bool) -> anyhow::Result<usize> {
-        let sections = self.source_sections(moves_records);
-        let tally =
-            Tally::new(self, Phase::Checking, None).read(&*self.source.exporter(self.to).await?, sections).await?;
-        Ok(tally.into_counts().values().sum())
+    pub(super) async fn measure_source(&self, moves_records: bool) -> anyhow::Result<SourceSize> {
+        let source = self.source.exporter(self.to).await?;
+        let mut tally = Tally::new(self, Phase::Checking, None);
+        let mut redis_bytes = 0;
+        for section in self.source_sections(moves_records) {
+            tally = tally.read(&*source, &[*section]).await?;
+            let section_bytes = tally.redis_bytes.swap(0, Ordering::Relaxed);
+            if self.target_sections().contains(section) {
+                redis_bytes += section_bytes;
+            }
+        }
+        Ok(SourceSize { item_count: tally.into_counts().values().sum(), redis_bytes })
     }
 
     pub(super) async fn count_records(&self, database: &PostgresRecords) -> Result<usize, StoreError> {
@@ -114,7 +131,7 @@ impl<'a> Transfer<'a> {
             source: run.source.exporter(run.to).await?,
             sections: run.source_sections(database.is_some()),
             redis: match &run.target {
-                Some(target) => Some(target.redis(&run.source.owners(run.to).await?)?),
+                Some(target) => Some(target.redis(&run.source.stores.owners(run.to).await?)?),
                 None => None,
             },
             database,

@@ -15,8 +15,10 @@ const RECORD_BYTES_WITH_CONTENT: f64 = 1_700.0;
 const RECORD_BYTES_WITHOUT_CONTENT: f64 = 1_100.0;
 const BYTES_PER_TOMBSTONE: f64 = 65.0;
 const BYTES_PER_MOVED_RECORD: f64 = 60.0;
+/// With a device, preferences and five subscriptions.
+const BYTES_PER_RECIPIENT: u64 = 2_500;
 /// The fraction of the memory limit above which `doctor` reports a problem. The remainder is headroom for backlogs, and
-/// for data that is not projected, such as recipients.
+/// for data that is not projected, such as suppressions.
 const MAX_MEMORY_FRACTION: f64 = 0.8;
 
 /// The notification rate and retention periods of one class.
@@ -29,6 +31,8 @@ struct ClassLoad {
 struct MemoryProjection {
     class_loads: Vec<ClassLoad>,
     records: RecordLoad,
+    recipient_count: u64,
+    recipient_bytes: u64,
     record_retention: Duration,
     /// How long a finished record stays in Redis before it moves to the history store.
     move_after: Duration,
@@ -39,8 +43,11 @@ struct MemoryProjection {
 /// report its memory.
 pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<CheckResult> {
     let servers = stores.redis_memory().await?;
-    let rates = match probe::recent_rates(config, stores).await {
-        Ok(rates) => rates,
+    let usage = async {
+        anyhow::Ok((probe::recent_rates(config, stores).await?, stores.count_recipients_in_redis(config).await?))
+    };
+    let (rates, recipient_count) = match usage.await {
+        Ok(usage) => usage,
         Err(error) => return Some(CheckResult::new("memory", CheckVerdict::Note, format!("not projected: {error}"))),
     };
     let PolicyParts { classes, record_retention, .. } = config.policy_parts();
@@ -60,6 +67,9 @@ pub(super) async fn check_memory(config: &Config, stores: &Stores) -> Option<Che
     let projection = MemoryProjection {
         class_loads,
         records: RecordLoad::new(config, &rates, lifetime.unwrap_or_default()),
+        recipient_count,
+        // They are already stored, so they cannot take more than is in use.
+        recipient_bytes: (recipient_count * BYTES_PER_RECIPIENT).min(servers.iter().map(|server| server.used).sum()),
         record_retention,
         move_after: config.history.move_after.0,
         has_history: config.history.url.is_some() && config.history.move_records,
@@ -82,7 +92,9 @@ impl MemoryProjection {
                 + time_as_tombstone.as_secs_f64() * tombstone_bytes;
             load.notifications_per_second * byte_seconds
         };
-        self.class_loads.iter().map(class_bytes).sum::<f64>() + self.records.steady_state_redis_bytes()
+        self.class_loads.iter().map(class_bytes).sum::<f64>()
+            + self.records.steady_state_redis_bytes()
+            + self.recipient_bytes as f64
     }
 
     fn bytes_without_history(&self) -> f64 {
@@ -94,6 +106,14 @@ impl MemoryProjection {
     }
 
     fn describe_required_memory(&self) -> String {
+        let traffic = self.describe_traffic();
+        match self.recipient_count {
+            0 => traffic,
+            count => format!("{traffic} Recipients ({count}) account for about {}.", format_size(self.recipient_bytes)),
+        }
+    }
+
+    fn describe_traffic(&self) -> String {
         if self.class_loads.is_empty() && self.records.is_idle() {
             return "No notifications were accepted in the last 24 hours.".into();
         }
@@ -106,7 +126,7 @@ impl MemoryProjection {
         // `abs` avoids printing "-0": an empty sum of floats is negative zero.
         let daily_count = self.notifications_per_second().abs() * 86_400.0;
         let total =
-            format!("At the recent rate of {daily_count:.0} notifications a day, they need about {required_size}.");
+            format!("At the recent rate of {daily_count:.0} notifications a day, it needs about {required_size}.");
         if self.records.is_idle() { total } else { format!("{total} {}", self.records.describe()) }
     }
 
@@ -179,6 +199,8 @@ mod tests {
                 dedup_window: 15 * DAY,
             }],
             records: RecordLoad::default(),
+            recipient_count: 0,
+            recipient_bytes: 0,
             record_retention: 15 * DAY,
             move_after: Duration::from_secs(60),
             has_history,
@@ -251,6 +273,19 @@ mod tests {
         config.history.records = true;
         assert_result(&assess(&config), CheckVerdict::Good, "1.4 GiB with history");
         assert_result(&assess(&config), CheckVerdict::Good, "are in Postgres");
+    }
+
+    #[test]
+    fn traffic_that_fits_alone_is_a_finding_beside_recipients() {
+        let servers = [server(500, 1_024)];
+        let traffic = projection_at_rate(10.0, true);
+        assert_result(&traffic.assess(&servers), CheckVerdict::Good, "742.5 MiB with history");
+        let with_people = MemoryProjection { recipient_count: 200_000, recipient_bytes: 480 * MIB, ..traffic };
+        assert_result(
+            &with_people.assess(&servers),
+            CheckVerdict::Finding,
+            "Recipients (200000) account for about 480",
+        );
     }
 
     #[test]

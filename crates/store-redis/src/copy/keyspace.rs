@@ -13,6 +13,7 @@ use super::families::{FAMILIES, Family, Place};
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::layout::ID_LEN;
 use crate::codec::{Result, decode_key};
+use crate::keys::hash_owner;
 use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 use crate::wipe::escape_glob;
@@ -169,6 +170,22 @@ impl RedisCopy {
             }
         }
         Ok(parts)
+    }
+
+    /// Counts the owners' recipients without reading them.
+    ///
+    /// # Errors
+    /// The store is unavailable.
+    pub async fn count_recipients(&self) -> Result<u64> {
+        let names = &self.store.key_names;
+        let mut count = 0;
+        for shard in 0..names.shard_count() {
+            let lists: Vec<_> = self.owners.values().map(|owner| names.recipients(shard, &hash_owner(owner))).collect();
+            for batch in lists.chunks(BATCH_ITEMS) {
+                count += replies::parse_i64(&self.slot(Place::Shards, shard).run("members", batch.to_vec()).await?)?;
+            }
+        }
+        Ok(count.unsigned_abs())
     }
 
     /// Whether the installation holds nothing that a copy would carry or refuse.

@@ -57,6 +57,13 @@ function verbs.scores()
   return scores
 end
 
+-- ARGV: sorted sets. Returns their total number of members.
+function verbs.members()
+  local count = 0
+  for at = 2, #ARGV do count = count + call('ZCARD', ARGV[at]) end
+  return count
+end
+
 -- ARGV: attachment keys. Returns those that have a content.
 function verbs.with_content()
   local found = {}
