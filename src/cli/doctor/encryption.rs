@@ -46,7 +46,7 @@ async fn count_records(config: &Config, stores: Option<&Stores>) -> Result<KeyUs
     let scanner = match stores {
         Some(stores) => Scanner::Store(stores.reencryptor(config).await.map_err(map_store_error)?),
         None => Scanner::Api(Client::discover_with_timeouts(
-            &ServerArgs::default(),
+            &ServerArgs::local(),
             &config.to_cli_config(),
             TimeoutProfile::Short,
         )?),

@@ -14,8 +14,7 @@ use crate::config::Config;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 async fn request_readiness(config: &Config) -> Result<(Client, ApiResponse), CommandError> {
-    let client =
-        Client::discover_with_timeouts(&ServerArgs::default(), &config.to_cli_config(), TimeoutProfile::Short)?;
+    let client = Client::discover_with_timeouts(&ServerArgs::local(), &config.to_cli_config(), TimeoutProfile::Short)?;
     let response = client.get("/readyz?verbose").await?;
     Ok((client, response))
 }

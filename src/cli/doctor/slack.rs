@@ -17,7 +17,7 @@ pub(super) async fn check_connections(config: &Config) -> Option<CheckResult> {
     }
     let scan = async {
         let client =
-            Client::discover_with_timeouts(&ServerArgs::default(), &config.to_cli_config(), TimeoutProfile::Short)?;
+            Client::discover_with_timeouts(&ServerArgs::local(), &config.to_cli_config(), TimeoutProfile::Short)?;
         describe_revoked(&client, SCAN_TIMEOUT).await
     };
     let (verdict, message) = match scan.await {

@@ -54,8 +54,7 @@ async fn scan_store(config: &Config, stores: &Stores) -> anyhow::Result<Vec<Stri
 }
 
 async fn ask_server(config: &Config) -> anyhow::Result<Vec<String>> {
-    let client =
-        Client::discover_with_timeouts(&ServerArgs::default(), &config.to_cli_config(), TimeoutProfile::Short)?;
+    let client = Client::discover_with_timeouts(&ServerArgs::local(), &config.to_cli_config(), TimeoutProfile::Short)?;
     let page: Page<WorkflowView> =
         client.get("/v1/workflows").await?.error_for_status()?.parse("a list of workflows")?;
     let describe =

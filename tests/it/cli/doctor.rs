@@ -234,3 +234,17 @@ fn wait_for_checks(dir: &Path, env: &[(&str, &str)], expected: &[(&str, &str, &s
         None
     });
 }
+
+#[test]
+fn the_running_server_is_asked_with_the_key_from_the_environment() {
+    let dir = tempfile::tempdir().unwrap();
+    let _server = ServerProcess::start(dir.path(), &["--port", "0"], &[]);
+    let key_file = dir.path().join(".belfry/api-key");
+    let key = std::fs::read_to_string(&key_file).unwrap();
+    std::fs::remove_file(key_file).unwrap();
+    let asks_for_key = |env: &[(&str, &str)]| {
+        run_doctor(dir.path(), &[], env).1.iter().any(|check| check.2.contains("BELFRY_API_KEY"))
+    };
+    assert!(asks_for_key(&[]));
+    assert!(!asks_for_key(&[("BELFRY_API_KEY", key.trim())]));
+}

@@ -42,6 +42,13 @@ pub struct ServerArgs {
 }
 
 impl ServerArgs {
+    /// Selects the server on this machine, with the key in `BELFRY_API_KEY` if that is set.
+    #[must_use]
+    #[expect(clippy::disallowed_methods, reason = "reads the variable that clap reads for other commands")]
+    pub fn local() -> Self {
+        Self { api_key: std::env::var("BELFRY_API_KEY").ok().filter(|key| !key.is_empty()), ..Self::default() }
+    }
+
     /// Whether a server was given explicitly instead of being discovered on this machine.
     #[must_use]
     pub const fn is_explicit(&self) -> bool {
