@@ -275,6 +275,7 @@ impl AppComponents {
         let secret = Secret::new(&self.stores.installation.get_or_init_secret(generate_secret()).await?);
         let deps = belfry_engine::EngineDeps {
             deliveries: self.stores.deliveries.clone(),
+            vault: Some(self.vault.clone()),
             wake_queue: services.wake_queue.clone(),
             paces: self.stores.paces.clone(),
             caps: self.stores.caps.clone(),

@@ -146,7 +146,7 @@ impl AppComponents {
     }
 
     fn start_publishers(&self, config: &Config, services: &Services) -> Result<(), StoreError> {
-        let Self { stores: Stores { deliveries, journal, .. }, node_name: node, clock, recorder, .. } = self;
+        let Self { stores: Stores { deliveries, journal, .. }, node_name: node, .. } = self;
         for (name, SinkConfig { transport, to, tenant, environment, states, events }) in config.sinks.clone() {
             let sink_connector =
                 move |transport| SinkConnector { transport, destination: to.clone(), clock: Arc::new(SystemClock) };
@@ -162,8 +162,7 @@ impl AppComponents {
                 workflows: services.workflows.get()?,
                 connections: Connections(services.platform.vault.clone()),
                 deliveries: deliveries.clone(),
-                clock: clock.clone(),
-                telemetry: recorder.clone(),
+                platform: services.platform.clone(),
             };
             self.supervisor.spawn("publisher", Arc::new(publisher), Publisher::run);
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use belfry_brokers::SinkConnector;
 use belfry_brokers::files::{FileSink, RotationPolicy};
+use belfry_core::archive_usage::ArchiveUsage;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::events::{Connector, EventSink};
 use belfry_core::ports::workflows::RunEraser;
@@ -16,6 +17,7 @@ use belfry_service::Services;
 use belfry_service::privacy::{PrivacyService, PrivacyStores};
 
 use super::components::AppComponents;
+use super::stores::RETRY_DELAY;
 use crate::config::Config;
 
 impl AppComponents {
@@ -34,7 +36,26 @@ impl AppComponents {
         Arc::new(services.privacy(stores, Some(run_eraser)))
     }
 
+    /// Tells the other nodes whether the installation has an archive. Retries, so that a full store can still start.
+    fn publish_archive_usage(&self, config: &Config) {
+        let has_archive = config.archive.is_enabled();
+        if !has_archive && !config.archive.abandoned {
+            return;
+        }
+        self.supervisor.spawn("archive check", self.vault.clone(), move |vault, context| async move {
+            loop {
+                let result =
+                    if has_archive { ArchiveUsage::set(&vault).await } else { ArchiveUsage::clear(&vault).await };
+                if result.is_ok() {
+                    return;
+                }
+                context.sleep(RETRY_DELAY).await;
+            }
+        });
+    }
+
     pub(super) fn start_maintenance(&self, config: &Config) {
+        self.publish_archive_usage(config);
         let policy = self.policy_manager.effective.subscribe();
         let policy: PolicySource = Arc::new(move || policy.borrow().clone());
         if let Some((sink, archive_format)) = self.archive_sink(config) {

@@ -19,6 +19,7 @@ pub struct ArchiveConfig {
     pub retention: Option<ConfigDuration>,
     pub transport: Option<String>,
     pub to: Option<String>,
+    pub abandoned: bool,
 }
 
 impl ArchiveConfig {
@@ -49,6 +50,11 @@ impl Config {
         };
         let is_time_zone = |name: &String| jiff::tz::TimeZone::get(name).is_ok();
         let checks = [
+            (
+                !(archive.abandoned && archive.is_enabled()),
+                "archive.abandoned",
+                "must be false while an archive is set",
+            ),
             (
                 archive.path.as_ref().is_none_or(|path| !path.as_os_str().is_empty()),
                 "archive.path",

@@ -20,7 +20,7 @@ pub enum HistoryStatus {
     Available,
     /// A call has failed or is slow, and the probe has not finished yet.
     Suspect,
-    /// Every call fails at once.
+    /// Every call fails at once, or the database refuses writes.
     Unusable {
         reason: Unavailability,
     },

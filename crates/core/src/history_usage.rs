@@ -5,7 +5,10 @@ use belfry_domain::{Key, KeyKind, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
 
 use crate::crypto::vault::{Document, Vault};
+use crate::history_status::HistoryFault;
+use crate::platform::Platform;
 use crate::ports::StoreError;
+use crate::ports::deliveries::DeliveryStore;
 
 /// A marker showing that records have moved to a history store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +31,18 @@ impl HistoryUsage {
     /// Returns the usage, unless no record has moved or all moved records have expired.
     pub async fn load(vault: &Vault, now: UnixMs) -> Result<Option<Self>, StoreError> {
         Ok(vault.get::<Self>(document_key()).await?.filter(|usage| usage.until > now))
+    }
+
+    /// Fails with `consequence` if records have moved to a history store that `deliveries` does not read.
+    pub async fn ensure_visible(
+        deliveries: &dyn DeliveryStore,
+        platform: &Platform,
+        consequence: &str,
+    ) -> Result<(), StoreError> {
+        if deliveries.live_store().is_none() && Self::load(&platform.vault, platform.clock.now()).await?.is_some() {
+            return Err(HistoryFault::NotConfigured.error(consequence));
+        }
+        Ok(())
     }
 
     /// Records that the history store holds records until at least `until`.

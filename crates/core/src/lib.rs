@@ -1,5 +1,6 @@
 //! Interfaces and types that all server crates share. Depends only on the domain crate.
 
+pub mod archive_usage;
 pub mod brand;
 pub mod category;
 pub mod credential_cache;

@@ -107,6 +107,7 @@ impl DrillNode {
         };
         let engine_deps = EngineDeps {
             endpoints: None,
+            vault: None,
             wake_queue: Arc::default(),
             secret: Secret::new(&[7; 32]),
             create_seen_token: Arc::new(|id| format!("seen {id}")),

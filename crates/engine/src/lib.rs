@@ -42,8 +42,6 @@ mod tokens;
 mod unanswered_offers;
 mod unknown_outcomes;
 
-pub use self::pauses::is_lane_paused;
-
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -51,6 +49,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_core::crypto::secret::Secret;
+use belfry_core::crypto::vault::Vault;
 use belfry_core::message::{Address, RenderedContent};
 use belfry_core::observe::TelemetrySink;
 use belfry_core::pause_cache::PauseCache;
@@ -75,6 +74,8 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::StepContext;
 use belfry_domain::{Delivery, DeliveryId, Lane, Priority};
 use tokio::sync::{Notify, mpsc, watch};
+
+pub use self::pauses::is_lane_paused;
 
 /// A message rendered from the inputs frozen at accept time.
 pub struct RenderedMessage {
@@ -143,6 +144,8 @@ pub struct EngineDeps {
     pub endpoints: Option<Arc<dyn EndpointStore>>,
     /// This node's cached list of pauses.
     pub pauses: Arc<PauseCache>,
+    /// Tells whether other nodes archive records. `None` if none can, as in a drill.
+    pub vault: Option<Arc<Vault>>,
     pub wake_queue: Arc<WakeQueue>,
     /// Creates the token that a device presents to report a delivery as seen.
     pub create_seen_token: Arc<dyn Fn(DeliveryId) -> String + Send + Sync>,

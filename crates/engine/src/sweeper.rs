@@ -9,7 +9,8 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::time::Duration;
 
-use belfry_core::observe::TelemetryEvent;
+use belfry_core::archive_usage::{ARCHIVE_MISSING_MESSAGE, ArchiveUsage};
+use belfry_core::observe::{MaintenanceEvent, TelemetryEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::{
@@ -193,12 +194,20 @@ async fn measure_lanes(engine: &EngineState) -> Result<(), StoreError> {
     Ok(())
 }
 
+/// Whether expired records must be left for a node that has the archive. They are if the store cannot tell.
+async fn must_keep_records(engine: &EngineState) -> bool {
+    let Some(vault) = &engine.deps.vault else { return false };
+    let Ok(has_archive) = ArchiveUsage::is_set(vault).await else { return true };
+    let error = has_archive.then(|| ARCHIVE_MISSING_MESSAGE.to_owned());
+    engine.deps.telemetry.record(&TelemetryEvent::Maintenance(MaintenanceEvent::ArchiveRunFinished { error }));
+    has_archive
+}
+
 async fn purge(engine: &EngineState, context: &WorkerContext) {
-    let request = PurgeRequest {
-        now: engine.deps.clock.now(),
-        record_retention: engine.policy().record_retention,
-        limit: PURGE_BATCH_SIZE,
-    };
+    let now = engine.deps.clock.now();
+    let record_retention =
+        if must_keep_records(engine).await { now.since(UnixMs(0)) } else { engine.policy().record_retention };
+    let request = PurgeRequest { now, record_retention, limit: PURGE_BATCH_SIZE };
     loop {
         match engine.deps.deliveries.purge(request).await {
             Ok(purge_counts) => {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use belfry_core::archive_usage::ArchiveUsage;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::observe::HistoryEvent;
@@ -155,7 +156,8 @@ impl CombinedStore {
     /// # Errors
     /// The history store is unavailable.
     pub async fn expire_once(&self) -> Result<()> {
-        let request = ExpireRequest { now: self.clock.now(), keep_rows: self.has_archive };
+        let keep_rows = self.has_archive || ArchiveUsage::is_set(&self.pairing.vault).await?;
+        let request = ExpireRequest { now: self.clock.now(), keep_rows };
         self.call_history(CallKind::Background, self.history.expire(request)).await
     }
 

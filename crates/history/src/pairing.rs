@@ -29,7 +29,7 @@ enum Mismatch {
 }
 
 pub struct Pairing {
-    vault: Arc<Vault>,
+    pub(crate) vault: Arc<Vault>,
     /// This installation's id, derived from the installation secret.
     installation: String,
     /// The value of `history.adopt`.

@@ -23,6 +23,8 @@ pub(crate) enum Error {
     NewerSchema(i32),
     /// The database is no longer the one that the store was bound to.
     IdentityChanged,
+    ReadOnly,
+    DiskFull,
 }
 
 impl Error {
@@ -44,6 +46,10 @@ impl From<Error> for StoreError {
             Error::Timeout(what) => Self::Unavailable(format!("Postgres: timed out waiting for {what}").into()),
             Error::Corrupt(what) => Self::Corrupt(format!("{what} in Postgres").into()),
             Error::Decode(error) => error,
+            Error::ReadOnly => {
+                Self::Unavailable("Postgres is read-only; check that history.url names the primary".into())
+            }
+            Error::DiskFull => Self::Unavailable("Postgres refuses writes because its disk is full".into()),
             Error::IdentityChanged => {
                 Self::Unavailable("Postgres: the database was replaced, or another installation took it over".into())
             }

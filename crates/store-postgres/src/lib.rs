@@ -24,6 +24,7 @@ mod tls;
 mod tombstones;
 mod update;
 mod upsert;
+mod write_probe;
 
 pub use options::{InvalidOption, PostgresOptions};
 pub use privileges::Grant;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
+use tokio_postgres::config::TargetSessionAttrs;
 
 use crate::tls::SslMode;
 
@@ -97,6 +98,11 @@ impl PostgresOptions {
         let mut config: Config = url.parse().map_err(|_| MALFORMED)?;
         if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
             return Err(MALFORMED);
+        }
+        // A single host is used even while it is read-only, because it can still answer reads.
+        let host_count = config.get_hosts().len().max(config.get_hostaddrs().len());
+        if host_count > 1 && !url.contains("target_session_attrs=") {
+            config.target_session_attrs(TargetSessionAttrs::ReadWrite);
         }
         if let Some(password) = &self.password {
             config.password(password);

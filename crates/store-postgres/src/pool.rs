@@ -1,6 +1,6 @@
 //! A bounded connection pool that hands out transactions.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use belfry_domain::NotificationId;
@@ -16,6 +16,7 @@ use crate::error::{Error, Result};
 use crate::options::{InvalidOption, PostgresOptions};
 use crate::sql;
 use crate::tls::{self, SslMode};
+use crate::write_probe::WriteHealth;
 
 /// Settings for every transaction. They force index scans and nested loops, which every statement is designed for. The
 /// planner would often pick another plan for a partition that has no statistics yet, or for a very common key.
@@ -67,10 +68,11 @@ pub(crate) struct Pool {
     permits: Semaphore,
     background_permits: Semaphore,
     idle: Mutex<Vec<Connection>>,
+    pub write_health: Arc<WriteHealth>,
 }
 
 impl Pool {
-    pub fn new(options: &PostgresOptions) -> std::result::Result<Self, InvalidOption> {
+    pub fn new(options: &PostgresOptions, write_health: Arc<WriteHealth>) -> std::result::Result<Self, InvalidOption> {
         let (config, ssl_mode) = options.parse()?;
         // The server enforces the timeout too, so that a statement or a hung node's locks do not outlive the call.
         let timeout_ms = i32::try_from(options.timeout.as_millis()).unwrap_or(i32::MAX);
@@ -86,6 +88,7 @@ impl Pool {
             permits: Semaphore::new(options.max_connections),
             background_permits: Semaphore::new(options.max_connections / 2),
             idle: Mutex::default(),
+            write_health,
         })
     }
 
@@ -159,15 +162,20 @@ impl Pool {
     ) -> Result<T> {
         let Ok(result) = tokio::time::timeout(self.timeout, call).await else {
             // Drop the idle connections: if the server is unreachable, each of them would time out too.
-            self.idle_connections().clear();
+            self.close_idle();
             return Err(Error::Timeout("a statement"));
         };
-        let is_standby = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::READ_ONLY_SQL_TRANSACTION);
-        if result.as_ref().is_err_and(is_standby) {
-            // After a failover, only new connections find the new primary.
-            self.idle_connections().clear();
-        }
-        Ok(result?)
+        result.map_err(Error::from).inspect_err(|error| {
+            self.write_health.observe(error);
+            if error.has_code(&SqlState::READ_ONLY_SQL_TRANSACTION) {
+                self.close_idle();
+            }
+        })
+    }
+
+    /// Closes the idle connections. After a failover, only new ones find the new primary.
+    pub fn close_idle(&self) {
+        self.idle_connections().clear();
     }
 
     fn take_idle(&self) -> Option<Connection> {

@@ -1,7 +1,7 @@
 //! The store, and its implementation of [`HistoryStore`].
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -35,7 +35,7 @@ impl PostgresHistory {
     /// The first invalid setting.
     pub fn new(options: &PostgresOptions) -> Result<Self, InvalidOption> {
         Ok(Self {
-            pool: Pool::new(options)?,
+            pool: Pool::new(options, Arc::default())?,
             partitions: PartitionCache::default(),
             bound_identity: Mutex::default(),
             is_migrated: AtomicBool::new(false),
@@ -83,6 +83,10 @@ impl HistoryStore for PostgresHistory {
             self.is_migrated.store(false, Ordering::Release);
         }
         Ok(result?)
+    }
+
+    async fn probe_writes(&self) -> Result<(), StoreError> {
+        Ok(self.ensure_writable().await?)
     }
 
     async fn bind(&self, probed_identity: &HistoryIdentity, installation: &str) -> Result<bool, StoreError> {

@@ -12,7 +12,7 @@ use belfry_store_postgres::{Grant, PostgresHistory};
 use super::{CheckResult, CheckVerdict, server};
 use crate::app::Stores;
 use crate::app::probe::{self, OpenStoreError};
-use crate::config::Config;
+use crate::config::{Config, StoreKind};
 
 const NEW_STORE_MESSAGE: &str = "the history database belongs to an existing installation, but the store is new. \
      Correct history.url or the [store] section. If the store was lost, restore a backup or see \
@@ -48,7 +48,7 @@ pub(super) async fn check_database(config: &Config, store: &Result<Stores, OpenS
             CheckVerdict::Finding,
             format!(
                 "{problem}\nSending continues, but finished records stay in the store, and searches and requests about \
-                 moved records fail with 503{}",
+                 moved records can fail with 503{}",
                 if config.history.records { ". So do triggers and inboxes, and workflow runs wait" } else { "" }
             ),
         ),
@@ -62,7 +62,9 @@ async fn check_lost_changes(store: &Result<Stores, OpenStoreError>) -> Option<Ch
 }
 
 async fn probe_with_grants(history: &PostgresHistory) -> Result<(HistoryIdentity, Vec<Grant>), StoreError> {
-    Ok((history.probe().await?, history.grants().await?))
+    let identity = history.probe().await?;
+    history.probe_writes().await?;
+    Ok((identity, history.grants().await?))
 }
 
 fn check_access(grants: &[Grant]) -> CheckResult {
@@ -88,7 +90,11 @@ async fn check_pairing(
     match store {
         Ok(stores) if stores.is_lost().await == Ok(true) => Err(NEW_STORE_MESSAGE.to_owned()),
         Ok(stores) => match probe::check_pairing(config, stores, identity).await {
-            Ok(()) => Ok(None),
+            Ok(()) if config.store.kind == StoreKind::Sqlite => Ok(None),
+            // A node may have met a fault that this connection does not show.
+            Ok(()) => server::history_problem(config)
+                .await
+                .map_or(Ok(None), |problem| Err(format!("the running node reports: {problem}"))),
             Err(error) => match HistoryFault::from_error(&error) {
                 Some((_, reason)) => Err(reason.to_string()),
                 None => Ok(Some(STORE_UNAVAILABLE)),

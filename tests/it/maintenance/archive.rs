@@ -183,3 +183,26 @@ fn invalid_archive_and_reconcile_settings_are_reported_with_their_keys() {
     let expected_keys = "archive.retention archive.rotate_mib archive.transport reconcile.interval reconcile.logs.nobody reconcile.time_zone";
     assert_eq!(keys, expected_keys);
 }
+
+#[test]
+fn a_node_without_the_archive_keeps_expired_records_until_it_is_abandoned() {
+    let redis = RedisServer::start_default();
+    for store_config in [None, Some(format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url()))] {
+        let with_archive = "[archive]\npath = '{dir}/archive'\n";
+        let mut server = LiveServer::start_with(Runtime::new().unwrap(), store_config.as_deref(), with_archive, |_| ());
+        let body = email_request(&json!({"recipient": "ann", "email": "ann+sim-delivered@example.com"}), "Hello");
+        let id = server.send("k", &body);
+        server.wait_for_deliveries(&id, "it is delivered", |notification| notification["state"] == "delivered");
+
+        server.restart(&format!("{FAST_PURGE_CONFIG}[classes.receipt]\ncontent_retention = '1s'\n"));
+        server.send("later", &body);
+        wait_until("the later notification's content has expired", TIMEOUT, || {
+            let page = server.post("/v1/exports", "k", &json!({"recipient": "ann"}));
+            page["notifications"][0].get("content").is_none().then_some(())
+        });
+        assert!(record_exists(&server, &id) && server.metrics().contains("belfry_archive_failing 1"));
+
+        server.restart(&format!("{FAST_PURGE_CONFIG}[archive]\nabandoned = true\n"));
+        wait_until("the record is purged", TIMEOUT, || (!record_exists(&server, &id)).then_some(()));
+    }
+}

@@ -51,7 +51,9 @@ fn every_worker_is_restarted_after_a_panic_and_the_node_keeps_working() {
     let [server] = start_nodes(&redis, &config_with_every_worker(&redis, &postgres));
     let registry = server.app().recorder.workers().unwrap();
     let running_workers = || Vec::from_iter(registry.health(Duration::ZERO).into_keys()).join(",");
-    wait_until("the startup check has ended", TIMEOUT, || (!running_workers().contains("lost changes")).then_some(()));
+    wait_until("the startup checks have ended", TIMEOUT, || {
+        ["lost changes", "archive check"].iter().all(|name| !running_workers().contains(name)).then_some(())
+    });
     assert_eq!(running_workers(), WORKERS);
 
     // A worker can panic a second time only if it was restarted.

@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Vault;
+use belfry_core::history_status::HistoryStatus;
 use belfry_core::observe::incidents::{Incident, IncidentKind};
 use belfry_core::observe::{MonitoringEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
@@ -201,6 +202,9 @@ impl Alerts {
             return Err(StoreError::Unavailable(problems.join("; ").into()));
         }
         let mut incidents = (self.local_incidents)();
+        if let Some(HistoryStatus::Unusable { reason }) = store.deliveries.history_status() {
+            incidents.push(Incident::new(IncidentKind::HistoryDown, "", format!("On {}, {reason}", self.node)));
+        }
         let depths = store.deliveries.queue_depths().await?;
         incidents.extend(plan.backlog_incidents(&depths, &*store.is_paused, self.clock.now()));
         let observed_for = state.store_available_since.map_or(Duration::ZERO, |since| self.clock.monotonic() - since);

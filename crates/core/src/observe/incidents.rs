@@ -25,10 +25,11 @@ pub enum IncidentKind {
     EventsLost,
     WorkerStalled,
     EncryptionKeyMissing,
+    HistoryDown,
 }
 
 impl IncidentKind {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::StoreUnavailable,
         Self::StoreLostWrites,
         Self::HeldAfterRestore,
@@ -43,6 +44,7 @@ impl IncidentKind {
         Self::EventsLost,
         Self::WorkerStalled,
         Self::EncryptionKeyMissing,
+        Self::HistoryDown,
     ];
 
     #[must_use]
@@ -62,6 +64,7 @@ impl IncidentKind {
             Self::EventsLost => "events_lost",
             Self::WorkerStalled => "worker_stalled",
             Self::EncryptionKeyMissing => "encryption_key_missing",
+            Self::HistoryDown => "history_down",
         }
     }
 
@@ -77,6 +80,7 @@ impl IncidentKind {
                 | Self::EventsLost
                 | Self::WorkerStalled
                 | Self::EncryptionKeyMissing
+                | Self::HistoryDown
         )
     }
 

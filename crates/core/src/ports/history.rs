@@ -326,6 +326,12 @@ pub trait HistoryStore: Send + Sync + 'static {
     /// same first, so a node can start while the store is down.
     async fn probe(&self) -> Result<HistoryIdentity, StoreError>;
 
+    /// Fails if the store is read-only or full, or has refused a write for either reason since the last call. Changes
+    /// nothing.
+    async fn probe_writes(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
     /// Assigns the database to `installation`, unless its identity has changed since a probe returned `probed`. Returns
     /// whether the database now belongs to that installation. If so, every later call except a probe fails if it
     /// reaches another database, or if another installation has taken this database over.

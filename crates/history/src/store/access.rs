@@ -1,18 +1,22 @@
 //! Guards every call to the history store: it must be the right database, and it must be responding.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
 
-use belfry_core::history_status::HistoryFault;
+use belfry_core::history_status::{HistoryFault, HistoryStatus};
 use belfry_core::history_usage::PairedDatabase;
 use belfry_core::observe::HistoryEvent;
-use belfry_core::ports::StoreError;
+use belfry_core::ports::{StoreError, Unavailability};
 use belfry_core::worker::WorkerContext;
 use futures::FutureExt as _;
 
 use super::CombinedStore;
 use crate::Result;
 use crate::breaker::CallKind;
+
+/// A refused write is reported for at least this long, so that the status does not change with every probe.
+const WRITE_RECHECK_DELAY: Duration = Duration::from_secs(5);
 
 impl CombinedStore {
     /// Runs a call to the history store. Until a probe has succeeded, first checks that it is the paired database.
@@ -65,10 +69,35 @@ impl CombinedStore {
         self.breaker.probe(self.pair(paired_database)).await
     }
 
+    pub(super) fn status(&self) -> HistoryStatus {
+        match self.write_fault() {
+            Some(reason) if !self.breaker.is_down() => HistoryStatus::Unusable { reason },
+            _ => self.breaker.status(),
+        }
+    }
+
+    fn write_fault(&self) -> Option<Unavailability> {
+        self.write_fault.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    async fn probe_writes(&self) {
+        let fault = match self.guard(self.history.probe_writes()).await {
+            Err(StoreError::Unavailable(reason)) => Some(reason),
+            _ => None,
+        };
+        *self.write_fault.lock().unwrap_or_else(PoisonError::into_inner) = fault;
+    }
+
     /// Prepares the history store, then detects the start and the end of each outage. Never returns.
     pub async fn monitor(self: Arc<Self>, context: WorkerContext) {
+        let mut next_write_probe_at = self.clock.monotonic();
         loop {
             let result = self.probe_history().await;
+            if result.is_ok() && (self.write_fault().is_none() || self.clock.monotonic() >= next_write_probe_at) {
+                self.probe_writes().await;
+                next_write_probe_at = self.clock.monotonic() + WRITE_RECHECK_DELAY;
+            }
+            let result = result.and_then(|()| self.write_fault().map(StoreError::Unavailable).map_or(Ok(()), Err));
             match result.as_ref().map_err(HistoryFault::from_error) {
                 Ok(()) => self.report(HistoryEvent::Probed { error: None }),
                 Err(Some((HistoryFault::WrongDatabase, reason))) => {

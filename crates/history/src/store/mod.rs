@@ -12,6 +12,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent, TelemetrySink};
+use belfry_core::ports::Unavailability;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{CollapseGroup, DeliveryStore, MAX_BATCH_ITEMS};
 use belfry_core::ports::history::{AttentionCounts, HistoryRow, HistoryStore, LiveRecordStore, LiveState};
@@ -21,10 +22,9 @@ use belfry_core::ports::support::SupportStore;
 use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{NotificationId, UnixMs};
 
+pub(crate) use self::reads::is_overdue;
 use crate::breaker::Breaker;
 use crate::{Pairing, Result};
-
-pub(crate) use self::reads::is_overdue;
 
 /// The traits of the live store that deal with records.
 pub trait LiveStore: DeliveryStore + RetentionStore + SupportStore + JournalStore + LiveRecordStore {}
@@ -62,9 +62,11 @@ pub struct CombinedStore {
     pub(crate) breaker: Breaker,
     pub(crate) has_archive: bool,
     pub(crate) clock: Arc<dyn Clock>,
-    pairing: Pairing,
+    pub(crate) pairing: Pairing,
     /// Whether the history store is confirmed to be the database that the live store is paired with.
     is_paired: AtomicBool,
+    /// Why the history store refuses writes. The circuit stays closed, so that reads work and expiry frees space.
+    write_fault: Mutex<Option<Unavailability>>,
     hash_record: RecordHasher,
     telemetry: Arc<dyn TelemetrySink>,
     /// The history store's last counts of unknown and parked deliveries, reported while it is unavailable.
@@ -84,6 +86,7 @@ impl CombinedStore {
             clock,
             pairing,
             is_paired: AtomicBool::new(false),
+            write_fault: Mutex::default(),
             hash_record,
             telemetry,
             last_counts: Mutex::default(),

@@ -34,7 +34,7 @@ impl DeliveryStore for CombinedStore {
     }
 
     fn history_status(&self) -> Option<HistoryStatus> {
-        Some(self.breaker.status())
+        Some(self.status())
     }
 
     async fn accept(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>> {

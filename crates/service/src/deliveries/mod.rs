@@ -12,6 +12,7 @@ mod waiters;
 
 use std::sync::Arc;
 
+use belfry_core::history_usage::HistoryUsage;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
@@ -176,7 +177,11 @@ impl DeliveryService {
     }
 
     pub(super) async fn load_delivery(&self, id: DeliveryId) -> Result<Option<Delivery>, StoreError> {
-        Ok(self.deliveries.load(vec![id]).await?.pop())
+        let delivery = self.deliveries.load(vec![id]).await?.pop();
+        if delivery.is_none() {
+            HistoryUsage::ensure_visible(&*self.deliveries, &self.platform, "the delivery may be there").await?;
+        }
+        Ok(delivery)
     }
 
     /// Reports a transition that was written.

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use belfry_core::history_usage::HistoryUsage;
+use belfry_core::observe::TelemetryEvent;
 use belfry_core::observe::flows::{FlowEvent, FlowSide};
-use belfry_core::observe::{TelemetryEvent, TelemetrySink};
+use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS, Owner};
 use belfry_core::ports::events::{BrokerStats, Connector, EventSink, OutboundEvent, TransportError};
 use belfry_core::ports::journal::{JOURNAL_LEASE, JournalBatch, JournalEntry, JournalStore, SinkEventKind};
@@ -38,8 +39,7 @@ pub struct Publisher {
     pub deliveries: Arc<dyn DeliveryStore>,
     pub workflows: Arc<dyn Workflows>,
     pub connections: Connections,
-    pub clock: Arc<dyn Clock>,
-    pub telemetry: Arc<dyn TelemetrySink>,
+    pub platform: Arc<Platform>,
 }
 
 /// Where an event is stored until it is published.
@@ -67,7 +67,7 @@ impl Publisher {
         let (mut sink, mut delay) = (None, RETRY_DELAY);
         loop {
             let mut removed_count = 0;
-            let error = catch_panic(&*self.telemetry, self.publish_batch(&mut sink, &mut removed_count))
+            let error = catch_panic(&*self.platform.telemetry, self.publish_batch(&mut sink, &mut removed_count))
                 .await
                 .err()
                 .map(|cause| cause.0);
@@ -112,7 +112,7 @@ impl Publisher {
             *connection = Some(sink);
             Ok::<_, TransportError>(())
         };
-        let publish_result = with_broker_timeout(&*self.clock, publish).await;
+        let publish_result = with_broker_timeout(&*self.platform.clock, publish).await;
         self.emit(FlowEvent::Events { outcome: "published", count: confirmed_indices.len() });
         removable.extend(confirmed_indices.into_iter().map(|index| pending[index]));
         self.remove_stored_events(&removable).await?;
@@ -127,10 +127,13 @@ impl Publisher {
         let JournalBatch { entries: mut changes, newer_entries, lag } =
             self.journal.fetch_changes(&journal_name, &self.node).await?;
         batch.lag += lag;
+        if changes.iter().any(|(_, record)| record.is_none()) {
+            HistoryUsage::ensure_visible(&*self.deliveries, &self.platform, "the sink would lose events").await?;
+        }
         // After a failure, or if there are too many changes for one batch, start at a varying offset so that no change
         // is starved.
         if is_retry || changes.len() > MAX_PUBLISH_BATCH {
-            let offset = self.clock.monotonic().subsec_micros() as usize % changes.len().max(1);
+            let offset = self.platform.clock.monotonic().subsec_micros() as usize % changes.len().max(1);
             changes.rotate_left(offset);
         }
         let is_receipt = kind != SinkEventKind::Delivery;
@@ -209,6 +212,6 @@ impl Publisher {
     }
 
     fn emit(&self, event: FlowEvent) {
-        self.telemetry.record(&TelemetryEvent::Flow(FlowSide::Sink, self.sink_name.clone(), event));
+        self.platform.telemetry.record(&TelemetryEvent::Flow(FlowSide::Sink, self.sink_name.clone(), event));
     }
 }

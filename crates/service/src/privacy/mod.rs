@@ -12,7 +12,6 @@ mod reset;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use belfry_core::history_status::HistoryFault;
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
@@ -150,12 +149,8 @@ pub struct PrivacyService {
 impl PrivacyService {
     /// Fails on a node without a history store if records have moved to one, because it would miss them.
     async fn ensure_all_records_are_visible(&self) -> Result<()> {
-        if self.deliveries.live_store().is_none()
-            && HistoryUsage::load(&self.platform.vault, self.platform.clock.now()).await?.is_some()
-        {
-            return Err(HistoryFault::NotConfigured.error("an erasure or export would be incomplete"));
-        }
-        Ok(())
+        HistoryUsage::ensure_visible(&*self.deliveries, &self.platform, "an erasure or export would be incomplete")
+            .await
     }
 
     fn hash_address(&self, address: &str) -> String {

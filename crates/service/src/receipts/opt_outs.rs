@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::crypto::vault::Document;
+use belfry_core::history_usage::HistoryUsage;
 use belfry_core::message::Address;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::platform::Platform;
@@ -283,7 +284,14 @@ impl OptOutService {
         let deliveries = &self.receipts.deliveries;
         let (latest_deliveries, mut result) =
             match (deliveries.latest_sms_to(address_hash).await, deliveries.live_store()) {
-                (Ok(latest_deliveries), _) => (latest_deliveries, Ok(())),
+                (Ok(latest_deliveries), _) => {
+                    let visibility = HistoryUsage::ensure_visible(
+                        &**deliveries,
+                        &self.receipts.platform,
+                        "a STOP could miss tenants",
+                    );
+                    (latest_deliveries, visibility.await)
+                }
                 // The lookup failed, perhaps in the history store. Apply the STOP now for the owners found in the live
                 // store, and return the error so that the rest is retried.
                 (Err(error), Some(live_store)) => (live_store.latest_sms_to(address_hash).await?, Err(error)),

@@ -52,7 +52,7 @@ impl PostgresRecords {
     /// # Panics
     /// Outside a Tokio runtime.
     pub fn new(history: Arc<PostgresHistory>, options: &PostgresOptions) -> Result<Self, InvalidOption> {
-        let pool = Pool::new(options)?;
+        let pool = Pool::new(options, history.pool.write_health.clone())?;
         let database = Arc::new(Database { history: history.clone(), pool, scan_starts: ScanStarts::default() });
         Ok(Self {
             commits: Batcher::start(database.clone(), Database::commit),

@@ -46,3 +46,22 @@ async fn a_server_that_never_answers_is_unavailable() {
     let store = PostgresHistory::new(&PostgresOptions { timeout: Duration::from_millis(50), ..options(&url) }).unwrap();
     assert!(matches!(store.probe().await, Err(StoreError::Unavailable(_))));
 }
+
+#[tokio::test]
+async fn a_read_only_host_is_reported_and_skipped_if_the_url_has_another() {
+    let standby = PostgresServer::start();
+    put(&open(&standby.url()), &[entry(1)]).await;
+    standby.sql("ALTER DATABASE postgres SET default_transaction_read_only = on");
+    let store = open(&standby.url());
+    assert!(store.probe_writes().await.unwrap_err().to_string().contains("Postgres is read-only"));
+    assert_eq!(load(&store, 1).await, Some(entry(1)));
+
+    let primary = PostgresServer::start();
+    let url = format!("postgres://postgres@127.0.0.1:{},127.0.0.1:{}/postgres", standby.port(), primary.port());
+    assert_eq!(open(&url).probe_writes().await, Ok(()));
+    assert_eq!(primary.sql("SELECT to_regclass('belfry_space_probe') IS NULL"), "t");
+    assert!(open(&format!("{url}?target_session_attrs=any")).probe_writes().await.is_err());
+
+    standby.sql("BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT");
+    assert_eq!(store.probe_writes().await, Ok(()));
+}

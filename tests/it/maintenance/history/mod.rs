@@ -201,6 +201,9 @@ fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
     app.wait_until_all_moved();
     app.server.restart("");
     assert_eq!(app.erase("ann").0, 503, "a node without history would miss the moved records");
+    let message = app.outbox().into_iter().find(|message| message["notification"] == moved_record["id"]).unwrap();
+    let receipt = json!({"token": message["seen_token"]});
+    assert_eq!(app.status("POST", &delivery_path(&moved_record, "/seen"), Some(&receipt)), 503, "it must be repeated");
     assert_eq!(app.server.post("/v1/notifications", "moved", &request)["id"], moved_record["id"]);
 
     app.enable_history("");

@@ -6,6 +6,7 @@ use std::process::Command;
 use belfry::app::{StartOptions, start_with_callback};
 use belfry::config::{Config, ConfigSources};
 use belfry_domain::workflow::RunId;
+use belfry_test_support::http_stub::HttpStub;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
@@ -241,4 +242,51 @@ fn a_database_whose_records_need_the_lost_secret_is_not_adopted() {
     app.postgres.sql(error.split('`').find(|part| part.starts_with("TRUNCATE")).expect(&error));
     app.server.restart_after_restore(&format!("{}adopt = '{code}'\n", config(&app.postgres.url())));
     assert_eq!(app.erase("ann").0, 200);
+}
+
+/// Makes new records and new tables fail as they do on a full disk.
+const FILL_DISK: &str = "
+    CREATE FUNCTION no_rows() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
+    CREATE FUNCTION no_tables() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
+    CREATE TRIGGER no_rows BEFORE INSERT ON belfry_items FOR EACH ROW EXECUTE FUNCTION no_rows();
+    CREATE EVENT TRIGGER no_tables ON ddl_command_start WHEN TAG IN ('CREATE TABLE AS') EXECUTE FUNCTION no_tables()";
+
+#[test]
+fn a_full_database_is_reported_everywhere_and_still_answers_reads() {
+    let mut app = Installation::with_records();
+    let pager = HttpStub::start(&app.server.runtime);
+    fs::write(app.server.dir.path().join("key"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+    app.server.restart(&format!(
+        "{}[http]\nlisten = '{}'\n\
+         [alerts]\ninterval = '100ms'\nafter = '0s'\nto.pager = {{ provider = 'hooks', address = '{}' }}\n\
+         [providers.hooks]\nkind = 'webhook'\nallow_http = true\nallow_networks = ['127.0.0.1/32']\n\
+         keys_file = '{{dir}}/key'\n",
+        config(&app.postgres.url()),
+        belfry_test_support::ports::closed_address(),
+        pager.url
+    ));
+    app.run_workflow("first", "ann");
+    app.postgres.sql(FILL_DISK);
+    assert_eq!(app.server.call("POST", TRIGGER_PATH, Some("second"), Some(&trigger_body("ann"))).0, 503);
+
+    let alert = pager.next_request();
+    assert!(alert.body.contains("history_down") && alert.body.contains("disk is full"), "{}", alert.body);
+    alert.respond(200, &json!({}));
+    assert!(run_cli_json(&app.server, &["status"]).1.to_string().contains("disk is full"));
+    assert!(app.server.metrics().contains("belfry_history_down 1"));
+    assert_eq!(app.status("GET", "/v1/notifications", None), 200);
+    let mut doctor = Command::new(env!("CARGO_BIN_EXE_belfry"));
+    doctor.current_dir(app.server.dir.path()).env_clear().args([
+        "doctor",
+        "--config",
+        "belfry.toml",
+        "--output",
+        "json",
+    ]);
+    let report = String::from_utf8(doctor.output().unwrap().stdout).unwrap();
+    assert!(report.contains("disk is full") && report.contains("Recipients (1)"), "{report}");
+
+    app.postgres.sql("DROP FUNCTION no_rows, no_tables CASCADE");
+    app.run_workflow("second", "ann");
+    wait_until("the fault has ended", TIMEOUT, || app.server.metrics().contains("belfry_history_down 0").then_some(()));
 }
