@@ -50,11 +50,7 @@ impl Config {
         };
         let is_time_zone = |name: &String| jiff::tz::TimeZone::get(name).is_ok();
         let checks = [
-            (
-                !(archive.abandoned && archive.is_enabled()),
-                "archive.abandoned",
-                "must be false while an archive is set",
-            ),
+            (!(archive.abandoned && archive.is_enabled()), "archive.abandoned", "conflicts with an archive"),
             (
                 archive.path.as_ref().is_none_or(|path| !path.as_os_str().is_empty()),
                 "archive.path",
