@@ -228,7 +228,7 @@ async fn a_target_without_room_is_refused_before_the_source_is_retired() {
     let source = Source::new();
     let from = source.config("");
     let Ok(stores) = open_store(&from).await else { panic!("the source does not open") };
-    let body = format!(r#"{{"text.txt":"{}"}}"#, "x".repeat(4 << 20)).into_bytes();
+    let body = format!(r#"{{"name":"large","files":{{"text.txt":"{}"}}}}"#, "x".repeat(4 << 20)).into_bytes();
     stores.installation.put_raw_snapshot("large", RawValue { body, attachments: Vec::new() }).await.unwrap();
     stores.close().await;
     let redis = RedisServer::start_default();

@@ -60,7 +60,7 @@ fn records_are_purged_only_after_the_archive_becomes_writable() {
             page["notifications"][0].get("content").is_none().then_some(())
         });
         wait_until("the archive is reported as failing", TIMEOUT, || {
-            server.metrics().contains("belfry_archive_failing 1").then_some(())
+            server.metrics().contains("belfry_archive_failing 1\n").then_some(())
         });
         assert!(record_exists(&server, &id));
 
@@ -200,7 +200,7 @@ fn a_node_without_the_archive_keeps_expired_records_until_it_is_abandoned() {
             let page = server.post("/v1/exports", "k", &json!({"recipient": "ann"}));
             page["notifications"][0].get("content").is_none().then_some(())
         });
-        assert!(record_exists(&server, &id) && server.metrics().contains("belfry_archive_failing 1"));
+        assert!(record_exists(&server, &id) && server.metrics().contains("belfry_archive_failing 1\n"));
 
         server.restart(&format!("{FAST_PURGE_CONFIG}[archive]\nabandoned = true\n"));
         wait_until("the record is purged", TIMEOUT, || (!record_exists(&server, &id)).then_some(()));

@@ -65,7 +65,9 @@ fn sending_and_escalation_continue_while_postgres_hangs() {
     let alert_response = server.post("/v1/notifications", "alert", &alert);
     assert_eq!(final_states(server, id_of(&alert_response)), ["fcm failed", "sms accepted"]);
     assert_eq!((app.status("GET", &path_of(&moved_record), None), app.status("GET", "/readyz", None)), (503, 200));
-    wait_until("the outage is reported", TIMEOUT, || server.metrics().contains("belfry_history_down 1").then_some(()));
+    wait_until("the outage is reported", TIMEOUT, || {
+        server.metrics().contains("belfry_history_down 1\n").then_some(())
+    });
 
     is_hung.send_replace(false);
     wait_until("the outage has ended", TIMEOUT, || record_exists(server, id_of(&moved_record)).then_some(()));
@@ -92,7 +94,7 @@ fn a_wrong_database_is_refused_until_it_is_adopted() {
         (readiness["ready"] == true && detail.contains("wrong database")).then(|| detail.to_owned())
     });
     wait_until("the metric is set", TIMEOUT, || {
-        app.server.metrics().contains("belfry_history_wrong_database 1").then_some(())
+        app.server.metrics().contains("belfry_history_wrong_database 1\n").then_some(())
     });
     let (status, problem) = app.server.call_with_retries("GET", &path_of(&moved_record), None, None);
     assert!(status == 503 && problem["detail"].as_str().unwrap().contains("history.url"), "{problem}");

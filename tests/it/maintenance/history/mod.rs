@@ -184,7 +184,7 @@ fn sending_continues_during_an_outage_and_erasure_covers_both_stores() {
     }
     assert_eq!(app.status("POST", &delivery_path(&moved_record, "/send-again"), Some(&json!({"after_send": 1}))), 503);
     wait_until("the outage is reported", TIMEOUT, || {
-        app.server.metrics().contains("belfry_history_down 1").then_some(())
+        app.server.metrics().contains("belfry_history_down 1\n").then_some(())
     });
     let partial_response = app.server.post("/v1/notifications", "moved", &request);
     assert_eq!((&partial_response["id"], partial_response.get("deliveries")), (&moved_record["id"], None));

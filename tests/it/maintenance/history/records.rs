@@ -258,7 +258,8 @@ fn a_full_database_is_reported_everywhere_and_still_answers_reads() {
     fs::write(app.server.dir.path().join("key"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
     app.server.restart(&format!(
         "{}[http]\nlisten = '{}'\n\
-         [alerts]\ninterval = '100ms'\nafter = '0s'\nto.pager = {{ provider = 'hooks', address = '{}' }}\n\
+         [alerts]\ninterval = '100ms'\nafter = '0s'\nmute = ['store_away']\n\
+         to.pager = {{ provider = 'hooks', address = '{}' }}\n\
          [providers.hooks]\nkind = 'webhook'\nallow_http = true\nallow_networks = ['127.0.0.1/32']\n\
          keys_file = '{{dir}}/key'\n",
         config(&app.postgres.url()),
@@ -273,7 +274,7 @@ fn a_full_database_is_reported_everywhere_and_still_answers_reads() {
     assert!(alert.body.contains("history_down") && alert.body.contains("disk is full"), "{}", alert.body);
     alert.respond(200, &json!({}));
     assert!(run_cli_json(&app.server, &["status"]).1.to_string().contains("disk is full"));
-    assert!(app.server.metrics().contains("belfry_history_down 1"));
+    assert!(app.server.metrics().contains("belfry_history_down 1\n"));
     assert_eq!(app.status("GET", "/v1/notifications", None), 200);
     let mut doctor = Command::new(env!("CARGO_BIN_EXE_belfry"));
     doctor.current_dir(app.server.dir.path()).env_clear().args([
