@@ -63,5 +63,7 @@ async fn a_read_only_host_is_reported_and_skipped_if_the_url_has_another() {
     assert!(open(&format!("{url}?target_session_attrs=any")).probe_writes().await.is_err());
 
     standby.sql("BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT");
+    // The pooled session is still read-only, until a probe finds and closes it.
+    assert!(store.probe_writes().await.is_err());
     assert_eq!(store.probe_writes().await, Ok(()));
 }
