@@ -5131,6 +5131,11 @@ export interface components {
             /** @description A free-text note. */
             note?: string;
             /**
+             * @description Restores a listed suppression as it was, but never weakens a stored one. `address` may then be masked, and the
+             *     other fields have no effect.
+             */
+            restore_token?: string;
+            /**
              * Format: date-time
              * @description When the suppression expires.
              */
@@ -6510,6 +6515,8 @@ export interface components {
              *     the recipient.
              */
             origin: string;
+            /** @description Only in the list. Pass it to `POST /v1/suppressions` to restore the suppression in this tenant and installation. */
+            restore_token?: string;
             /** @description If present, only messages from this sender number are blocked. */
             sender?: string;
             /** Format: date-time */

@@ -29,6 +29,9 @@ class NewSuppression:
             may arrive in any order.
         kind (SuppressionAsked | Unset):
         note (str | Unset): A free-text note.
+        restore_token (str | Unset): Restores a listed suppression as it was, but never weakens a stored one. `address`
+            may then be masked, and the
+            other fields have no effect.
         until (datetime.datetime | Unset): When the suppression expires.
     """
 
@@ -40,6 +43,7 @@ class NewSuppression:
     until: datetime.datetime | Unset = UNSET
     keep_longer: bool | Unset = UNSET
     brand: str | Unset = UNSET
+    restore_token: str | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         address = self.address
@@ -57,6 +61,8 @@ class NewSuppression:
             kind = self.kind
 
         note = self.note
+
+        restore_token = self.restore_token
 
         until: str | Unset = UNSET
         if not isinstance(self.until, Unset):
@@ -80,6 +86,8 @@ class NewSuppression:
             field_dict["kind"] = kind
         if note is not UNSET:
             field_dict["note"] = note
+        if restore_token is not UNSET:
+            field_dict["restore_token"] = restore_token
         if until is not UNSET:
             field_dict["until"] = until
 
@@ -107,6 +115,8 @@ class NewSuppression:
 
         note = d.pop("note", UNSET)
 
+        restore_token = d.pop("restore_token", UNSET)
+
         _until = d.pop("until", UNSET)
         until: datetime.datetime | Unset
         if isinstance(_until, Unset):
@@ -122,6 +132,7 @@ class NewSuppression:
             keep_longer=keep_longer,
             kind=kind,
             note=note,
+            restore_token=restore_token,
             until=until,
         )
 

@@ -33,6 +33,8 @@ class Suppression:
         category (str | Unset):
         except_ (list[Resubscription] | Unset): What the recipient has subscribed to again.
         note (str | Unset):
+        restore_token (str | Unset): Only in the list. Pass it to `POST /v1/suppressions` to restore the suppression in
+            this tenant and installation.
         sender (str | Unset): If present, only messages from this sender number are blocked.
         until (datetime.datetime | Unset):
     """
@@ -49,6 +51,7 @@ class Suppression:
     until: datetime.datetime | Unset = UNSET
     brand: str | Unset = UNSET
     except_: list[Resubscription] | Unset = UNSET
+    restore_token: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -77,6 +80,8 @@ class Suppression:
 
         note = self.note
 
+        restore_token = self.restore_token
+
         sender = self.sender
 
         until: str | Unset = UNSET
@@ -103,6 +108,8 @@ class Suppression:
             field_dict["except"] = except_
         if note is not UNSET:
             field_dict["note"] = note
+        if restore_token is not UNSET:
+            field_dict["restore_token"] = restore_token
         if sender is not UNSET:
             field_dict["sender"] = sender
         if until is not UNSET:
@@ -142,6 +149,8 @@ class Suppression:
 
         note = d.pop("note", UNSET)
 
+        restore_token = d.pop("restore_token", UNSET)
+
         sender = d.pop("sender", UNSET)
 
         _until = d.pop("until", UNSET)
@@ -162,6 +171,7 @@ class Suppression:
             category=category,
             except_=except_,
             note=note,
+            restore_token=restore_token,
             sender=sender,
             until=until,
         )
