@@ -85,7 +85,8 @@ fn is_enum_variant(path: &str, text: &str) -> bool {
 }
 
 /// Fails if a name has gone, or if one is written that none of `releases` knows although the scenario uses nothing new.
-pub fn assert_same_as_released(releases: &[Fixture], database: &Path) {
+/// `newer_paths` are allowed, for a store whose format those releases refuse.
+pub fn assert_same_as_released(releases: &[Fixture], database: &Path, newer_paths: &[&str]) {
     let names = read_stored_names(database);
     let recorded = names_in(releases, SNAPSHOT);
     let removed_names = &recorded - &names;
@@ -93,6 +94,7 @@ pub fn assert_same_as_released(releases: &[Fixture], database: &Path) {
     let mut added_names = &names - &recorded;
     // If the run is slow enough for a worker to recheck a waiting delivery, its reason also appears in the timeline.
     added_names.retain(|name| !recorded.contains(&name.replace(".timeline.entries[].why=", ".why=")));
+    added_names.retain(|name| !newer_paths.iter().any(|path| name.starts_with(path)));
     // Every templated notification has this field, and releases before 0.3 ignore it.
     added_names.remove("inputs.body.source.template.rules");
     assert!(added_names.is_empty(), "omit these when they are unused, or older nodes must wait: {added_names:#?}");
