@@ -48,7 +48,9 @@ impl StoreFormat {
                 "Opens, clicks, consent records, categories, workspaces, names, destinations, Slack, WhatsApp and the \
                  newer inbox and workflow features"
             }
-            Self::V0_4 => "Collapsing in inboxes, `partial`, non-ASCII ids and the newer preference switches",
+            Self::V0_4 => {
+                "Fair workflow queues, collapsing in inboxes, `partial`, non-ASCII ids and the newer preference switches"
+            }
         }
     }
 
