@@ -96,7 +96,7 @@ fn categories_and_workspaces_are_managed_from_the_command_line() {
         ("preferences quiet-hours ann 22:00-07:00 --time-zone Asia/Tokyo", 0, "22:00-07:00 Asia/Tokyo"),
         ("preferences show ann --brand south", 2, "--brand: does not exist"),
         ("suppressions import rows.csv", 0, "1"),
-        ("suppressions export", 0, ",north\n"),
+        ("suppressions export", 0, ",north,spx_"),
         ("preferences show ann --brand north", 0, "Suppressed on email: mentions in north (unsubscribe"),
         ("send --category mentions --brand north --recipient ann --subject a --text b", 0, "suppressed"),
         ("find --category mentions --brand north", 0, "ntf_"),
