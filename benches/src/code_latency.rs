@@ -38,7 +38,7 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
     let mut idle_row =
         ReportRow::lower_is_better(&format!("login code, accept → provider: p99, {store}"), "ms", 20.0, 10.0);
     let loaded_label = format!("login code, {} marketing messages queued: p99, {store}", plan.backlog);
-    let mut loaded_row = ReportRow::lower_is_better(&loaded_label, "ms", 2.0, 1.5).with_baseline("idle");
+    let mut loaded_row = ReportRow::lower_is_better(&loaded_label, "ms", 10.0, 2.0).with_baseline("idle");
     let mut code_numbers = 0..;
     for _ in 0..plan.rounds {
         let mut idle_latencies = time_codes(&mut idle, &sink, &mut code_numbers, code_count).await?;

@@ -21,7 +21,7 @@ use crate::sampling::wait_for_count;
 /// Maximum concurrent requests for a class of normal priority.
 pub(crate) const CONNECTIONS: usize = 32;
 /// The provider's `connections`. A quarter is reserved for high priority, which leaves [`CONNECTIONS`].
-pub(crate) const PROVIDER_CONNECTIONS: usize = 43;
+const PROVIDER_CONNECTIONS: usize = 43;
 /// The arrival time of an email is reported if its request contains this text.
 pub(crate) const WATCHED_MARKER: &str = "watched-";
 pub(crate) const SLOW_RESPONSE_DELAY: Duration = Duration::from_millis(20);
@@ -76,10 +76,8 @@ impl EmailApiSink {
             watched_arrival_sender: watch::Sender::new(Instant::now()),
         });
         let token = r#"{"access_token":"bench","token_type":"Bearer","expires_in":3600}"#;
-        let slack_team = ([("x-oauth-scopes", "chat:write")], r#"{"ok":true,"team":"Bench","team_id":"T1"}"#);
         let router = Router::new()
             .route("/token", post(move || async move { json_response(StatusCode::OK, token) }))
-            .route("/api/auth.test", post(move || async move { slack_team }))
             .fallback(receive_email)
             .with_state(state.clone());
         let listener = TcpListener::bind("127.0.0.1:0").await?;

@@ -9,7 +9,6 @@ mod api_client;
 mod broadcast;
 mod child;
 mod code_latency;
-mod cost;
 mod dashboard;
 mod email_api;
 mod email_api_sink;
@@ -25,19 +24,16 @@ mod people;
 mod plan;
 mod postgres_server;
 mod program;
-mod provider_rate;
 mod push;
 mod redis_server;
 mod report;
 mod requests;
 mod sampling;
 mod search;
-mod slack;
 mod smtp_sink;
 mod stores;
 mod templates;
 mod webhook_sink;
-mod whatsapp;
 mod workflows;
 mod workload;
 
@@ -95,22 +91,15 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
         "history" => end_to_end::measure_history(plan, report).await,
         "nodes" => end_to_end::measure_nodes(plan, report).await,
         "sqlite" => end_to_end::measure_sqlite(plan, report).await,
-        "endpoint" => end_to_end::measure_endpoint(plan, report).await,
-        "settings" => end_to_end::measure_stored_settings(plan, report).await,
         "smtp" => end_to_end::compare_email_with_bullmq(plan, report).await,
         "push" => push::measure(plan, report).await,
         "trigger" => end_to_end::measure_trigger(plan, report).await,
         "trigger-postgres" => end_to_end::measure_trigger_with_postgres(plan, report).await,
-        "cost" => cost::measure(plan, report).await,
         "email-api" => email_api::measure(plan, report).await,
-        "slack" => slack::measure(plan, report).await,
-        "whatsapp" => whatsapp::measure(plan, report).await,
         "templates" => templates::measure(plan, report).await,
         "code" => code_latency::measure(plan, report).await,
         "broadcast" => broadcast::measure(plan, report).await,
         "workflows" => workflows::measure(plan, report).await,
-        "personalized" => workflows::personalized::measure(plan, report).await,
-        "records" => workflows::records::measure_throughput(plan, report).await,
         "records-growth" => workflows::records::measure_growth(plan, report).await,
         "records-memory" => workflows::record_sizes::measure(plan, report).await,
         "streams" => workflows::streams::measure(plan, report).await,
@@ -123,7 +112,6 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
         "fairness" => workflows::fairness::measure(plan, report).await,
         "lookups" => workflows::lookups::measure(plan, report).await,
         "device-import" => people::measure_device_import(plan, report).await,
-        "profiles" => people::measure_writes(plan, report).await,
         "selection" => broadcast::selection::measure(plan, report).await,
         "restore" => people::measure_restore(plan, report).await,
         other => bail!("unknown benchmark {other}"),

@@ -1,4 +1,4 @@
-//! Measures how fast people are imported, what their copy in Postgres costs, and how fast it restores an empty Redis.
+//! Measures how fast people are imported, and how fast their copy in Postgres restores an empty Redis.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use crate::redis_server::{Persistence, RedisServer};
 use crate::report::{Report, ReportRow};
 use crate::sampling::per_second;
 use crate::stores::StoreKind;
-use crate::workflows::node::{email_profile, recipient_id, store_recipients};
+use crate::workflows::node::{email_profile, recipient_id};
 
 const WRITES_PER_ROUND: usize = 40_000;
 /// A restore waits about this long after a node last used Postgres.
@@ -70,27 +70,6 @@ async fn start(plan: &BenchPlan) -> Result<(Installation, PostgresServer)> {
     let config = postgres.records_config() + "[encryption]\nkeys_file = \"keys\"\n";
     let files = [("keys".to_owned(), "fake-encryption-key-for-the-benchmarks-only")];
     Ok((Installation::start(&plan.program, StoreKind::Redis, &config, &files).await?, postgres))
-}
-
-pub(crate) async fn measure_writes(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let mut row = ReportRow::higher_is_better("profile writes with history", "writes/s", 0.8, 0.95)
-        .with_baseline(if plan.baseline.is_some() { "baseline" } else { "itself" });
-    for _ in 0..plan.rounds {
-        row.rounds.push((write_rate(plan).await?, write_rate(&plan.for_baseline()).await?));
-    }
-    report.add([row]);
-    Ok(())
-}
-
-async fn write_rate(plan: &BenchPlan) -> Result<f64> {
-    let (node, postgres) = start(plan).await?;
-    let count = plan.scaled_steeply(WRITES_PER_ROUND);
-    let started = Instant::now();
-    store_recipients(node.address(), count).await?;
-    let rate = per_second(count, started);
-    node.stop().await?;
-    postgres.stop().await?;
-    Ok(rate)
 }
 
 struct Restore {

@@ -10,30 +10,23 @@ use crate::stores::StoreKind;
 use crate::workload::Workload;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 36] = [
+const BENCHMARKS: [&str; 28] = [
     "bullmq",
     "regression",
     "history",
     "nodes",
     "sqlite",
-    "endpoint",
-    "settings",
     "smtp",
     "push",
     "trigger",
     "trigger-postgres",
-    "cost",
     "email-api",
-    "slack",
-    "whatsapp",
     "templates",
     "code",
     "broadcast",
     "workflows",
     "fan-out",
     "fairness",
-    "personalized",
-    "records",
     "streams",
     "idle",
     "growth",
@@ -43,20 +36,19 @@ const BENCHMARKS: [&str; 36] = [
     "records-growth",
     "search",
     "lookups",
-    "profiles",
     "device-import",
     "selection",
     "restore",
 ];
 /// The benchmarks that take `--store`.
-const BENCHMARKS_ON_EITHER_STORE: [&str; 7] = ["email-api", "slack", "whatsapp", "templates", "code", "idle", "growth"];
+const BENCHMARKS_ON_EITHER_STORE: [&str; 5] = ["email-api", "templates", "code", "idle", "growth"];
 
 #[derive(Clone)]
 pub(crate) struct BenchPlan {
     pub program: Program,
     /// An earlier build to compare with.
     pub baseline: Option<Program>,
-    /// What the `cost` benchmark measures.
+    /// What the `regression` benchmark sends.
     pub workloads: Vec<Workload>,
     pub rounds: usize,
     /// Use small sizes for a trial run; the results then mean little.
@@ -80,7 +72,7 @@ impl BenchPlan {
         let (mut program, mut is_quick, mut store) = (None, false, StoreKind::Redis);
         let (mut bullmq, mut selected_benchmarks) = (TuningChoice::Saved, Vec::new());
         let mut baseline = None;
-        let mut workloads = Workload::ALL.to_vec();
+        let mut workloads = vec![Workload::Webhook];
         while let Some(argument) = arguments.next() {
             let mut next_value = || arguments.next().with_context(|| format!("{argument} needs a value"));
             let parse_count = |text: &str| {

@@ -7,7 +7,6 @@ use anyhow::{Context, Result};
 use tokio::process::Command;
 
 use crate::child::target_dir;
-use crate::cost::callgrind::Callgrind;
 use crate::email_api_sink::{EmailApiSink, RESEND};
 use crate::installation::Installation;
 use crate::stores::StoreKind;
@@ -17,7 +16,6 @@ pub(crate) struct Program {
     pub path: PathBuf,
     /// Whether the binary was named with `--program`, and may therefore be an older version.
     is_explicit: bool,
-    profiler: Option<Callgrind>,
 }
 
 impl Program {
@@ -26,18 +24,11 @@ impl Program {
         let is_explicit = explicit_path.is_some();
         let path = explicit_path.map_or_else(|| target_dir().join("release/belfry"), PathBuf::from);
         let path = path.canonicalize().with_context(|| format!("cannot find the program {}", path.display()))?;
-        Ok(Self { path, is_explicit, profiler: None })
-    }
-
-    pub(crate) fn under(&self, profiler: &Callgrind) -> Self {
-        Self { profiler: Some(profiler.clone()), ..self.clone() }
+        Ok(Self { path, is_explicit })
     }
 
     /// Returns a command without the caller's environment, whose variables could override a setting.
     pub(crate) fn command(&self) -> Command {
-        if let Some(profiler) = &self.profiler {
-            return profiler.command(&self.path);
-        }
         let mut command = Command::new(&self.path);
         command.env_clear();
         command
@@ -50,14 +41,13 @@ impl Program {
             return Ok(true);
         }
         match benchmark {
-            "history-memory" | "search" | "profiles" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
+            "history-memory" | "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
             "templates" => self.accepts_config("[templates]\nstored = []\n").await,
             "workflows" | "trigger" | "fan-out" => self.accepts_config("[workflows]\n").await,
-            "history" | "trigger-postgres" | "records" | "records-growth" | "records-memory" | "streams"
-            | "personalized" | "fairness" | "lookups" => self.accepts_config("[history]\nrecords = false\n").await,
-            "slack" | "whatsapp" => self.accepts_config("[classes.digest.defaults]\nwhatsapp = true\n").await,
+            "history" | "trigger-postgres" | "records-growth" | "records-memory" | "streams" | "fairness"
+            | "lookups" => self.accepts_config("[history]\nrecords = false\n").await,
             "restore" => self.accepts_config("[archive]\nabandoned = false\n").await,
-            "settings" | "device-import" | "selection" | "push" => self.accepts_config("[settings]\n").await,
+            "device-import" | "selection" | "push" => self.accepts_config("[settings]\n").await,
             "email-api" => {
                 let sink = EmailApiSink::start(RESEND, Duration::ZERO).await?;
                 self.accepts_config(&sink.config()).await

@@ -18,8 +18,6 @@ use crate::workflows::node::{
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Workload {
     Webhook,
-    /// A webhook to a registered endpoint.
-    Endpoint,
     TextEmail,
     /// The built-in receipt, with an HTML and a text part.
     HtmlEmail,
@@ -32,20 +30,12 @@ pub(crate) enum Workload {
 }
 
 impl Workload {
-    pub(crate) const ALL: [Self; 7] = [
-        Self::Webhook,
-        Self::Endpoint,
-        Self::TextEmail,
-        Self::HtmlEmail,
-        Self::Trigger,
-        Self::InboxAndEmail,
-        Self::CommentEmail,
-    ];
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Webhook, Self::TextEmail, Self::HtmlEmail, Self::Trigger, Self::InboxAndEmail, Self::CommentEmail];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Webhook => "webhook",
-            Self::Endpoint => "endpoint",
             Self::TextEmail => "text",
             Self::HtmlEmail => "html",
             Self::Trigger => "trigger",
@@ -73,7 +63,7 @@ impl Workload {
 
     pub(crate) async fn start_sink(self) -> Result<Sink> {
         match self {
-            Self::Webhook | Self::Endpoint => WebhookSink::start().map(Sink::Webhook),
+            Self::Webhook => WebhookSink::start().map(Sink::Webhook),
             _ => Ok(Sink::Smtp(Box::new(SmtpSink::start().await?))),
         }
     }
@@ -88,11 +78,8 @@ impl Workload {
     }
 
     /// Stores what the first `request_count` requests refer to.
-    pub(crate) async fn set_up(self, installation: &Installation, sink: &Sink, request_count: usize) -> Result<()> {
+    pub(crate) async fn set_up(self, installation: &Installation, request_count: usize) -> Result<()> {
         let mut client = installation.connect().await?;
-        if self == Self::Endpoint {
-            client.put("/v1/endpoints/shop", &json!({"url": sink.url()})).await?;
-        }
         if self == Self::Trigger {
             store_workflows(&mut client).await?;
         }
@@ -116,7 +103,6 @@ impl Workload {
     fn body(self, sink: &Sink, number: usize) -> Value {
         match self {
             Self::Webhook => webhook_request("receipt", &sink.url(), number),
-            Self::Endpoint => webhook_request("receipt", "endpoint:shop", number),
             Self::TextEmail => email_request(number),
             Self::HtmlEmail => receipt_request("receipt", number),
             Self::Trigger => json!({"to": {"recipients": [recipient_id(number)]}, "data": comment_data()}),

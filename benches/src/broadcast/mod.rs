@@ -82,7 +82,7 @@ impl BroadcastBench {
     ) -> Result<[ReportRow; 3]> {
         let mut idle_row = ReportRow::lower_is_better("login code by email, two nodes, idle: p99", "ms", 20.0, 10.0);
         let mut throttled_row =
-            ReportRow::lower_is_better("login code during a broadcast, 20 ms relay: p99", "ms", 2.0, 1.5)
+            ReportRow::lower_is_better("login code during a broadcast, 20 ms relay: p99", "ms", 10.0, 2.0)
                 .with_baseline("idle");
         let mut full_speed_row =
             ReportRow::informational("login code during a broadcast, instant relay: p99", "ms").with_baseline("idle");

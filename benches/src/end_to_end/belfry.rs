@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use serde_json::json;
 
 use super::run::{CpuTimes, RunResult, System, measure, warm_up_count};
 use crate::installation::Installation;
@@ -11,7 +10,7 @@ use crate::metrics::{CLAIMED_AT_ACCEPT, ENDED, MOVED};
 use crate::plan::BenchPlan;
 use crate::postgres_server::PostgresServer;
 use crate::stores::StoreKind;
-use crate::workload::{Sink, Workload};
+use crate::workload::Workload;
 
 #[derive(Clone, Copy)]
 pub(super) struct Setup {
@@ -20,19 +19,12 @@ pub(super) struct Setup {
     pub node_count: usize,
     /// Whether Postgres has the history and the records, as recommended.
     pub has_history: bool,
-    /// Whether the email provider is in the stored settings instead of the file.
-    pub has_stored_provider: bool,
     pub workload: Workload,
 }
 
 impl Setup {
-    pub(super) const DEFAULT: Self = Self {
-        store: StoreKind::Redis,
-        node_count: 1,
-        has_history: false,
-        has_stored_provider: false,
-        workload: Workload::Webhook,
-    };
+    pub(super) const DEFAULT: Self =
+        Self { store: StoreKind::Redis, node_count: 1, has_history: false, workload: Workload::Webhook };
 
     pub(super) const fn of(workload: Workload) -> Self {
         Self { workload, ..Self::DEFAULT }
@@ -49,18 +41,13 @@ pub(super) async fn run(plan: &BenchPlan, setup: Setup, count: usize) -> Result<
     let postgres = if setup.has_history { Some(PostgresServer::start().await?) } else { None };
     let workload = setup.workload;
     let sink = workload.start_sink().await?;
-    let mut config = if setup.has_stored_provider { String::new() } else { workload.config(&sink) };
+    let mut config = workload.config(&sink);
     config.extend(postgres.as_ref().map(PostgresServer::records_config));
     let mut installation = Installation::start(&plan.program, setup.store, &config, &[]).await?;
-    if let (Sink::Smtp(sink), true) = (&sink, setup.has_stored_provider) {
-        let provider =
-            json!({"kind": "smtp", "url": format!("smtp://{}", sink.address()), "from": "Shop <shop@example.com>"});
-        installation.connect().await?.put("/v1/settings/providers/main", &provider).await?;
-    }
     for _ in 1..setup.node_count {
         installation.add_node().await?;
     }
-    workload.set_up(&installation, &sink, warm_up_count(count) + count).await?;
+    workload.set_up(&installation, warm_up_count(count) + count).await?;
     let belfry = Belfry { installation, postgres, workload };
     let result = measure(&belfry, workload, &sink, count).await?;
     belfry.installation.stop().await?;

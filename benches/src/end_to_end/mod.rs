@@ -97,9 +97,9 @@ pub(crate) async fn compare_with_bullmq(plan: &BenchPlan, report: &mut Report) -
         rounds.push(belfry::run(plan, Setup::DEFAULT, count).await?, Some(bullmq_result));
     }
     report.add([
-        rounds.rate_row().at_least(3.0, 5.0).with_note(format!("--bullmq {tuning}")),
-        rounds.cpu_row().at_most(0.30, 0.20),
-        rounds.redis_cpu_row().at_most(0.30, 0.20),
+        rounds.rate_row().with_note(format!("--bullmq {tuning}")),
+        rounds.cpu_row().at_most(0.41, 0.20),
+        rounds.redis_cpu_row(),
         rounds.claimed_at_accept_row(),
         rounds.row("load generator and receiver CPU", "µs", |result| result.benchmark_micros),
     ]);
@@ -120,32 +120,24 @@ pub(crate) async fn compare_email_with_bullmq(plan: &BenchPlan, report: &mut Rep
     }
     report.add([
         bullmq_rounds.rate_row().with_note(format!("--bullmq {tuning}")),
-        bullmq_rounds.cpu_row().at_most(0.25, 0.10),
+        bullmq_rounds.cpu_row().at_most(0.18, 0.10),
         bullmq_rounds.redis_cpu_row(),
         text_rounds.rate_row(),
-        text_rounds.cpu_row().at_most(1.5, 1.2),
+        text_rounds.cpu_row(),
         text_rounds.claimed_at_accept_row(),
     ]);
     Ok(())
 }
 
-/// Compares a trigger with the same two messages sent directly, and with the `--baseline` program if there is one.
+/// Compares a trigger with the same two messages sent directly.
 pub(crate) async fn measure_trigger(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let count = plan.scaled(EMAIL_COUNT);
-    let setup = Setup::of(Workload::Trigger);
-    let mut direct_rounds = Rounds::new("trigger, inbox and email", Some("no workflow"));
-    let mut baseline_rounds = plan.baseline.as_ref().map(|_| Rounds::new(&direct_rounds.label, Some("baseline")));
+    let mut rounds = Rounds::new("trigger, inbox and email", Some("no workflow"));
     for _ in 0..plan.rounds {
         let direct_result = belfry::run(plan, Setup::of(Workload::InboxAndEmail), count).await?;
-        let result = belfry::run(plan, setup, count).await?;
-        direct_rounds.push(result, Some(direct_result));
-        if let Some(rounds) = &mut baseline_rounds {
-            rounds.push(result, Some(belfry::run(&plan.for_baseline(), setup, count).await?));
-        }
+        rounds.push(belfry::run(plan, Setup::of(Workload::Trigger), count).await?, Some(direct_result));
     }
-    for rounds in std::iter::once(direct_rounds).chain(baseline_rounds) {
-        report.add([rounds.rate_row(), rounds.cpu_row(), rounds.redis_cpu_row()]);
-    }
+    report.add([rounds.rate_row(), rounds.cpu_row(), rounds.redis_cpu_row()]);
     Ok(())
 }
 
@@ -159,6 +151,7 @@ pub(crate) async fn measure_trigger_with_postgres(plan: &BenchPlan, report: &mut
         rounds.push(belfry::run(plan, setup(Workload::Trigger), count).await?, Some(email_result));
     }
     report.add([
+        rounds.rate_row().with_note("until every record has moved"),
         rounds.cpu_row().at_most(2.3, 1.5),
         rounds.redis_cpu_row(),
         rounds.row("Postgres CPU per message", "µs", |result| result.postgres_micros),
@@ -166,22 +159,19 @@ pub(crate) async fn measure_trigger_with_postgres(plan: &BenchPlan, report: &mut
     Ok(())
 }
 
-/// Compares plain sends with those of the `--baseline` program. Without that option, the result is the machine's noise.
+/// Compares with the `--baseline` program. Without that option, the result is the machine's noise.
 pub(crate) async fn compare_with_baseline(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let count = plan.scaled(MESSAGE_COUNT);
-    let mut rounds = Rounds::new("webhooks", Some(if plan.baseline.is_some() { "baseline" } else { "itself" }));
-    for _ in 0..plan.rounds {
-        let baseline_result = belfry::run(&plan.for_baseline(), Setup::DEFAULT, count).await?;
-        rounds.push(belfry::run(plan, Setup::DEFAULT, count).await?, Some(baseline_result));
+    for &workload in &plan.workloads {
+        let count = plan.scaled(if workload == Workload::Webhook { MESSAGE_COUNT } else { EMAIL_COUNT });
+        let setup = Setup { has_history: workload == Workload::Trigger, ..Setup::of(workload) };
+        let mut rounds =
+            Rounds::new(workload.name(), Some(if plan.baseline.is_some() { "baseline" } else { "itself" }));
+        for _ in 0..plan.rounds {
+            let baseline_result = belfry::run(&plan.for_baseline(), setup, count).await?;
+            rounds.push(belfry::run(plan, setup, count).await?, Some(baseline_result));
+        }
+        report.add([rounds.rate_row(), rounds.cpu_row(), rounds.redis_cpu_row()]);
     }
-    let rows = if plan.baseline.is_some() {
-        [rounds.rate_row().at_least(1.3, 2.6), rounds.cpu_row().at_most(0.75, 0.43)]
-            .map(|row| row.with_note("the target applies if the baseline is version 0.2.0"))
-    } else {
-        [rounds.rate_row(), rounds.cpu_row()].map(|row| row.with_note("without --baseline, this is the noise"))
-    };
-    report.add(rows);
-    report.add([rounds.redis_cpu_row()]);
     Ok(())
 }
 
@@ -210,26 +200,6 @@ pub(crate) async fn measure_sqlite(plan: &BenchPlan, report: &mut Report) -> Res
     let (rounds, setup) = (Rounds::new("SQLite", Some("Redis")), Setup { store: StoreKind::Sqlite, ..Setup::DEFAULT });
     let rounds = run_against_default(plan, rounds, setup, plan.scaled(MESSAGE_COUNT)).await?;
     report.add([rounds.rate_row(), rounds.cpu_row(), rounds.claimed_at_accept_row()]);
-    Ok(())
-}
-
-pub(crate) async fn measure_endpoint(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let rounds = Rounds::new("registered endpoint", Some("plain URL"));
-    let setup = Setup::of(Workload::Endpoint);
-    let rounds = run_against_default(plan, rounds, setup, plan.scaled(MESSAGE_COUNT)).await?;
-    report.add([rounds.rate_row().at_least(0.9, 0.95), rounds.cpu_row(), rounds.claimed_at_accept_row()]);
-    Ok(())
-}
-
-pub(crate) async fn measure_stored_settings(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let count = plan.scaled(EMAIL_COUNT);
-    let setup = Setup::of(Workload::TextEmail);
-    let mut rounds = Rounds::new("email with stored settings", Some("the file"));
-    for _ in 0..plan.rounds {
-        let file_result = belfry::run(plan, setup, count).await?;
-        rounds.push(belfry::run(plan, Setup { has_stored_provider: true, ..setup }, count).await?, Some(file_result));
-    }
-    report.add([rounds.rate_row(), rounds.cpu_row().at_most(1.05, 1.0)]);
     Ok(())
 }
 

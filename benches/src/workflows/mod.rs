@@ -6,7 +6,6 @@ mod fill;
 pub(crate) mod latency;
 pub(crate) mod lookups;
 pub(crate) mod node;
-pub(crate) mod personalized;
 mod record_node;
 pub(crate) mod record_sizes;
 pub(crate) mod records;

@@ -51,8 +51,10 @@ pub(crate) async fn measure(plan: &BenchPlan, report: &mut Report) -> Result<()>
 
         node.trigger_each(count).await?;
         let [redis_row, postgres_row] = meter.read(&node, "trigger", count).await?;
-        let has_target = storage == Storage::RecordsInPostgres;
-        report.add([if has_target { redis_row.at_most(200.0, 100.0) } else { redis_row }, postgres_row]);
+        report.add(match storage {
+            Storage::RecordsInPostgres => [redis_row.at_most(200.0, 100.0), postgres_row.at_most(6_000.0, 3_000.0)],
+            Storage::History | Storage::RedisAlone => [redis_row, postgres_row],
+        });
         node.trigger((0..topic_count).map(|topic| json!({"topics": [format!("doc-{topic}")]})).collect(), count)
             .await?;
         report.add(meter.read(&node, &format!("trigger for {TOPIC_SIZE}"), topic_count).await?);

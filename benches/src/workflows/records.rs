@@ -1,4 +1,4 @@
-//! Compares triggers and inbox pages on Postgres with Redis alone, and a large record store with a nearly empty one.
+//! Compares triggers and inbox pages on a large record store in Postgres with a nearly empty one.
 
 use std::time::Instant;
 
@@ -18,27 +18,9 @@ const PAGE_SIZE: usize = 20;
 const PAGED_INBOXES: usize = 100;
 const STORED_RECORDS: usize = 5_000_000;
 
-pub(crate) async fn measure_throughput(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let mut redis = start_warm(plan, Storage::RedisAlone).await?;
-    let mut postgres = start_warm(plan, Storage::RecordsInPostgres).await?;
-    let baseline = Storage::RedisAlone.name();
-    let mut rate_row =
-        ReportRow::higher_is_better("triggers, records in Postgres", "/s", 0.6, 0.8).with_baseline(baseline);
-    let mut cpu_row = ReportRow::informational("CPU per trigger, records in Postgres", "µs").with_baseline(baseline);
-    for _ in 0..plan.rounds {
-        let baseline = sample_triggers(plan, &mut redis).await?;
-        let sample = sample_triggers(plan, &mut postgres).await?;
-        rate_row.rounds.push((sample.rate, baseline.rate));
-        cpu_row.rounds.push((sample.cpu_micros, baseline.cpu_micros));
-    }
-    report.add([rate_row, cpu_row]);
-    redis.stop().await?;
-    postgres.stop().await
-}
-
 pub(crate) async fn measure_growth(plan: &BenchPlan, report: &mut Report) -> Result<()> {
-    let mut small = start_warm(plan, Storage::RecordsInPostgres).await?;
-    let mut large = start_warm(plan, Storage::RecordsInPostgres).await?;
+    let mut small = start_warm(plan).await?;
+    let mut large = start_warm(plan).await?;
     let record_count = plan.scaled_steeply(STORED_RECORDS);
     add_records(large.postgres.as_ref().context("the node has no Postgres")?, record_count).await?;
     for node in [&mut small, &mut large] {
@@ -70,9 +52,9 @@ pub(crate) async fn measure_growth(plan: &BenchPlan, report: &mut Report) -> Res
     large.stop().await
 }
 
-async fn start_warm(plan: &BenchPlan, storage: Storage) -> Result<RecordNode> {
+async fn start_warm(plan: &BenchPlan) -> Result<RecordNode> {
     let count = plan.scaled(TRIGGERS_PER_SAMPLE);
-    let mut node = RecordNode::start(plan, storage, count).await?;
+    let mut node = RecordNode::start(plan, Storage::RecordsInPostgres, count).await?;
     node.trigger_each(count / 4).await?;
     Ok(node)
 }
