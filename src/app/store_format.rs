@@ -29,6 +29,9 @@ impl Stores {
             StoreFormat::initialize(&*self.installation).await?;
         }
         let format = FormatGate::new(self.installation.clone(), config.store.keep_rollback, telemetry);
+        if let Some(history) = &self.postgres_history {
+            history.follow_format(format.clone());
+        }
         // Receipts use what this node knows of the format, without reading the store. A full Redis must not stop the start.
         match format.allows(StoreFormat::CURRENT).await {
             Ok(_) | Err(StoreError::Unavailable(_)) => Ok(format),

@@ -1,7 +1,7 @@
 //! The store, and its implementation of [`HistoryStore`].
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -12,9 +12,11 @@ use belfry_core::ports::history::{
     HistoryStore, MovedDuplicate, RowVersion, TombstonePage, UpsertResult,
 };
 use belfry_core::ports::search::SearchQuery;
+use belfry_core::store_format::{FormatGate, StoreFormat};
 use belfry_domain::{DeliveryId, NotificationId, UnixMs};
 use tokio_postgres::Row;
 
+use crate::codec::RecordEncoder;
 use crate::options::{InvalidOption, PostgresOptions};
 use crate::partitions::PartitionCache;
 use crate::pool::{Param, Pool, Priority, Transaction};
@@ -28,6 +30,7 @@ pub struct PostgresHistory {
     /// Set by [`Self::bind_server`].
     pub(crate) bound_server: Mutex<Option<String>>,
     pub(crate) is_migrated: AtomicBool,
+    format: OnceLock<Arc<FormatGate>>,
 }
 
 impl PostgresHistory {
@@ -42,7 +45,17 @@ impl PostgresHistory {
             bound_identity: Mutex::default(),
             bound_server: Mutex::default(),
             is_migrated: AtomicBool::new(false),
+            format: OnceLock::new(),
         })
+    }
+
+    /// Allows the encodings of the live store's format. Without this call, every release can read what is written.
+    pub fn follow_format(&self, format: Arc<FormatGate>) {
+        self.format.get_or_init(|| format);
+    }
+
+    pub(crate) fn record_encoder(&self) -> RecordEncoder {
+        RecordEncoder::new(self.format.get().is_some_and(|format| format.is_known_to_allow(StoreFormat::V0_4)))
     }
 
     pub(crate) async fn ensure_migrated(&self) -> error::Result<()> {

@@ -194,9 +194,10 @@ impl PostgresHistory {
             }));
         }
         let (mut changed_rows, mut bodies, mut logs) = (RowSelection::default(), Vec::new(), Vec::new());
+        let mut encoder = self.record_encoder();
         for entry in rows_by_id.values().filter(|entry| entry.has_changed) {
             changed_rows.push(entry.row.version(), entry.row.expires_at);
-            bodies.push(codec::encode_record(&entry.row.record)?);
+            bodies.push(encoder.encode(&entry.row.record)?);
             logs.push(codec::encode_duplicates(&entry.log)?);
         }
         let params: [Param<'_>; 2] = [(&bodies, Type::BYTEA_ARRAY), (&logs, Type::BYTEA_ARRAY)];

@@ -9,6 +9,7 @@ use tokio_postgres::Row;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
 
+use crate::codec::RecordEncoder;
 use crate::error::Result;
 use crate::partitions::{CONTENTS, Partition, RECORD_KEYS, RECORDS};
 use crate::pool::{Param, Priority, Transaction};
@@ -20,6 +21,7 @@ use crate::{attachments, codec, search, sql};
 /// Batches are split, because each record takes an entry in the server's lock table, which by default holds a few
 /// thousand.
 const MAX_RECORDS_PER_TRANSACTION: usize = 128;
+const RECORDS_BETWEEN_YIELDS: usize = 16;
 
 /// The values of [`sql::INSERT_RECORDS`], one array per column.
 #[derive(Default)]
@@ -45,7 +47,7 @@ struct RecordColumns<'a> {
 }
 
 impl<'a> RecordColumns<'a> {
-    fn push(&mut self, entry: &'a HistoryEntry) -> Result<()> {
+    fn push(&mut self, entry: &'a HistoryEntry, encoder: &mut RecordEncoder) -> Result<()> {
         let (row, record) = (&entry.row, &entry.row.record);
         let terms = Terms::of_record(record);
         let in_state =
@@ -69,7 +71,7 @@ impl<'a> RecordColumns<'a> {
         self.keys.push(array_literal(&terms.keys));
         self.attributes.push(array_literal(&terms.attributes));
         self.duplicates.push(codec::encode_duplicates(&entry.duplicates)?);
-        self.bodies.push(codec::encode_record(record)?);
+        self.bodies.push(encoder.encode(record)?);
         Ok(())
     }
 
@@ -143,13 +145,20 @@ async fn insert_contents(transaction: &Transaction<'_>, entries: &[&HistoryEntry
 
 /// Inserts entries that have no stored row. `deleted_uses` are the attachment uses of the rows that the entries
 /// replace; attachments that are now unused are deleted.
-async fn insert(transaction: &Transaction<'_>, entries: &[&HistoryEntry], deleted_uses: &[Row]) -> Result<()> {
+async fn insert(
+    transaction: &Transaction<'_>,
+    entries: &[&HistoryEntry],
+    deleted_uses: &[Row],
+    mut encoder: RecordEncoder,
+) -> Result<()> {
     if entries.is_empty() {
         return Ok(());
     }
     let mut columns = RecordColumns::default();
-    for entry in entries {
-        columns.push(entry)?;
+    for chunk in entries.chunks(RECORDS_BETWEEN_YIELDS) {
+        chunk.iter().try_for_each(|entry| columns.push(entry, &mut encoder))?;
+        // Compressing a whole batch takes milliseconds, for which a login code must not wait.
+        tokio::task::yield_now().await;
     }
     columns.insert(transaction).await?;
     insert_contents(transaction, entries).await?;
@@ -234,7 +243,7 @@ impl PostgresHistory {
         }
         rows_moved_again.set_restored(&transaction, false).await?;
         let deleted_uses = outdated_rows.delete(&transaction).await?;
-        insert(&transaction, &new_entries, &deleted_uses).await?;
+        insert(&transaction, &new_entries, &deleted_uses, self.record_encoder()).await?;
         transaction.commit().await?;
         Ok(results)
     }

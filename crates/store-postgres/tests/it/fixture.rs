@@ -7,6 +7,7 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::history::{
     ErasureMarker, ExpireRequest, HistoryEntry, HistoryRow, HistoryStore, RecordContent, UpsertResult,
 };
+use belfry_core::store_format::FormatGate;
 use belfry_domain::delivery::NewDelivery;
 use belfry_domain::notification::{NotificationRecord, Tombstone};
 use belfry_domain::{ChannelKind, Delivery, Lane, Notification, NotificationId, Priority, State, UnixMs};
@@ -32,7 +33,9 @@ pub fn options(url: &str) -> PostgresOptions {
 }
 
 pub fn open(url: &str) -> PostgresHistory {
-    PostgresHistory::new(&options(url)).unwrap()
+    let store = PostgresHistory::new(&options(url)).unwrap();
+    store.follow_format(FormatGate::current());
+    store
 }
 
 pub fn id(number: u64) -> NotificationId {

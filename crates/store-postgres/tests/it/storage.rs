@@ -8,7 +8,7 @@ use belfry_test_support::postgres::PostgresServer;
 
 use crate::contract_search::{find, numbered_entry};
 use crate::fixture::{
-    DAY, at, entry, entry_with, expire, id, load, marker, open, owner, positions, put, with_attachments,
+    DAY, at, entry, entry_with, expire, id, load, marker, open, options, owner, positions, put, with_attachments,
 };
 
 struct Database<'a> {
@@ -50,6 +50,17 @@ async fn tables() {
     a_damaged_row_fails_only_its_own_lookup(&Database::create(&server)).await;
     errors_do_not_quote_values(&Database::create(&server)).await;
     only_a_breaking_migration_stops_an_older_build(&Database::create(&server)).await;
+    records_of_both_encodings_share_a_table(&Database::create(&server)).await;
+}
+
+async fn records_of_both_encodings_share_a_table(database: &Database<'_>) {
+    let without_format = PostgresHistory::new(&options(&database.server.url_of(&database.name))).unwrap();
+    put(&without_format, &[entry(1)]).await;
+    put(&database.store, &[entry(2)]).await;
+    assert_eq!(database.sql("SELECT array_agg(get_byte(body, 0) ORDER BY position) FROM belfry_records"), "{1,2}");
+    for store in [&without_format, &database.store] {
+        assert_eq!([load(store, 1).await, load(store, 2).await], [Some(entry(1)), Some(entry(2))]);
+    }
 }
 
 async fn deleting_records_leaves_no_orphan_rows(database: &Database<'_>) {

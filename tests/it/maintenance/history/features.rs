@@ -4,6 +4,7 @@ use std::fs;
 
 use belfry_test_support::http_stub::HttpStub;
 use belfry_test_support::ports::closed_address;
+use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 
@@ -113,4 +114,21 @@ fn an_erased_actor_is_gone_from_postgres_and_from_other_peoples_exports() {
     app.postgres.sql("ALTER TABLE belfry_records DROP CONSTRAINT interrupt");
     assert_eq!(app.erase("cecilia").1["left"], json!([]));
     assert_stored(&app, [false, false], "0");
+}
+
+#[test]
+fn records_keep_the_encoding_of_earlier_releases_while_rollback_is_possible() {
+    for (store_settings, format_byte) in [("store.keep_rollback = true\n", "1"), ("", "2")] {
+        let mut app = Installation::start_configured(PostgresServer::start(), store_settings);
+        let request = email_to("ann", "");
+        let record = app.send("sent", &request);
+        app.enable_history("");
+        app.wait_until_all_moved();
+        assert_eq!(app.server.get(&path_of(&record)), record);
+        let stored_format = || app.postgres.sql("SELECT get_byte(body, 0) FROM belfry_records");
+        assert_eq!(stored_format(), format_byte);
+        // A duplicate rewrites the record.
+        app.full_response("sent", &request);
+        assert_eq!(stored_format(), format_byte);
+    }
 }

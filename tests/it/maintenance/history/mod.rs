@@ -33,8 +33,12 @@ impl Installation {
     }
 
     fn start_with(postgres: PostgresServer) -> Self {
+        Self::start_configured(postgres, "")
+    }
+
+    fn start_configured(postgres: PostgresServer, store_settings: &str) -> Self {
         let redis = RedisServer::start_default();
-        let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n", redis.url());
+        let store_config = format!("store.kind = 'redis'\nstore.redis.url = '{}'\n{store_settings}", redis.url());
         Self { server: LiveServer::start_with_store(Runtime::new().unwrap(), &store_config, ""), redis, postgres }
     }
 
