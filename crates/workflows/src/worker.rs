@@ -271,7 +271,8 @@ async fn advance_small(worker: &Worker, work: LeasedWork) {
         if let Phase::FanOut(audience) = &trigger.value.phase {
             run_count += audience.recipients.len() + audience.topics.len() * ASSUMED_TOPIC_SIZE;
         }
-        fan_outs.push(worker.fan_outs.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at));
+        // Boxed, because the future is large and would be copied several times.
+        fan_outs.push(Box::pin(worker.fan_outs.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at)));
         if run_count >= MAX_CONCURRENT_NEW_RUNS {
             join_all(std::mem::take(&mut fan_outs)).await;
             run_count = 0;
