@@ -29,6 +29,12 @@ use super::scenario::{RunPlan, SimRun, owner};
 const CHUNK_COUNT: u32 = 4;
 const ROWS_PER_CHUNK: u32 = 6;
 
+#[derive(Clone, Copy, Debug)]
+pub enum Interruption {
+    Pause,
+    Erasure,
+}
+
 #[async_trait]
 impl BroadcastStore for FaultyStore {
     async fn create_broadcast(
@@ -40,6 +46,10 @@ impl BroadcastStore for FaultyStore {
     }
 
     async fn write_broadcast(&self, updated: &Broadcast) -> Result<bool, StoreError> {
+        if updated.counts.processed > 0 {
+            // The lanes gain room meanwhile, so that the fan-out prepares rows ahead.
+            self.world.sim.sleep(Duration::from_millis(10 + self.world.sim.random_below(40))).await;
+        }
         self.with_faults(self.inner.write_broadcast(updated)).await
     }
 
@@ -72,7 +82,21 @@ impl BroadcastStore for FaultyStore {
     }
 
     async fn get_rows(&self, chunk_id: ChunkId) -> Result<Option<String>, StoreError> {
-        self.with_faults(self.inner.get_rows(chunk_id)).await
+        let rows = self.with_faults(self.inner.get_rows(chunk_id)).await?;
+        let broadcast = expect_ready(self.inner.list_broadcasts(&owner())).remove(0);
+        let is_ahead = chunk_id.chunk_index == CHUNK_COUNT - 1 && broadcast.cursor.chunk < chunk_id.chunk_index;
+        let interruption = self.world.observations().after_read_ahead.take_if(|_| is_ahead);
+        match interruption {
+            Some(Interruption::Pause) => {
+                assert!(expect_ready(self.inner.write_broadcast(&broadcast.pause(self.world.now()).unwrap())));
+            }
+            Some(Interruption::Erasure) => {
+                let stored = rows.as_deref().unwrap();
+                assert!(expect_ready(self.inner.swap_rows(chunk_id, stored, &stored.replace("ann@example.com", ""))));
+            }
+            None => {}
+        }
+        Ok(rows)
     }
 
     async fn clear_rows(&self, broadcast: BroadcastId, upload: u32, chunks: Range<u32>) -> Result<(), StoreError> {
@@ -397,4 +421,28 @@ fn no_row_that_is_accepted_after_an_abort_is_left_waiting() {
         }
     }
     assert!(cancelled_count > 0, "no abort happened during a step");
+}
+
+#[test]
+fn rows_that_were_prepared_ahead_are_not_sent_after_a_pause_or_an_erasure() {
+    for interruption in [Interruption::Pause, Interruption::Erasure] {
+        let mut interrupted_count = 0;
+        for seed in 0..20 {
+            let run = SimRun::with_fan_out(plan(seed, 1));
+            run.world.observations().after_read_ahead = Some(interruption);
+            start_broadcast(&run, "marketing", BroadcastPlan::default());
+            run.start_all_nodes();
+            run.world.sim.run(run.world.sim.now() + Duration::from_secs(20), || false);
+            if run.world.observations().after_read_ahead.is_some() {
+                continue;
+            }
+            interrupted_count += 1;
+            // The chunk's first row repeats an earlier one.
+            for row_index in row_indexes().rev().take(ROWS_PER_CHUNK as usize - 1) {
+                let record = run.read_record(row_notification_id(&run, row_index));
+                assert!(record.is_none(), "{interruption:?}, seed {seed}, row {row_index}");
+            }
+        }
+        assert!(interrupted_count > 0, "no rows were prepared ahead");
+    }
 }

@@ -83,6 +83,8 @@ pub struct Observations {
     pub account_error: Option<Outcome>,
     /// If set, the next provider call ends with this, whether or not faults are enabled.
     pub next_call_failure: Option<Outcome>,
+    /// If set, this happens once a broadcast's last chunk has been read ahead of its cursor.
+    pub after_read_ahead: Option<super::fan_out::Interruption>,
     pub events: Vec<TelemetryEvent>,
     /// Guarantee violations detected during the run.
     pub violations: Vec<String>,

@@ -8,6 +8,7 @@
 //! ids, and only one of them advances the cursor.
 
 pub mod backpressure;
+mod batch;
 mod cleanup;
 mod run;
 
@@ -37,6 +38,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 pub const OWNERSHIP_TIMEOUT: Duration = Duration::from_secs(3);
 /// A store call that takes longer is abandoned, on the assumption that the store hangs.
 const STORE_TIMEOUT: Duration = Duration::from_secs(4);
+/// The time that broadcasts share for accepting further batches, before each has its next turn.
+const ROUND_DURATION: Duration = Duration::from_millis(250);
 /// Maximum number of broadcasts tracked at once; the rest wait until one finishes.
 const MAX_FAN_OUTS: usize = 256;
 /// Limit per tenant, so that one tenant cannot take all the capacity.
@@ -114,8 +117,9 @@ impl FanOutLoop<'_> {
     }
 
     async fn step(&mut self, id: BroadcastId) -> FanOutStep {
+        let turn = ROUND_DURATION / u32::try_from(self.fan_outs.len().max(1)).unwrap_or(u32::MAX);
         let Some(fan_out) = self.fan_outs.get_mut(&id) else { return FanOutStep::Finished };
-        match fan_out.step(self.deps, &mut self.backpressure).await {
+        match fan_out.step(self.deps, &mut self.backpressure, turn).await {
             Ok(outcome) => outcome,
             Err(error) => {
                 self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "walk", error });

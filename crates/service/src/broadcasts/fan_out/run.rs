@@ -1,26 +1,26 @@
 //! This node's state for the fan-out of one broadcast.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::StoreError;
-use belfry_core::ports::broadcasts::{ChunkId, broadcast_owner};
+use belfry_core::ports::broadcasts::broadcast_owner;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::timeout::with_store_timeout;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, FanOutProgress, RowCursor, RowRateLimiter};
 use belfry_domain::{BroadcastId, Lane};
-use futures::future::try_join_all;
+use futures::future::{join, try_join, try_join_all};
 
 use super::backpressure::Backpressure;
+use super::batch::{BatchReader, LoadedChunk, PREPARE_TIME_BUDGET, PreparedBatch};
 use super::{FanOutDeps, OWNERSHIP_TIMEOUT, STORE_TIMEOUT, emit_broadcast_event};
-use crate::broadcasts::row::{AudienceRow, BroadcastContent, decode_chunk};
+use crate::broadcasts::row::BroadcastContent;
 use crate::broadcasts::row_service::{AcceptedRows, PreparedRow};
 
 /// Delay before retrying a broadcast that cannot proceed now.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// Time allowed for rendering one batch of rows. It is short because the owner must keep renewing its ownership.
-const PREPARE_TIME_BUDGET: Duration = Duration::from_millis(500);
 /// A row whose template keeps timing out is retried for this long, then rejected.
 const SLOW_TEMPLATE_RETRY_PERIOD: Duration = Duration::from_secs(600);
 /// Number of rows in the first step, which reveals the lanes that the broadcast uses.
@@ -37,28 +37,13 @@ pub(super) enum FanOutStep {
     Finished,
 }
 
-/// The rows of the chunk being processed.
-struct LoadedChunk {
-    id: ChunkId,
-    encoded: String,
-    rows: Vec<AudienceRow>,
-}
-
-impl LoadedChunk {
-    /// Whether the stored chunk has changed, as it does when someone in it is erased.
-    async fn is_stale(&self, deps: &FanOutDeps) -> Result<bool, StoreError> {
-        let stored = with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.broadcasts.get_rows(self.id)).await?;
-        Ok(stored.as_ref() != Some(&self.encoded))
-    }
-}
-
 pub(super) struct FanOut {
     broadcast: Broadcast,
     /// When this node first saw the broadcast's current revision (`rev`). The ownership timeout starts then.
     revision_seen_at: MonotonicTime,
     is_owner: bool,
-    content: Option<BroadcastContent>,
-    chunk: Option<LoadedChunk>,
+    content: Option<Arc<BroadcastContent>>,
+    chunk: Option<Arc<LoadedChunk>>,
     rate_limiter: Option<RowRateLimiter>,
     /// When rendering the next row first timed out.
     timing_out_since: Option<MonotonicTime>,
@@ -114,10 +99,12 @@ impl FanOut {
         None
     }
 
+    /// Accepts one batch of rows, and more while `turn` lasts and the lanes have room.
     pub(super) async fn step(
         &mut self,
         deps: &FanOutDeps,
         backpressure: &mut Backpressure,
+        turn: Duration,
     ) -> Result<FanOutStep, StoreError> {
         let now = deps.clock.monotonic();
         // A node that failed to record its ownership must not proceed.
@@ -132,60 +119,72 @@ impl FanOut {
             Ok(max_rows) => max_rows,
             Err(until) => return Ok(FanOutStep::WaitUntil(until)),
         };
-        self.load_content(deps).await?;
-        if !self.load_current_chunk(deps).await? {
+        let content = self.load_content(deps).await?;
+        let mut reader = BatchReader { deps, broadcast: self.broadcast.clone(), content, chunk: self.chunk.clone() };
+        let Some(mut batch) = reader.prepare(self.broadcast.cursor, max_rows).await? else {
             let paused_broadcast = self.broadcast.pause_for_lost_rows();
             return self.write_broadcast(deps, paused_broadcast).await;
+        };
+        // The next batch is prepared while this one is written, so that the node and the store work at once.
+        while deps.clock.monotonic() < now + turn
+            && let max_rows @ 1.. = self.rows_to_prepare_ahead(&batch, backpressure, deps.clock.monotonic())
+        {
+            let preparation = reader.prepare(batch.end(), max_rows);
+            let (outcome, next_batch) = join(self.accept_batch(deps, backpressure, batch), preparation).await;
+            let is_current = |next: &PreparedBatch| {
+                next.start == self.broadcast.cursor && deps.clock.monotonic() <= next.read_at + PREPARE_TIME_BUDGET
+            };
+            match (outcome?, next_batch) {
+                (FanOutStep::Progressed, Ok(Some(next))) if is_current(&next) => batch = next,
+                // The next step reads those rows again, and reports any failure.
+                (outcome, _) => return Ok(outcome),
+            }
         }
-        self.accept_next_rows(deps, backpressure, max_rows).await
+        self.accept_batch(deps, backpressure, batch).await
     }
 
-    /// Accepts the next rows, then advances the cursor past them.
-    async fn accept_next_rows(
+    /// Returns how many rows may follow `batch` whatever its outcome, on which a rate and a canary depend.
+    fn rows_to_prepare_ahead(&self, batch: &PreparedBatch, backpressure: &Backpressure, now: MonotonicTime) -> usize {
+        if self.broadcast.plan.rate.is_some() || self.broadcast.rows_until_canary().is_some() || self.lanes.is_empty() {
+            return 0;
+        }
+        let capacity = usize::try_from(backpressure.capacity_at(now, &self.lanes)).unwrap_or(usize::MAX);
+        capacity.saturating_sub(batch.rows.len()).min(MAX_BATCH_ITEMS)
+    }
+
+    /// Accepts the rows, then advances the cursor past them.
+    async fn accept_batch(
         &mut self,
         deps: &FanOutDeps,
         backpressure: &mut Backpressure,
-        max_rows: usize,
+        mut batch: PreparedBatch,
     ) -> Result<FanOutStep, StoreError> {
         let clock = &*deps.clock;
-        let now = clock.monotonic();
-        let (Some(content), Some(chunk)) = (&self.content, &self.chunk) else {
-            return Ok(FanOutStep::WaitUntil(now + RETRY_DELAY));
-        };
-        let start_index = usize::try_from(self.broadcast.cursor.row).unwrap_or(usize::MAX).min(chunk.rows.len());
-        let rows = &chunk.rows[start_index..(start_index + max_rows).min(chunk.rows.len())];
-        let stored = with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_recipients(&self.broadcast, rows)).await?;
-        let brands = with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_brands(&self.broadcast, content)).await?;
-        let templates =
-            with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_templates(&self.broadcast, content)).await?;
-        let mut send_times =
-            with_store_timeout(clock, STORE_TIMEOUT, deps.rows.load_send_times(&self.broadcast)).await?;
-        let inputs = (content, &stored, &brands, &templates);
-        let mut prepared_rows =
-            deps.rows.prepare(&self.broadcast, inputs, rows, Some(now + PREPARE_TIME_BUDGET), &mut send_times).await;
+        let now = batch.read_at;
+        self.chunk = Some(batch.chunk.clone());
         // Stop before the first row whose render timed out, so that it is retried. If the first row has used up its
         // retry period, keep it so that it is rejected; the rows after it get their own retry period.
         let expired_row_count =
             usize::from(self.timing_out_since.is_some_and(|since| now >= since + SLOW_TEMPLATE_RETRY_PERIOD));
-        let first_timeout_index = prepared_rows.iter().skip(expired_row_count).position(PreparedRow::is_render_timeout);
-        prepared_rows.truncate(first_timeout_index.map_or(prepared_rows.len(), |index| expired_row_count + index));
-        if prepared_rows.is_empty() {
+        let first_timeout_index = batch.rows.iter().skip(expired_row_count).position(PreparedRow::is_render_timeout);
+        batch.rows.truncate(first_timeout_index.map_or(batch.rows.len(), |index| expired_row_count + index));
+        if batch.rows.is_empty() {
             self.timing_out_since.get_or_insert(now);
             return Ok(FanOutStep::WaitUntil(now + RETRY_DELAY));
         }
-        if deps.rows.should_await_rollout(&prepared_rows).await {
+        if deps.rows.should_await_rollout(&batch.rows).await {
             return Ok(FanOutStep::WaitUntil(now + RETRY_DELAY));
         }
         // Reload the chunk and the broadcast: no row may be sent after its erasure or a pause has been acknowledged.
-        if chunk.is_stale(deps).await?
-            || self.load_broadcast(deps).await?.is_none_or(|stored| stored.rev != self.broadcast.rev)
-        {
+        let (is_stale, stored) = try_join(batch.chunk.is_stale(deps), self.load_broadcast(deps)).await?;
+        if is_stale || stored.is_none_or(|stored| stored.rev != self.broadcast.rev) {
             return Ok(FanOutStep::Finished);
         }
+        let cursor = batch.end();
         let accepted_rows =
-            with_store_timeout(clock, STORE_TIMEOUT, deps.rows.accept(&self.broadcast, prepared_rows)).await?;
+            with_store_timeout(clock, STORE_TIMEOUT, deps.rows.accept(&self.broadcast, batch.rows)).await?;
         // A failure lets one step's rows exceed the rate, and must not keep them from being counted or cancelled.
-        let save = deps.rows.save_send_times(&self.broadcast, &accepted_rows, send_times);
+        let save = deps.rows.save_send_times(&self.broadcast, &accepted_rows, batch.send_times);
         with_store_timeout(clock, STORE_TIMEOUT, save).await.ok();
         let processed_count = accepted_rows.counts.processed;
         self.timing_out_since = None;
@@ -197,11 +196,6 @@ impl FanOut {
             backpressure.record_added(lane);
             self.lanes.insert(lane.clone());
         }
-        let next_index = start_index + usize::try_from(processed_count).unwrap_or(usize::MAX);
-        let cursor = match next_index >= chunk.rows.len() {
-            true => RowCursor { chunk: self.broadcast.cursor.chunk + 1, row: 0 },
-            false => RowCursor { row: u32::try_from(next_index).unwrap_or(u32::MAX), ..self.broadcast.cursor },
-        };
         self.record_progress(deps, accepted_rows, cursor).await
     }
 
@@ -278,33 +272,18 @@ impl FanOut {
         Ok(Ok(usize::try_from(max_rows).unwrap_or(MAX_BATCH_ITEMS)))
     }
 
-    async fn load_content(&mut self, deps: &FanOutDeps) -> Result<(), StoreError> {
-        if self.content.is_none() {
-            let stored_json = with_store_timeout(
-                &*deps.clock,
-                STORE_TIMEOUT,
-                deps.broadcasts.get_broadcast_content(&broadcast_owner(&self.broadcast), self.broadcast.id),
-            )
-            .await?;
-            let json = stored_json.ok_or_else(|| StoreError::Corrupt("the broadcast's content is missing".into()))?;
-            self.content = Some(BroadcastContent::from_stored(&json, &self.broadcast.id.to_string())?);
+    async fn load_content(&mut self, deps: &FanOutDeps) -> Result<Arc<BroadcastContent>, StoreError> {
+        if let Some(content) = &self.content {
+            return Ok(content.clone());
         }
-        Ok(())
-    }
-
-    /// Loads the chunk that the cursor points into. Returns whether it exists and is readable.
-    async fn load_current_chunk(&mut self, deps: &FanOutDeps) -> Result<bool, StoreError> {
-        let Some(audience) = self.broadcast.audience else { return Ok(false) };
-        let chunk_id = ChunkId {
-            broadcast: self.broadcast.id,
-            upload_number: audience.upload_number,
-            chunk_index: self.broadcast.cursor.chunk,
-        };
-        if self.chunk.as_ref().is_none_or(|chunk| chunk.id != chunk_id) {
-            let encoded = with_store_timeout(&*deps.clock, STORE_TIMEOUT, deps.broadcasts.get_rows(chunk_id)).await?;
-            self.chunk = encoded
-                .and_then(|encoded| Some(LoadedChunk { id: chunk_id, rows: decode_chunk(&encoded).ok()?, encoded }));
-        }
-        Ok(self.chunk.as_ref().is_some_and(|chunk| chunk.rows.len() > self.broadcast.cursor.row as usize))
+        let stored_json = with_store_timeout(
+            &*deps.clock,
+            STORE_TIMEOUT,
+            deps.broadcasts.get_broadcast_content(&broadcast_owner(&self.broadcast), self.broadcast.id),
+        )
+        .await?;
+        let json = stored_json.ok_or_else(|| StoreError::Corrupt("the broadcast's content is missing".into()))?;
+        let content = BroadcastContent::from_stored(&json, &self.broadcast.id.to_string())?;
+        Ok(self.content.insert(Arc::new(content)).clone())
     }
 }
