@@ -24,7 +24,7 @@ use futures::future::join_all;
 use futures::{FutureExt as _, StreamExt as _, stream};
 
 use crate::batches::{Batch, Batches};
-use crate::due_queues::{DueQueues, IDLE_SCAN_INTERVAL, MAX_RUNS_PER_POLL};
+use crate::due_queues::{DueQueues, IDLE_SCAN_INTERVAL, MAX_RUNS_PER_POLL, MAX_TRIGGERS_PER_POLL};
 use crate::fetches::Fetches;
 use crate::pacing::Pacer;
 use crate::recovery::Recovery;
@@ -250,11 +250,31 @@ async fn resume_runs(worker: &Worker, runs: Vec<Tracked<Run>>, restored_at: Opti
 }
 
 async fn poll_small(worker: &Worker, queues: &mut DueQueues<'_>, turns: &mut TenantTurns<'_>) -> Result<Duration> {
-    let work = turns.drive(lease_due_work(worker, queues)).await?;
+    let mut work = turns.drive(lease_due_work(worker, queues)).await?;
+    if is_light_burst(worker, &work) {
+        // A poll's triggers share their store calls, whose cost is mostly fixed. A higher limit for every lease would
+        // also let larger audiences delay other tenants for longer.
+        let more_work = turns.drive(lease_due_work(worker, queues)).await;
+        report_failure(worker, more_work.map(|more_work| work.append(more_work)));
+    }
     let delay = work.delay;
     let work_by_tenant = turns.drive(group_by_tenant(worker, work)).await;
     turns.run(work_by_tenant).await;
     Ok(delay)
+}
+
+/// Whether one tenant has filled the lease with triggers that have few recipients and quick templates.
+fn is_light_burst(worker: &Worker, work: &LeasedWork) -> bool {
+    let Some(tenant) = work.triggers.first().map(|trigger| &trigger.value.tenant) else { return false };
+    let run_count = work.runs.len() + work.batches.len() + work.triggers.iter().map(estimated_run_count).sum::<usize>();
+    work.triggers.len() >= MAX_TRIGGERS_PER_POLL.into()
+        && work.triggers.iter().all(|trigger| trigger.value.tenant == *tenant)
+        && 2 * run_count <= MAX_RUNS_PER_POLL.min(worker.runner.runs_within_budget(tenant)).into()
+}
+
+fn estimated_run_count(trigger: &Tracked<TriggerState>) -> usize {
+    let Phase::FanOut(audience) = &trigger.value.phase else { return 0 };
+    audience.recipients.len() + audience.topics.len() * ASSUMED_TOPIC_SIZE
 }
 
 /// Does one tenant's share of a poll of small audiences.
@@ -268,9 +288,7 @@ async fn advance_small(worker: &Worker, work: LeasedWork) {
     let mut fan_outs = Vec::new();
     let mut run_count = 0;
     for trigger in triggers {
-        if let Phase::FanOut(audience) = &trigger.value.phase {
-            run_count += audience.recipients.len() + audience.topics.len() * ASSUMED_TOPIC_SIZE;
-        }
+        run_count += estimated_run_count(&trigger);
         // Boxed, because the future is large and would be copied several times.
         fan_outs.push(Box::pin(worker.fan_outs.fan_out(trigger, MAX_SMALL_AUDIENCE, restored_at)));
         if run_count >= MAX_CONCURRENT_NEW_RUNS {

@@ -142,3 +142,19 @@ async fn lag_is_the_age_of_the_oldest_due_work_of_a_tier() {
     let expected = [(Tier::Urgent, none), (Tier::Ordinary, MINUTE), (Tier::Bulk, none), (Tier::Ordinary, none)];
     assert_eq!(*harness.telemetry_spy.lags.lock().unwrap(), expected);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_poll_takes_twice_the_triggers_only_if_their_audiences_are_small() {
+    for (audience_size, leased_count) in [(1, 64), (2, 64), (3, 32)] {
+        let harness = Harness::new(&[message()]).await;
+        for number in 0..70 {
+            harness.trigger(&number.to_string(), &audience(audience_size)).await;
+        }
+        let requests = vec![TakeDueRequest { queue: harness.queues_in_use().await[0], limit: 70 }];
+        let now = harness.clock.now();
+        let count_due = async { harness.store.take_due_records(requests, now, now).await.unwrap().records.len() };
+        let work = Box::pin(harness.advance_time(Duration::ZERO));
+        assert_eq!(harness.records.stall.interrupt(work, 1, count_due).await, Some(70 - leased_count));
+        assert_eq!(harness.accepted_ids().len(), 70 * audience_size);
+    }
+}
