@@ -110,7 +110,6 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
         "search" => search::measure(plan, report).await,
         "fan-out" => workflows::latency::measure_fan_out_beside_codes(plan, report).await,
         "fairness" => workflows::fairness::measure(plan, report).await,
-        "lookups" => workflows::lookups::measure(plan, report).await,
         "device-import" => people::measure_device_import(plan, report).await,
         "selection" => broadcast::selection::measure(plan, report).await,
         "restore" => people::measure_restore(plan, report).await,

@@ -17,8 +17,9 @@ use crate::stores::StoreKind;
 use crate::workflows::node::{email_profile, recipient_id};
 
 const WRITES_PER_ROUND: usize = 40_000;
-/// A restore waits about this long after a node last used Postgres.
-const QUIET_PERIOD: Duration = Duration::from_secs(5);
+/// A restore waits for a node that has just used Postgres. It can also bring back that node's last heartbeat, which blocks
+/// `store copy` for this long.
+const QUIET_PERIOD: Duration = Duration::from_secs(15);
 const PEOPLE_PER_REQUEST: usize = 1_000;
 
 pub(crate) async fn import_people(node: &Installation, count: usize) -> Result<()> {

@@ -10,7 +10,7 @@ use crate::stores::StoreKind;
 use crate::workload::Workload;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 28] = [
+const BENCHMARKS: [&str; 27] = [
     "bullmq",
     "regression",
     "history",
@@ -35,7 +35,6 @@ const BENCHMARKS: [&str; 28] = [
     "records-memory",
     "records-growth",
     "search",
-    "lookups",
     "device-import",
     "selection",
     "restore",

@@ -4,7 +4,6 @@ pub(crate) mod fairness;
 mod fan_out;
 mod fill;
 pub(crate) mod latency;
-pub(crate) mod lookups;
 pub(crate) mod node;
 mod record_node;
 pub(crate) mod record_sizes;
