@@ -1,5 +1,8 @@
-//! Runs random operation sequences on all stores side by side and compares them with the model. The sequences include
-//! retries, stale workers, wrong revisions, clock steps in both directions and purges.
+//! Runs random operation sequences on each store and compares it with the model. The sequences include retries, stale
+//! workers, wrong revisions, clock steps in both directions and purges.
+//!
+//! Each store has its own model. The contract lets a store begin a lane's round-robin with any tenant, so two correct
+//! stores can claim different deliveries, and differ from then on.
 
 use std::time::Duration;
 
@@ -10,7 +13,7 @@ use belfry_domain::delivery::{DeferReason, ParkReason};
 use belfry_domain::{Delivery, Lane, Priority, State, UnixMs};
 use belfry_test_support::size::sized;
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed, TestRunner};
+use proptest::test_runner::{Config, RngSeed};
 
 use super::depths::non_empty_depths;
 use super::model::Model;
@@ -84,19 +87,19 @@ fn apply_transition(now: UnixMs, delivery: &Delivery, transition: u8) -> Deliver
     }
 }
 
-/// The stores under test, the model, and every claim issued so far.
+/// The store under test, the model, and every claim issued so far.
 struct ModelTest {
-    stores: Vec<Harness>,
+    harness: Harness,
     model: Model,
     claims: Vec<Claim>,
 }
 
 impl ModelTest {
     fn now(&self) -> UnixMs {
-        self.stores[0].now()
+        self.harness.now()
     }
 
-    /// Runs the operation on every store and asserts that each result equals the model's.
+    /// Runs the operation on the store and asserts that its result equals the model's.
     async fn run_op(&mut self, op: &Op, repeat_count: usize) {
         let now = self.now();
         match op {
@@ -119,7 +122,7 @@ impl ModelTest {
                     .await;
                 }
             }
-            Op::StepClock(ms) => self.stores.iter().for_each(|harness| harness.clock.step(*ms)),
+            Op::StepClock(ms) => self.harness.clock.step(*ms),
             Op::Purge => {
                 let request = PurgeRequest {
                     now,
@@ -128,9 +131,7 @@ impl ModelTest {
                 };
                 for _ in 0..repeat_count {
                     let expected = self.model.purge(request);
-                    for harness in &self.stores {
-                        assert_eq!(harness.store.purge(request).await.unwrap(), expected);
-                    }
+                    assert_eq!(self.harness.store.purge(request).await.unwrap(), expected);
                 }
             }
             Op::Hold => self.place_hold(now, repeat_count).await,
@@ -144,9 +145,7 @@ impl ModelTest {
                     Delivery { rev: (updated.rev + rev).saturating_sub(u64::from(*rev > 0) * 2).max(1), ..updated };
                 for _ in 0..repeat_count {
                     let expected = [self.model.apply(&updated)];
-                    for harness in &self.stores {
-                        assert_eq!(harness.store.apply(vec![updated.clone()]).await.unwrap(), expected);
-                    }
+                    assert_eq!(self.harness.store.apply(vec![updated.clone()]).await.unwrap(), expected);
                 }
             }
             Op::Renew { .. } | Op::MarkAttempted { .. } | Op::Settle { .. } | Op::Reclaim { .. } => {
@@ -158,9 +157,7 @@ impl ModelTest {
     async fn place_hold(&mut self, now: UnixMs, repeat_count: usize) {
         for _ in 0..repeat_count {
             let expected = self.model.place_hold(now);
-            for harness in &self.stores {
-                assert_eq!(harness.store.place_hold(now).await.unwrap(), expected);
-            }
+            assert_eq!(self.harness.store.place_hold(now).await.unwrap(), expected);
         }
     }
 
@@ -169,37 +166,30 @@ impl ModelTest {
         let active_hold = self.model.active_hold();
         for at in [Some(UnixMs(now.0 - 1)), active_hold].into_iter().flatten() {
             self.model.release_hold(at);
-            for harness in &self.stores {
-                harness.store.lift_hold(at).await.unwrap();
-            }
+            self.harness.store.lift_hold(at).await.unwrap();
         }
     }
 
     async fn accept(&mut self, op: &Op, repeat_count: usize) {
         let Op::Accept { key, lane: lane_index, delivery_count, delay_ms, version } = op else { return };
         let tenant = ["acme", "other", "third"][usize::from(key % 3)];
-        let base_intent = intent_for(&self.stores[0], &format!("k{key}"), tenant, usize::from(*delivery_count));
+        let base_intent = intent_for(&self.harness, &format!("k{key}"), tenant, usize::from(*delivery_count));
         let mut intent = in_lane(due_in(base_intent, *delay_ms), &lane_by_index(*lane_index));
         if *version >= 0 {
             intent = in_collapse_group(intent, &format!("g{}", key % 2), *version);
         }
         for _ in 0..repeat_count {
             let expected = format!("{:?}", [self.model.accept(&intent)]);
-            for harness in &self.stores {
-                let results = harness.store.accept(vec![intent.clone()]).await.unwrap();
-                assert_eq!(format!("{results:?}"), expected);
-            }
+            let results = self.harness.store.accept(vec![intent.clone()]).await.unwrap();
+            assert_eq!(format!("{results:?}"), expected);
         }
     }
 
     async fn claim(&mut self, request: ClaimRequest) {
         let now = self.now();
-        let reference_batch = self.stores[0].claim_batch(request.clone()).await;
-        for harness in &self.stores[1..] {
-            assert_eq!(format!("{:?}", harness.claim_batch(request.clone()).await), format!("{reference_batch:?}"));
-        }
-        self.model.verify_claim(now, &request, &reference_batch);
-        self.claims.extend(reference_batch.claims);
+        let batch = self.harness.claim_batch(request.clone()).await;
+        self.model.verify_claim(now, &request, &batch);
+        self.claims.extend(batch.claims);
     }
 
     /// Runs an operation on any claim ever issued, whether or not it is still held.
@@ -220,18 +210,14 @@ impl ModelTest {
                 token.nonce += u64::from(*wrong_nonce);
                 for _ in 0..repeat_count {
                     let is_held = self.model.renew(now, id, token);
-                    for harness in &self.stores {
-                        assert_eq!(harness.store.renew(vec![(id, token)]).await.unwrap()[0].is_held, is_held);
-                    }
+                    assert_eq!(self.harness.store.renew(vec![(id, token)]).await.unwrap()[0].is_held, is_held);
                 }
             }
             Op::MarkAttempted { rev: rev_offset, .. } => {
                 let request = MarkAttemptedRequest { id, token, rev: (stored.rev + rev_offset).saturating_sub(1) };
                 for _ in 0..repeat_count {
                     let expected = [self.model.mark_attempted(&request)];
-                    for harness in &self.stores {
-                        assert_eq!(harness.store.mark_attempted(vec![request]).await.unwrap(), expected);
-                    }
+                    assert_eq!(self.harness.store.mark_attempted(vec![request]).await.unwrap(), expected);
                 }
             }
             Op::Settle { uses_latest_rev, transition, .. } => {
@@ -239,9 +225,7 @@ impl ModelTest {
                 let settle = SettleRequest::new(next, token);
                 for _ in 0..repeat_count {
                     let expected = [self.model.settle(&settle)];
-                    for harness in &self.stores {
-                        assert_eq!(harness.store.settle(vec![settle.clone()]).await.unwrap(), expected);
-                    }
+                    assert_eq!(self.harness.store.settle(vec![settle.clone()]).await.unwrap(), expected);
                 }
             }
             _ => {
@@ -251,52 +235,49 @@ impl ModelTest {
                 let reclaim = ReclaimRequest { next: apply_transition(now, &stored, reclaim_transition(op)), observed };
                 for _ in 0..repeat_count {
                     let expected = [self.model.reclaim(now, &reclaim)];
-                    for harness in &self.stores {
-                        assert_eq!(harness.store.reclaim(vec![reclaim.clone()]).await.unwrap(), expected);
-                    }
+                    assert_eq!(self.harness.store.reclaim(vec![reclaim.clone()]).await.unwrap(), expected);
                 }
             }
         }
     }
 
-    /// Compares everything readable from the stores with the model.
-    async fn assert_stores_match_model(&self) {
+    /// Compares everything readable from the store with the model.
+    async fn assert_store_matches_model(&self) {
         let now = self.now();
-        for h in &self.stores {
-            let mut active_claims = h.store.list_active_claims(1_000).await.unwrap();
-            assert!(active_claims.windows(2).all(|pair| pair[0].lease_until <= pair[1].lease_until));
-            active_claims.sort_by_key(|claim| (claim.lease_until, claim.id));
-            assert_eq!(active_claims, self.model.active_claims(now));
-            assert_eq!(non_empty_depths(h).await, self.model.depths(now));
-            assert_eq!(h.store.active_hold().await.unwrap(), self.model.active_hold());
-            let mut on_hold = list_all_on_hold(h, 2).await;
-            on_hold.sort_by_key(|delivery| delivery.id);
-            assert_eq!(on_hold.iter().collect::<Vec<_>>(), self.model.held_deliveries());
-            for stored in &self.model.notifications {
-                let owner = belfry_core::ports::deliveries::Owner {
-                    tenant: stored.record.notification.tenant.clone(),
-                    environment: stored.record.notification.environment.clone(),
-                };
-                let id = stored.record.notification.id;
-                assert_eq!(h.store.read(&owner, id).await.unwrap().as_ref(), Some(&stored.record));
-                assert_eq!(h.store.get_inputs(id).await.unwrap(), stored.inputs);
-                let state = Some(stored.record.state());
-                let query = belfry_core::ports::search::SearchQuery { state, ..query_all(owner.clone()) };
-                let found_records = h.store.search(query).await.unwrap().records;
-                let same_state_and_tenant = |candidate: &&super::model::StoredNotification| {
-                    candidate.record.state() == stored.record.state()
-                        && candidate.record.notification.tenant == owner.tenant
-                };
-                let expected: Vec<_> = self
-                    .model
-                    .notifications
-                    .iter()
-                    .rev()
-                    .filter(same_state_and_tenant)
-                    .map(|candidate| &candidate.record)
-                    .collect();
-                assert_eq!(found_records.iter().collect::<Vec<_>>(), expected);
-            }
+        let h = &self.harness;
+        let mut active_claims = h.store.list_active_claims(1_000).await.unwrap();
+        assert!(active_claims.windows(2).all(|pair| pair[0].lease_until <= pair[1].lease_until));
+        active_claims.sort_by_key(|claim| (claim.lease_until, claim.id));
+        assert_eq!(active_claims, self.model.active_claims(now));
+        assert_eq!(non_empty_depths(h).await, self.model.depths(now));
+        assert_eq!(h.store.active_hold().await.unwrap(), self.model.active_hold());
+        let mut on_hold = list_all_on_hold(h, 2).await;
+        on_hold.sort_by_key(|delivery| delivery.id);
+        assert_eq!(on_hold.iter().collect::<Vec<_>>(), self.model.held_deliveries());
+        for stored in &self.model.notifications {
+            let owner = belfry_core::ports::deliveries::Owner {
+                tenant: stored.record.notification.tenant.clone(),
+                environment: stored.record.notification.environment.clone(),
+            };
+            let id = stored.record.notification.id;
+            assert_eq!(h.store.read(&owner, id).await.unwrap().as_ref(), Some(&stored.record));
+            assert_eq!(h.store.get_inputs(id).await.unwrap(), stored.inputs);
+            let state = Some(stored.record.state());
+            let query = belfry_core::ports::search::SearchQuery { state, ..query_all(owner.clone()) };
+            let found_records = h.store.search(query).await.unwrap().records;
+            let same_state_and_tenant = |candidate: &&super::model::StoredNotification| {
+                candidate.record.state() == stored.record.state()
+                    && candidate.record.notification.tenant == owner.tenant
+            };
+            let expected: Vec<_> = self
+                .model
+                .notifications
+                .iter()
+                .rev()
+                .filter(same_state_and_tenant)
+                .map(|candidate| &candidate.record)
+                .collect();
+            assert_eq!(found_records.iter().collect::<Vec<_>>(), expected);
         }
     }
 }
@@ -309,17 +290,16 @@ fn reclaim_transition(op: &Op) -> u8 {
     }
 }
 
-fn run_sequence(ops: &[(Op, bool)], stores: &[fn() -> Harness]) {
+fn run_sequence(ops: &[(Op, bool)], open_store: fn() -> Harness) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let stores = stores.iter().map(|open| open()).collect();
-        let mut test = ModelTest { stores, model: Model::default(), claims: Vec::new() };
+        let mut test = ModelTest { harness: open_store(), model: Model::default(), claims: Vec::new() };
         assert_eq!(test.now(), START);
         for (op, is_retried) in ops {
             // Some operations run twice unchanged, as after a lost reply.
             test.run_op(op, if *is_retried { 2 } else { 1 }).await;
         }
-        test.assert_stores_match_model().await;
+        test.assert_store_matches_model().await;
     });
 }
 
@@ -332,18 +312,17 @@ proptest! {
 
     #[test]
     fn in_memory_store_matches_the_model(ops in ops_strategy(80)) {
-        run_sequence(&ops, &[in_memory]);
+        run_sequence(&ops, in_memory);
     }
 }
 
-/// Uses no `proptest!`, which would let the environment replace the seed. With other seeds, the stores may begin a
-/// lane's round-robin with different tenants, which the contract allows and this comparison does not.
-#[test]
-fn all_stores_match_the_model() {
-    let config = Config { cases: 24, rng_seed: RngSeed::Fixed(2), failure_persistence: None, ..Config::default() };
-    let outcome = TestRunner::new(config).run(&ops_strategy(80), |ops| {
-        run_sequence(&ops, &[in_memory, in_a_file, in_one_shard]);
-        Ok(())
-    });
-    outcome.unwrap();
+proptest! {
+    #![proptest_config(Config { cases: 24, rng_seed: RngSeed::Fixed(2), failure_persistence: None, ..Config::default() })]
+
+    #[test]
+    fn all_stores_match_the_model(ops in ops_strategy(80)) {
+        run_sequence(&ops, in_memory);
+        run_sequence(&ops, in_a_file);
+        run_sequence(&ops, in_one_shard);
+    }
 }
