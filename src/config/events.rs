@@ -282,11 +282,19 @@ impl Config {
                 "must list only sources defined in [sources]",
             ),
         ];
-        checks.extend(if route.workflow.is_some() {
-            check_workflow_route(route)
-        } else {
-            self.check_notification_route(route)
+        checks.extend(match route.workflow {
+            Some(_) if route.cancel => check_cancel_route(route),
+            Some(_) => check_workflow_route(route),
+            None => self.check_notification_route(route),
         });
+        checks.push((route.workflow.as_deref() != Some(""), "workflow", "must be the name of a workflow"));
+        let is_pointer = |text: &String| text.starts_with('/') && !text.contains('{');
+        checks.push((route.metadata.iter().all(is_pointer), "metadata", "must be a JSON pointer to an object"));
+        checks.push((
+            route.sequence.iter().all(|text| varies_by_event(text)),
+            "sequence",
+            "must be a JSON pointer or contain an {{ expression }}; otherwise it would not order the events",
+        ));
         checks.push((
             route.data_pointer.iter().all(|pointer| pointer.is_empty() || pointer.starts_with('/')),
             "data",
@@ -299,7 +307,6 @@ impl Config {
         const NEEDS_WORKFLOW: &str = "is allowed only together with workflow";
         let is_channel = |name: &String| name == "push" || name.parse::<ChannelKind>().is_ok();
         let is_valid_to = !route.to.is_empty() && route.to.keys().all(|name| ROUTE_TO_KEYS.contains(&name.as_str()));
-        let varies_by_event = |text: &String| text.starts_with('/') || text.contains("{{");
         // The id of an intent with `unique` derives from the route's class.
         let is_class_implied = route.class.is_empty() && route.category.is_some() && route.unique.is_none();
         vec![
@@ -313,7 +320,7 @@ impl Config {
                  other keys but app and activity",
             ),
             (
-                route.unique.iter().all(varies_by_event),
+                route.unique.iter().all(|text| varies_by_event(text)),
                 "unique",
                 "must be a JSON pointer or contain an {{ expression }}; otherwise all events would be duplicates \
                  of each other",
@@ -322,23 +329,55 @@ impl Config {
             (route.exclude.is_none(), "exclude", NEEDS_WORKFLOW),
             (route.cancel_key.is_none(), "cancel_key", NEEDS_WORKFLOW),
             (!route.replace, "replace", NEEDS_WORKFLOW),
+            (!route.cancel, "cancel", NEEDS_WORKFLOW),
+            (route.sequence.is_none(), "sequence", NEEDS_WORKFLOW),
+            (route.version.is_none() || route.collapse.is_some(), "version", "needs collapse"),
         ]
     }
 }
 
+fn varies_by_event(text: &str) -> bool {
+    text.starts_with('/') || text.contains("{{")
+}
+
+fn check_cancel_route(route: &EventRoute) -> Vec<KeyCheck> {
+    const NOT_WITH_CANCEL: &str = "is not allowed together with cancel, because the route sends nothing";
+    let mut checks = vec![
+        (route.cancel_key.is_some(), "cancel", "needs cancel_key"),
+        (route.to.keys().all(|name| name == "recipients"), "to", "can have only recipients together with cancel"),
+        (route.sequence.is_none() || route.to.is_empty(), "sequence", "cannot be combined with to in a cancellation"),
+        (route.class.is_empty(), "class", NOT_WITH_CANCEL),
+        (route.template.is_empty(), "template", NOT_WITH_CANCEL),
+        (route.channels.is_empty(), "channels", NOT_WITH_CANCEL),
+        (route.data_pointer.is_none(), "data", NOT_WITH_CANCEL),
+        (route.exclude.is_none(), "exclude", NOT_WITH_CANCEL),
+        (!route.partial, "partial", NOT_WITH_CANCEL),
+        (!route.replace, "replace", NOT_WITH_CANCEL),
+    ];
+    let other_fields = route.field_mappings().filter(|(name, _)| !["cancel_key", "sequence"].contains(name));
+    checks.extend(other_fields.map(|(name, _)| (false, name, NOT_WITH_CANCEL)));
+    checks
+}
+
 fn check_workflow_route(route: &EventRoute) -> Vec<KeyCheck> {
+    const TRIGGER_FIELDS: [&str; 10] =
+        ["brand", "actor", "cancel_key", "sequence", "reference", "group", "scope", "metadata", "cc", "bcc"];
     const NOT_WITH_WORKFLOW: &str = "is not allowed together with workflow, whose steps define the notifications";
     let is_valid_to = !route.to.is_empty() && route.to.keys().all(|name| name == "topics" || name == "recipients");
     let mut checks = vec![
-        (route.workflow.as_deref() != Some(""), "workflow", "must be the name of a workflow"),
         (is_valid_to, "to", "must have topics, recipients or both, and no other keys"),
         (route.class.is_empty(), "class", NOT_WITH_WORKFLOW),
         (route.template.is_empty(), "template", NOT_WITH_WORKFLOW),
         (route.channels.is_empty(), "channels", NOT_WITH_WORKFLOW),
         (!route.replace || route.cancel_key.is_some(), "replace", "needs cancel_key"),
+        (route.sequence.is_none() || route.replace, "sequence", "needs replace or cancel"),
+        (
+            !route.to.contains_key("topics") || (route.cc.is_none() && route.bcc.is_none()),
+            "to",
+            "cannot have topics together with cc or bcc, which need exactly one recipient",
+        ),
     ];
-    let notification_fields =
-        route.field_mappings().filter(|(name, _)| !["brand", "actor", "cancel_key"].contains(name));
+    let notification_fields = route.field_mappings().filter(|(name, _)| !TRIGGER_FIELDS.contains(name));
     checks.extend(notification_fields.map(|(name, _)| (false, name, NOT_WITH_WORKFLOW)));
     checks
 }

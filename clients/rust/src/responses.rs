@@ -65,6 +65,9 @@ pub struct Cancellation {
     pub in_flight: Vec<String>,
     /// These deliveries were already in a terminal state.
     pub ended: Vec<String>,
+    /// The dead letters among `ended`. No redrive will send them.
+    #[serde(default)]
+    pub dead_letters: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]

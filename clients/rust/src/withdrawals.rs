@@ -25,10 +25,19 @@ pub enum WithdrawalTarget<'a> {
 pub struct Withdrawal {
     /// `false` if messages remain, which Belfry removes in the background.
     pub done: bool,
+    /// Notifications with a delivery that was stopped.
+    #[serde(default)]
+    pub messages_cancelled: u64,
+    /// Notifications that are being sent at this moment. No further attempt follows.
+    #[serde(default)]
+    pub messages_in_flight: u64,
+    /// Notifications that may already have arrived on some channel.
+    #[serde(default)]
+    pub messages_already_sent: u64,
 }
 
 impl Client {
-    /// Removes a request's messages from every inbox, and cancels its waiting deliveries or runs.
+    /// Removes a request's messages from every inbox, and cancels its runs and unsent messages.
     ///
     /// # Errors
     /// After any error it is safe to repeat the call.

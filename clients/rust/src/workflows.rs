@@ -79,15 +79,56 @@ impl Trigger {
         self.with_field("replace", true.into())
     }
 
+    /// With [`Self::replace`], orders the triggers of the cancel key by this number instead of by their arrival. One
+    /// that arrives after a higher one is [superseded](Triggered::superseded).
+    pub fn sequence(self, sequence: i64) -> Self {
+        self.with_field("sequence", sequence.into())
+    }
+
+    /// Sets the `reference` of the trigger's notifications, by which you can find them.
+    pub fn reference(self, reference: &str) -> Self {
+        self.with_field("reference", reference.into())
+    }
+
+    /// Sets the `group` of the trigger's notifications, by which you can find and cancel them.
+    pub fn group(self, group: &str) -> Self {
+        self.with_field("group", group.into())
+    }
+
+    /// Sets the `scope` of the trigger's notifications, which caps use.
+    pub fn scope(self, scope: &str) -> Self {
+        self.with_field("scope", scope.into())
+    }
+
+    /// Sets the `metadata` of the trigger's notifications: a JSON object.
+    pub fn metadata(self, metadata: Value) -> Self {
+        self.with_field("metadata", metadata)
+    }
+
+    /// Sends a copy of each email to this address. The trigger must have exactly one recipient.
+    pub fn cc(self, address: &str) -> Self {
+        self.with_item("cc", address.into())
+    }
+
+    /// Like [`Self::cc`], but the emails do not show the address.
+    pub fn bcc(self, address: &str) -> Self {
+        self.with_item("bcc", address.into())
+    }
+
     /// Skips the recipients whose inline profile is invalid, instead of refusing the trigger.
     pub fn partial(self) -> Self {
         self.with_field("partial", true.into())
     }
 
     /// Attaches a file to each of the trigger's emails.
-    pub fn attach(mut self, filename: &str, content_type: &str, content: &[u8]) -> Self {
-        if let Value::Array(files) = self.fields.entry("attachments").or_insert_with(|| json!([])) {
-            files.push(json!({"filename": filename, "content_type": content_type, "base64": STANDARD.encode(content)}));
+    pub fn attach(self, filename: &str, content_type: &str, content: &[u8]) -> Self {
+        let file = json!({"filename": filename, "content_type": content_type, "base64": STANDARD.encode(content)});
+        self.with_item("attachments", file)
+    }
+
+    fn with_item(mut self, name: &str, item: Value) -> Self {
+        if let Value::Array(items) = self.fields.entry(name).or_insert_with(|| json!([])) {
+            items.push(item);
         }
         self
     }
@@ -118,6 +159,10 @@ pub struct Triggered {
     pub workflow: String,
     pub version: String,
     pub created_at: Timestamp,
+    pub sequence: Option<i64>,
+    /// Whether a higher sequence, or a cancellation with the same, had arrived first. The trigger sends nothing.
+    #[serde(default)]
+    pub superseded: bool,
     /// Whether the server already had this trigger, possibly from an earlier attempt of the same call.
     #[serde(skip)]
     pub replayed: bool,
@@ -180,6 +225,12 @@ pub struct WorkflowCancellation {
     /// Unsent notifications that are cancelled too.
     #[serde(default)]
     pub messages_cancelled: u64,
+    /// Notifications that are being sent at this moment. No further attempt follows.
+    #[serde(default)]
+    pub messages_in_flight: u64,
+    /// Notifications that may already have arrived.
+    #[serde(default)]
+    pub messages_already_sent: u64,
 }
 
 /// Something that a recipient's runs may wait for in a `wait_for` step.
@@ -261,8 +312,31 @@ impl Client {
         if let Some(recipients) = recipients {
             body["recipients"] = json!(recipients);
         }
+        self.post_cancellation(workflow, &body).await
+    }
+
+    /// Cancels the triggers with `cancel_key` whose [sequence](Trigger::sequence) is at most `sequence`, with their
+    /// unsent messages, whether they have arrived yet or not. Earlier triggers without a sequence are cancelled too.
+    ///
+    /// # Errors
+    /// After any error it is safe to repeat the call.
+    pub async fn cancel_workflow_through(
+        &self,
+        workflow: &str,
+        cancel_key: &str,
+        sequence: i64,
+    ) -> Result<WorkflowCancellation, Error> {
+        self.post_cancellation(workflow, &json!({ "cancel_key": cancel_key, "sequence": sequence })).await
+    }
+
+    async fn post_cancellation(&self, workflow: &str, body: &Value) -> Result<WorkflowCancellation, Error> {
         let request = Request::new(Method::POST, &["workflows", workflow, "cancel"]).repeatable();
-        self.call(&request.json(&body)).await?.json()
+        self.call(&request.json(body)).await?.json()
+    }
+
+    /// Lists the triggers that have `cancel_key` and were not replaced, newest first.
+    pub fn triggers_with_cancel_key(&self, workflow: &str, cancel_key: &str) -> Items<Triggered> {
+        self.list(Request::new(Method::GET, &["workflows", workflow, "triggers"]).query("cancel_key", cancel_key))
     }
 
     /// # Errors

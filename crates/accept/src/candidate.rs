@@ -3,7 +3,7 @@
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_domain::notification::Fingerprint;
 use belfry_domain::timeline::EntryPoint;
-use belfry_domain::{Lane, NotificationId};
+use belfry_domain::{Lane, NotificationId, UnixMs};
 use belfry_request::fields::FieldProblem;
 
 use super::submission::Refusal;
@@ -61,6 +61,14 @@ impl Candidate {
             .flat_map(|planned| &planned.deliveries)
             .map(|delivery| delivery.lane.clone())
             .collect()
+    }
+
+    /// Makes the deliveries expire by `deadline`. The notification keeps its own expiry, so the deadline does not count
+    /// as the caller's: the recipient's quiet hours can extend it, and a redrive restarts it.
+    pub fn expire_deliveries_by(&mut self, deadline: UnixMs) {
+        for delivery in self.plan.iter_mut().flatten().flat_map(|planned| &mut planned.deliveries) {
+            delivery.expires_at = delivery.expires_at.min(deadline);
+        }
     }
 
     /// Adds a reason to refuse the request, and makes the refusal permanent (not `Refusal::transient`).

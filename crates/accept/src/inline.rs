@@ -50,7 +50,7 @@ request! {
         /// The sender. Defaults to the provider's configured sender.
         pub from: Option<Mailbox> = mailbox(),
         pub reply_to: Vec<Mailbox> = list(10, mailbox()),
-        /// Each copy is a separate delivery.
+        /// Each copy is a separate delivery. One to the recipient's own address is dropped.
         pub cc: Vec<Mailbox> = list(MAX_COPIES, mailbox()),
         pub bcc: Vec<Mailbox> = list(MAX_COPIES, mailbox()),
         pub subject: Option<String> = text(MAX_LINE_CHARS),

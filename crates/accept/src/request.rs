@@ -71,7 +71,7 @@ impl NewNotification<'_> {
 }
 
 /// A name that the caller chooses.
-fn label<'a>() -> Rule<impl Reader<'a, String>> {
+pub fn label<'a>() -> Rule<impl Reader<'a, String>> {
     rules::text(MAX_NAME_CHARS).doc_pattern("^[^\\u0000-\\u001f\\u007f-\\u009f]+$")
 }
 

@@ -7,6 +7,7 @@ use belfry_core::message::Address;
 use belfry_core::person::Person;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::recipients::Recipient;
+use belfry_domain::UnixMs;
 use belfry_domain::device::{DeviceStatus, SkippedDevice};
 use belfry_request::caller::Caller;
 use belfry_request::recipient::ParsedRecipient;
@@ -32,6 +33,8 @@ pub struct RequestContext<'a> {
 pub struct StoredRecipients {
     by_id: BTreeMap<String, (Recipient, Person)>,
     pub(super) destinations: Option<LazyDestinations>,
+    /// The ids that were deleted after they were chosen. Set only by [`ReferenceLoader::load_chosen_recipients`].
+    deleted: BTreeSet<String>,
 }
 
 impl ReferenceLoader {
@@ -52,7 +55,21 @@ impl ReferenceLoader {
             recipients.insert(id.clone(), (stored, person));
         }
         let destinations = Some(LazyDestinations::new(self.vault.clone(), owner, ids));
-        Ok(StoredRecipients { by_id: recipients, destinations })
+        Ok(StoredRecipients { by_id: recipients, destinations, deleted: BTreeSet::new() })
+    }
+
+    /// Like [`Self::load_stored_recipients`], for ids that were chosen at `chosen_at`, and may have been deleted since.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn load_chosen_recipients(
+        &self,
+        caller: &Caller,
+        ids: BTreeSet<String>,
+        chosen_at: UnixMs,
+    ) -> Result<StoredRecipients, StoreError> {
+        let deleted = self.recipients.find_deleted_since(&caller.owner(), &ids, chosen_at).await?;
+        Ok(StoredRecipients { deleted, ..self.load_stored_recipients(caller, ids).await? })
     }
 }
 
@@ -60,7 +77,12 @@ impl StoredRecipients {
     /// Creates a set with a single recipient that need not be stored, such as a sample for validation.
     #[must_use]
     pub fn with_recipient(id: &str, recipient: Recipient) -> Self {
-        Self { by_id: [(id.to_owned(), (recipient, Person::default()))].into(), destinations: None }
+        Self { by_id: [(id.to_owned(), (recipient, Person::default()))].into(), ..Self::default() }
+    }
+
+    /// Whether a recipient was deleted after being chosen. `read_id` is called only if somebody was.
+    pub fn has_deleted(&self, read_id: impl FnOnce() -> Option<String>) -> bool {
+        !self.deleted.is_empty() && read_id().is_some_and(|id| self.deleted.contains(&id))
     }
 
     /// Returns a stored recipient's time zone.

@@ -243,6 +243,7 @@ pub(super) async fn validate_in_any_region<'a>(
     let names_recipient = to.recipient.is_some();
     let (source, (cc, bcc)) = validator.read_source(locale.as_deref(), is_digest_class);
     let mut to = push::with_selected_devices(belfry_templates::inputs::Destinations { cc, bcc, ..to });
+    drop_copies_to_recipient(&mut to);
     let escalation = validator.resolve_escalation(class);
     let selection = validator.select_channels(class, escalation.as_ref(), &mut to).await;
     skipped_devices.retain(|device| selection.considered.contains(&device.channel));
@@ -286,6 +287,16 @@ pub(super) async fn validate_in_any_region<'a>(
         }
     }
     Err(to_refusal(validator.problems, is_too_old, names_recipient))
+}
+
+/// Drops a Cc or Bcc that is the recipient's own address. The caller may not know that address, and the email arrives
+/// there anyway.
+fn drop_copies_to_recipient(to: &mut belfry_templates::inputs::Destinations) {
+    let Some(recipient) = to.email.as_ref().filter(|_| !to.cc.is_empty() || !to.bcc.is_empty()) else { return };
+    let own_address = address::normalize(ChannelKind::Email, &recipient.email.0);
+    for copies in [&mut to.cc, &mut to.bcc] {
+        copies.retain(|copy| address::normalize(ChannelKind::Email, &copy.email.0) != own_address);
+    }
 }
 
 fn read_request<'a>(

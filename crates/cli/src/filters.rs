@@ -121,7 +121,7 @@ pub fn flag_for_pointer(pointer: &str) -> Option<String> {
         }
         "keys" => "--key".into(),
         field @ ("recipient" | "reference" | "group" | "class" | "template" | "unique" | "state" | "channel"
-        | "workflow" | "category" | "brand" | "cursor" | "limit") => format!("--{field}"),
+        | "workflow" | "category" | "brand" | "cursor" | "limit" | "runs") => format!("--{field}"),
         _ => return None,
     })
 }

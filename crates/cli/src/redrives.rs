@@ -29,7 +29,7 @@ const PREVIEW_CATEGORIES: [(&str, &str); 13] = [
     ("at_most_once", "may have arrived, and their class never sends twice"),
     ("login_code", "login codes are never sent late"),
     ("outdated", "their own expires_at has passed"),
-    ("cancelled", "cancelled or withdrawn by the sender"),
+    ("cancelled", "cancelled, withdrawn or replaced by the sender"),
     ("replaced", "a newer message has the same collapse key"),
     ("other_channel", "another escalation stage has arrived or goes first"),
 ];

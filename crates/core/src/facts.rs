@@ -31,6 +31,8 @@ pub enum Fact {
         trigger: TriggerId,
         rank: UnixMs,
     },
+    /// Needs store format 0.5.
+    Sequence(SequenceFact),
     ProfilesWritten(TriggerId),
     BatchClosed(ClosedBatch),
     Withdrawal {
@@ -43,6 +45,11 @@ pub enum Fact {
     },
     NotificationsErased(Vec<NotificationId>),
     PersonErased(ErasedPerson),
+    /// An address was erased from the Cc and Bcc of the triggers in `list`. Needs store format 0.5.
+    CopyErased {
+        list: Key,
+        at: UnixMs,
+    },
     InboxCleared {
         inbox: Key,
         at: UnixMs,
@@ -71,6 +78,19 @@ pub struct CancellationFact {
     /// If a trigger with `replace` is the cause: the list of the triggers with their cancel key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_in: Option<Key>,
+    /// Whether it covers unsent messages even with `keep_messages`. Needs store format 0.5.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cancels_messages: bool,
+}
+
+/// The `sequence` of a trigger or a cancellation.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct SequenceFact {
+    /// The list of the triggers with its cancel key.
+    pub list: Key,
+    pub sequence: i64,
+    pub is_cancellation: bool,
+    pub keep_until: UnixMs,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -109,7 +129,7 @@ impl FactList {
     const fn of(fact: &Fact) -> Self {
         match fact {
             Fact::NotificationsErased(_) => Self::ErasedNotifications,
-            Fact::PersonErased(_) | Fact::InboxCleared { .. } => Self::ErasedPeople,
+            Fact::PersonErased(_) | Fact::CopyErased { .. } | Fact::InboxCleared { .. } => Self::ErasedPeople,
             _ => Self::Steering,
         }
     }

@@ -59,7 +59,10 @@ impl StoreFormat {
                  `keep_headers`, `replace` and the reminder fields of workflows, stored settings, invitations, the role \
                  `manager` and the newer preference switches"
             }
-            Self::V0_5 => "Stored alert targets, a stored `outbox.fallback` and redrives of expired messages",
+            Self::V0_5 => {
+                "Stored alert targets, a stored `outbox.fallback`, redrives of expired messages, `sequence`, a trigger's \
+                 labels and copies, `keep_messages`, `local_time` beside `until`, and the newer checks of waiting messages"
+            }
         }
     }
 

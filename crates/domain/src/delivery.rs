@@ -321,6 +321,23 @@ impl Delivery {
         self.ended_at.is_some()
     }
 
+    /// Whether the delivery has ended in a state from which a redrive could requeue it.
+    #[must_use]
+    pub const fn is_dead_letter(&self) -> bool {
+        matches!(self.state, State::Failed | State::Parked { .. } | State::Expired)
+    }
+
+    /// Whether the delivery has waited for its `send_at`, quiet hours or a cap, and has not been attempted.
+    #[must_use]
+    pub fn has_waited_unattempted(&self, notification: &Notification) -> bool {
+        let is_wait = |event: &TimelineEvent| {
+            matches!(event, TimelineEvent::Deferred { reason: DeferReason::QuietHours | DeferReason::Cap, .. })
+        };
+        let has_waited = notification.send_at > Some(notification.created_at)
+            || self.timeline.entries.iter().any(|entry| is_wait(&entry.event));
+        has_waited && self.attempts == 0 && !self.may_have_arrived()
+    }
+
     /// Whether a call of the current send may have taken effect, making the next call a possible duplicate.
     #[must_use]
     pub const fn this_send_may_have_arrived(&self) -> bool {

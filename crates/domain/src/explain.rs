@@ -14,7 +14,7 @@ impl Delivery {
     /// Explains the delivery's state in a sentence or two. Contains no address or content.
     #[must_use]
     pub fn explain_state(&self) -> String {
-        let sentence = match self.state {
+        let mut sentence = match self.state {
             State::Scheduled { .. } => "Waiting for its scheduled time.".into(),
             State::Queued if self.attempts == 0 && self.expired_leases == 0 => "Waiting for a worker.".into(),
             State::Queued => "Waiting for a worker to retry.".into(),
@@ -50,6 +50,9 @@ impl Delivery {
             ),
             State::Parked { reason } => self.explain_parked(reason),
         };
+        if self.is_dead_letter() && self.stop_request.is_some() {
+            sentence = format!("{sentence} {} No redrive will send it.", self.explain_cancelled());
+        }
         match self.duplicate_warning() {
             Some(warning) => format!("{sentence} {warning}"),
             None => sentence,

@@ -120,10 +120,14 @@ named_enum!(
         /// The store lost the original record of a workflow step's notification; whether it was sent is unknown.
         RecordLost = "record_lost",
         DestinationRemoved = "destination_removed",
-/// Accepted as an edit of the earlier message with the same collapse key.
-Edited = "edited",
-/// Accepted as a new message, although an earlier one with the same collapse key may exist.
-PossibleDuplicate = "possible_duplicate",
+        /// Accepted as an edit of the earlier message with the same collapse key.
+        Edited = "edited",
+        /// Accepted as a new message, although an earlier one with the same collapse key may exist.
+        PossibleDuplicate = "possible_duplicate",
+        /// The recipient was deleted while the message waited. Needs store format 0.5.
+        RecipientRemoved = "recipient_removed",
+        /// The address left the recipient's profile while the message waited. Needs store format 0.5.
+        AddressRemoved = "address_removed",
     }
 );
 

@@ -27,6 +27,7 @@ named_enum!(
         LoginCode = "login_code",
         /// The caller's own `expires_at` has passed.
         Outdated = "outdated",
+        /// The message was cancelled or withdrawn, or its run was.
         Cancelled = "cancelled",
         /// A newer message has the same collapse key.
         Replaced = "replaced",
@@ -40,8 +41,7 @@ impl RedriveVerdict {
     pub const INCLUDABLE: [Self; 3] = [Self::MayRepeat, Self::Expired, Self::OverCap];
 
     /// The verdicts that only a redrive of expired deliveries has. None of them can be included.
-    pub const EXPIRED_ONLY: [Self; 6] =
-        [Self::AtMostOnce, Self::LoginCode, Self::Outdated, Self::Cancelled, Self::Replaced, Self::OtherChannel];
+    pub const EXPIRED_ONLY: [Self; 4] = [Self::AtMostOnce, Self::LoginCode, Self::Outdated, Self::OtherChannel];
 }
 
 named_enum!(

@@ -406,12 +406,18 @@ impl<'a> Attempt<'a> {
     async fn check_admission_and_digest(&self, delivery: &Delivery, consents: &BatchConsent) -> Option<DeliveryEvent> {
         let blocking_event =
             if delivery.merging_into().is_none() { self.check_admission(delivery, consents) } else { None };
-        match (blocking_event, delivery.pending_digest()) {
-            (Some(event), _) => Some(event),
-            (None, Some(membership)) => Some(Box::pin(self.rejoin_digest_slot(delivery, membership.slot)).await),
-            (None, None) if self.is_versioned_fallback(delivery) => Box::pin(self.check_fallback(delivery)).await.err(),
-            (None, None) => None,
+        if blocking_event.is_some() {
+            return blocking_event;
         }
+        if let Some(membership) = delivery.pending_digest() {
+            return Some(Box::pin(self.rejoin_digest_slot(delivery, membership.slot)).await);
+        }
+        if self.has_version()
+            && let Err(event) = Box::pin(self.check_newer_versions(delivery)).await
+        {
+            return Some(event);
+        }
+        if self.may_have_lost_recipient(delivery) { Box::pin(self.check_removals(delivery)).await.err() } else { None }
     }
 
     /// Returns the event to settle if the data read with the claim forbids a call now.

@@ -8,7 +8,7 @@ use belfry_core::policy::{DeviceScope, OUTBOX_PROVIDER};
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::provider::UpstreamService;
 use belfry_core::ports::recipients::{DeadToken, Device, DeviceToken, PlannedDevice};
-use belfry_core::store_rules::collapse::device_group;
+use belfry_core::store_rules::collapse::device_groups;
 use belfry_domain::breaker::CircuitChange;
 use belfry_domain::device::{TokenChoice, TokenRejection, UndeliverableReason, choose_token, ignore_stale_rejection};
 use belfry_domain::outcome::ThrottleScope;
@@ -46,7 +46,8 @@ impl<'a> Attempt<'a> {
         Owner::from_notification(&self.claim.notification)
     }
 
-    /// Selects the stored device's token for the next call. Returns `None` if the address came with the request.
+    /// Selects the stored device's token for the next call. Returns `None` if the call goes to the address that
+    /// the notification was accepted with.
     ///
     /// # Errors
     /// The event to settle the claim with instead of calling the provider.
@@ -58,6 +59,9 @@ impl<'a> Attempt<'a> {
         let stored = deps.recipients.get_device(&self.owner(), &planned_device.device).await;
         let selection = match stored.map_err(|error| self.defer_for_unreadable("device", error))? {
             Some(device) => self.select_token(delivery, planned_device.clone(), device),
+            None if planned_device.activity.is_some() && Box::pin(self.ends_live_activity(delivery)).await? => {
+                return Ok(None);
+            }
             None => Err(DeliveryEvent::Undeliverable(UndeliverableReason::Removed)),
         };
         match selection {
@@ -66,6 +70,16 @@ impl<'a> Attempt<'a> {
             }
             selection => selection.map(Some),
         }
+    }
+
+    /// Whether the push ends a Live Activity, and has not left the token that it was accepted with. An app deletes the
+    /// activity's device as it sends that push, without which the activity would stay on the lock screen.
+    async fn ends_live_activity(&self, delivery: &Delivery) -> Result<bool, DeliveryEvent> {
+        let Some(inputs) = self.claim.inputs.as_deref().filter(|_| delivery.original_address_hash.is_none()) else {
+            return Ok(false);
+        };
+        let rendered = self.engine.deps.renderer.render(delivery, inputs).await;
+        Ok(rendered.map_err(|error| self.render_failure(error))?.message.ends_live_activity())
     }
 
     /// Like [`Self::resolve_device`], for the device that replaces the planned one, if any does.
@@ -78,8 +92,8 @@ impl<'a> Attempt<'a> {
         let Some(device) = replacement.map_err(|error| self.defer_for_unreadable("device", error))? else {
             return Ok(None);
         };
-        let group = device_group(&self.claim.notification, &device, &self.engine.deps.secret);
-        self.check_versions(delivery, Vec::from_iter(group)).await?;
+        let groups = device_groups(&self.claim.notification, &device, &self.engine.deps.secret);
+        self.check_versions(delivery, groups).await?;
         planned_device.device.device.clone_from(&device.id);
         let resolved = self.select_token(delivery, planned_device, device)?;
         if resolved.token.hash != delivery.address_hash {

@@ -29,6 +29,7 @@ mod readdress;
 mod receipt_polling;
 mod receipts;
 mod refusals;
+mod removals;
 mod render;
 mod renewer;
 mod resume;

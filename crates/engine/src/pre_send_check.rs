@@ -92,9 +92,15 @@ impl Attempt<'_> {
             && (time_since_admission < STOP_CHECK_THRESHOLD || !self.is_stop_requested(delivery).await && is_admitted())
     }
 
-    /// Whether an operator, or a receipt for an earlier call, has stopped the delivery. If the store does not respond,
-    /// the state read with the claim applies. A change that only a newer version can read may be a stop.
+    /// Whether an operator, a newer version of the message or a receipt for an earlier call has stopped the delivery. If
+    /// the store does not respond, the state read with the claim applies. A change that only a newer release can read may
+    /// be a stop.
     async fn is_stop_requested(&self, delivery: &Delivery) -> bool {
+        if self.has_version()
+            && matches!(Box::pin(self.check_newer_versions(delivery)).await, Err(DeliveryEvent::Admitted(_)))
+        {
+            return true;
+        }
         let deliveries = self.engine.deps.deliveries.load(vec![delivery.id]).await;
         matches!(deliveries, Err(StoreError::Newer(_)))
             || deliveries.is_ok_and(|deliveries| {

@@ -83,7 +83,7 @@ impl<'a> Attempt<'a> {
         })
     }
 
-    fn render_failure(&self, error: MessageRenderError) -> DeliveryEvent {
+    pub(super) fn render_failure(&self, error: MessageRenderError) -> DeliveryEvent {
         match error {
             MessageRenderError::Permanent(location) => {
                 DeliveryEvent::BuildFailed(Reason::with_detail(ReasonCode::RenderFailed, location))

@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use async_trait::async_trait;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::events::OutboundEvent;
 use belfry_domain::workflow::{RunId, TriggerId, Workflow};
 use belfry_domain::{Key, UnixMs};
@@ -60,7 +61,23 @@ pub struct DerivedTrigger<'a> {
     pub dry_run: bool,
 }
 
-/// The outcome of submitting a [`DerivedTrigger`].
+/// A cancellation by cancel key that an event route made.
+#[derive(Clone, Copy)]
+pub struct DerivedCancellation<'a> {
+    /// Derives from the event and the route, and recognises a duplicate.
+    pub id: TriggerId,
+    pub workflow: &'a str,
+    /// JSON text, or the reason why it could not be built.
+    pub body: Result<&'a str, &'a FieldProblem>,
+    /// The JSON text that is fingerprinted to tell a duplicate from another event with its id.
+    pub fingerprint_json: &'a str,
+    /// When the event happened. One older than the longest deduplication window is refused.
+    pub intent_at: Option<UnixMs>,
+    /// If true, nothing is cancelled.
+    pub dry_run: bool,
+}
+
+/// The outcome of submitting a [`DerivedTrigger`] or a [`DerivedCancellation`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DerivedOutcome {
     Created {
@@ -95,7 +112,14 @@ pub trait Workflows: Send + Sync + 'static {
     /// Accepts a trigger, which is durable on return.
     async fn submit_trigger(&self, caller: &Caller, trigger: DerivedTrigger<'_>) -> Result<DerivedOutcome, StoreError>;
 
-    /// Stops all of a trigger's runs, including those that do not exist yet.
+    /// Applies an event's cancellation, which is durable on return.
+    async fn submit_cancellation(
+        &self,
+        owner: &Owner,
+        event: DerivedCancellation<'_>,
+    ) -> Result<DerivedOutcome, StoreError>;
+
+    /// Stops all of a trigger's runs, including those that do not exist yet, and their unsent messages.
     async fn cancel_trigger(&self, id: TriggerId) -> Result<(), StoreError>;
 
     /// Returns the run's trigger, or `None` if it has expired or the run continues a batch of several.

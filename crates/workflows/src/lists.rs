@@ -24,6 +24,12 @@ impl Cursor {
     pub(crate) fn oldest_first_from(at: UnixMs) -> Self {
         Self(unix_seconds(at), Key::from_bytes([0; 12]))
     }
+
+    /// Starts a list of [`newest_first`] entries at the second of this time.
+    pub(crate) fn newest_first_from(at: UnixMs) -> Self {
+        // A time beyond the positions' range is later than every entry.
+        Self(u32::MAX - u32::try_from(at.0.max(0) / 1000).unwrap_or(u32::MAX), Key::from_bytes([0; 12]))
+    }
 }
 
 impl fmt::Display for Cursor {
@@ -124,6 +130,11 @@ impl List {
     /// The triggers whose actor or only recipient is this person.
     pub fn triggers_of_person(owner: &Owner, recipient: &str) -> Self {
         Self::across_partitions(owner.document_key("person triggers", &[recipient]))
+    }
+
+    /// The triggers that have the address with this hash in their Cc or Bcc.
+    pub fn triggers_with_copy(owner: &Owner, address_hash: &str) -> Self {
+        Self::across_partitions(owner.document_key("copied triggers", &[address_hash]))
     }
 
     /// The triggers whose actor this person was until they were erased.

@@ -9,7 +9,9 @@ use belfry_directory::preferences::WorkflowChannels;
 use belfry_domain::workflow::{RunId, TriggerId};
 use belfry_domain::{ChannelKind, Class, Key};
 use belfry_request::caller::Caller;
-use belfry_service::workflows::{DerivedOutcome, DerivedTrigger, RunEventBatch, RunTrigger, Workflows};
+use belfry_service::workflows::{
+    DerivedCancellation, DerivedOutcome, DerivedTrigger, RunEventBatch, RunTrigger, Workflows,
+};
 
 use crate::WorkflowService;
 use crate::definitions::Definitions;
@@ -22,8 +24,12 @@ impl Workflows for WorkflowService {
         self.triggers.accept_derived(caller, trigger).await
     }
 
+    async fn submit_cancellation(&self, owner: &Owner, event: DerivedCancellation<'_>) -> Result<DerivedOutcome> {
+        self.triggers.cancel_for_event(owner, event).await
+    }
+
     async fn cancel_trigger(&self, id: TriggerId) -> Result<()> {
-        self.cancellations.cancel_all_runs(id).await
+        self.cancellations.cancel_with_messages(id).await
     }
 
     async fn trigger_of_run(&self, run: RunId) -> Result<Option<RunTrigger>> {

@@ -29,6 +29,8 @@ pub struct ExportedTrigger {
     pub workflow: String,
     pub created_at: UnixMs,
     pub is_actor: bool,
+    /// The labels that it passes to its notifications, as JSON text.
+    pub labels: Option<String>,
     /// The trigger's data, as JSON text.
     pub data: String,
 }
@@ -89,6 +91,7 @@ impl Exports {
                 id: trigger.id,
                 workflow: trigger.state.workflow.clone(),
                 created_at: trigger.state.created_at,
+                labels: trigger.content.labels.to_json(),
                 is_actor: trigger.content.actor.as_deref() == Some(person),
                 data: trigger.content.data.clone(),
             }));

@@ -32,6 +32,7 @@ pub async fn step_warnings(
     let classes = category_classes(workflow, &catalog.categories, &catalog.policy).unwrap_or_default();
     let workflow = workflow.clone().with_classes(&classes);
     let mut warnings = provider_warnings(&catalog.policy, &workflow);
+    warnings.extend(skipped_delay_warnings(&workflow));
     for step in &workflow.steps {
         warnings.extend(workflow.steps.iter().filter_map(|source| tracking_warning(catalog, step, source)));
         if let StepKind::Send(send) = &step.kind {
@@ -116,6 +117,13 @@ pub fn provider_warnings(policy: &Policy, workflow: &Workflow) -> Vec<FieldProbl
         }
     }
     warnings
+}
+
+/// Returns a warning for each `if_past` that skips a delay instead of the message after it.
+pub(crate) fn skipped_delay_warnings(workflow: &Workflow) -> Vec<FieldProblem> {
+    let problem = "skips only the next step, which is another delay, so a past reminder is sent at once; use one delay, \
+                   with `local_time` beside `until`";
+    workflow.delays_that_skip_a_delay().map(|step| warning(step, "delay/if_past", problem.to_owned())).collect()
 }
 
 /// Returns the channels that a step names, else those of its class's escalation, else those of its class.

@@ -28,6 +28,7 @@ use crate::triggers::expiry::TriggerRetention;
 use crate::triggers::fan_out::FanOuts;
 use crate::triggers::people::TriggerPeople;
 use crate::triggers::record::TriggerRecords;
+use crate::waits::downtime::Downtime;
 use crate::waits::events::Waits;
 use crate::waits::wakes::RunWaker;
 use crate::worker::Worker;
@@ -162,6 +163,7 @@ fn steps(deps: &WorkflowDeps, storage: &Storage) -> Steps {
         policy: deps.services.platform.policy.clone(),
     });
     let conditions = Arc::new(Conditions {
+        downtime: Downtime::default(),
         progress: progress.clone(),
         sandbox: deps.services.loader.sandbox().clone(),
         definitions: deps.definitions.clone(),

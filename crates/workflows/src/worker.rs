@@ -38,6 +38,7 @@ use crate::triggers::MAX_SMALL_AUDIENCE;
 use crate::triggers::expiry::TriggerRetention;
 use crate::triggers::fan_out::FanOuts;
 use crate::triggers::record::{Phase, TriggerState};
+use crate::triggers::sequence::expire_sequences;
 use crate::turns::{TenantTurns, group_by_tenant};
 use crate::waits::EventReceipt;
 use crate::waits::wakes::RunWaker;
@@ -84,6 +85,7 @@ pub fn start(worker: Arc<Worker>, supervisor: &Supervisor) {
     if let Some(recovery) = &worker.recovery {
         supervisor.spawn("workflow recovery", recovery.clone(), crate::recovery::run);
     }
+    worker.runner.conditions.downtime.record_start();
     start_waker(&worker, supervisor);
     supervisor.spawn_graceful("workflow fetches", worker.fetches.clone(), crate::fetches::run);
     for tier in [Tier::Urgent, Tier::Ordinary] {
@@ -193,6 +195,7 @@ impl LeasedWork {
 async fn lease_due_work(worker: &Worker, queues: &mut DueQueues<'_>) -> Result<LeasedWork> {
     let records = &worker.records;
     let leased = queues.lease().await?;
+    worker.runner.conditions.downtime.record_poll(worker.clock.now());
     let mut work = LeasedWork::default();
     if leased.is_empty() {
         work.delay = queues.idle_delay();
@@ -203,6 +206,7 @@ async fn lease_due_work(worker: &Worker, queues: &mut DueQueues<'_>) -> Result<L
     let mut expired_events = Vec::new();
     let mut deletions = Vec::new();
     let mut kept_events = Vec::new();
+    let mut sequences = Vec::new();
     for StoredRecord { key, body } in leased {
         // A record does not say what kind it is. Read as another kind, it is corrupt.
         let mut result = records.open::<Run>(key, &body).map(|run| work.runs.push(run));
@@ -221,8 +225,12 @@ async fn lease_due_work(worker: &Worker, queues: &mut DueQueues<'_>) -> Result<L
         if let Err(StoreError::Corrupt(_)) = result {
             result = records.open(key, &body).map(|step_data| kept_events.push(step_data));
         }
+        if let Err(StoreError::Corrupt(_)) = result {
+            result = records.open(key, &body).map(|sequence| sequences.push(sequence));
+        }
         report_failure(worker, result);
     }
+    report_failure(worker, expire_sequences(records, sequences).await);
     report_failure(worker, worker.run_events.expire_run_events(&expired_events).await);
     report_failure(worker, records.commit(deletions).await.map(drop));
     report_failure(worker, expire_kept_events(records, kept_events).await);

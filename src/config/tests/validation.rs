@@ -158,6 +158,22 @@ const INVALID_CONFIGS: &[(&str, &[&str])] = &[
         "[routes.r]\ntype = '*'\nworkflow = 'w'\ntemplate = 't'\nto.email = '/data/email'",
         &["routes.r.template: is not allowed together with workflow", "routes.r.to: must have topics, recipients"],
     ),
+    (
+        "[routes.r]\ntype = '*'\nworkflow = 'w'\nto.topics = 't'\nsequence = '/time'\ncc = '/data/cc'\nmetadata = 'x'",
+        &[
+            "routes.r.sequence: needs replace or cancel",
+            "routes.r.to: cannot have topics",
+            "routes.r.metadata: must be",
+        ],
+    ),
+    (
+        "[routes.r]\ntype = '*'\nworkflow = 'w'\ncancel = true\nto.recipients = 'a'\nsequence = '/time'\nactor = 'b'",
+        &[
+            "routes.r.cancel: needs cancel_key",
+            "routes.r.sequence: cannot be combined",
+            "routes.r.actor: is not allowed",
+        ],
+    ),
     ("[codes]\ndigits = 4", &["codes.digits: must be from 6 to 10"]),
     ("[codes]\nvalidity = '11m'", &["codes.validity: must be from 1s to 10m"]),
     (

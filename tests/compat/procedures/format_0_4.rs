@@ -19,7 +19,7 @@ use crate::raw_store::edit_records;
 use crate::wait::wait_for;
 
 /// Each stores its kind of data in round 0, and in later rounds asserts a behaviour that depends on it.
-const KINDS: [fn(&Api, usize); 10] = [
+const KINDS: [fn(&Api, usize); 11] = [
     receipt,
     token_index,
     collapse_record,
@@ -30,9 +30,10 @@ const KINDS: [fn(&Api, usize); 10] = [
     event_index,
     address_index,
     invitations,
+    sequence,
 ];
-/// Text that only a receipt, a trigger's invalid profiles, a broadcast's send times and a badge contain.
-const EXPIRING: [&str; 4] = [r#"[{"request":"#, "/to/recipients/1/email", r#"[{"start":"#, BADGE];
+/// Text that only a receipt, a trigger's invalid profiles, a broadcast's send times, a badge and a sequence contain.
+const EXPIRING: [&str; 5] = [r#"[{"request":"#, "/to/recipients/1/email", r#"[{"start":"#, BADGE, r#""highest":"#];
 const BADGE: &str = r#"{"count":2,"rev":"#;
 const SHARED_PHONE: &str = "+46709999999";
 const LATER: &str = "2026-01-15T12:10:00Z";
@@ -122,6 +123,19 @@ fn event_index(api: &Api, round: usize) {
     let key = format!("order-{round}");
     let event = json!({"event": "paid", "recipient": "zelda", "cancel_key": key});
     assert_eq!(api.with_idempotency_key(&key).call("POST /v1/workflows/order/events", event)["triggers"], 1);
+}
+
+/// Round 0 cancels, which supersedes each round's trigger. The earlier triggers are read again, with their labels.
+fn sequence(api: &Api, round: usize) {
+    if round == 0 {
+        api.call("POST /v1/workflows/order/cancel", json!({"cancel_key": "paid", "sequence": 9}));
+    }
+    for number in 0..=round {
+        let request = json!({"to": {"recipients": ["zelda"]}, "cancel_key": "paid", "replace": true, "sequence": number,
+            "reference": "zelda-invoice", "metadata": {"name": "zelda"}, "cc": ["zelda.books@example.com"]});
+        let api = api.with_idempotency_key(&format!("sequence-{number}"));
+        assert_eq!(api.call("POST /v1/workflows/order/trigger", request)["superseded"], true, "round {round}");
+    }
 }
 
 /// Erases an address that [`start_with_workflow`] stored, and one that the previous round did.
@@ -275,11 +289,11 @@ fn no_kind_names_an_erased_person_or_stays_for_good() {
     api.wait_for_value("/v1/recipients/nobody/runs", "/data/0/state", "completed");
     let stored = read_store(&mut installation, LATER);
     assert_eq!(stored.lines().find(|record| record.contains("zelda")), None);
-    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [true; 4]);
+    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [true; 5]);
 
     let next_year = "2027-01-15T12:00:00Z";
     installation.start(next_year).wait_for_value("/v1/workflows/note/triggers", "/data", json!([]));
     assert!(has_document(&installation, archive_marker()), "it names nobody, and must stay");
     let stored = read_store(&mut installation, next_year);
-    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [false; 4]);
+    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [false; 5]);
 }

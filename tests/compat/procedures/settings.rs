@@ -59,6 +59,11 @@ fn an_upgraded_store_takes_settings_only_by_choice_and_keeps_them_through_a_rota
         assert_eq!(api.exchange(&format!("PUT {path}"), &values)["status"], 409, "{path}");
     }
     assert_eq!(api.exchange("POST /v1/redrives", &json!({"kind": "expired"}))["status"], 409);
+    let cancellation = json!({"cancel_key": "paid", "sequence": 1});
+    assert_eq!(api.exchange("POST /v1/workflows/order/cancel", &cancellation)["status"], 409);
+    let trigger = json!({"to": {"recipients": ["ann"]}, "group": "daily"});
+    let schedule = json!({"cron": "0 9 * * *", "time_zone": "UTC", "workflow": "order", "trigger": trigger});
+    assert_eq!(api.exchange("PUT /v1/schedules/daily", &schedule)["status"], 409);
     installation.keep_rollback = false;
     store_settings_of_format_0_5(&installation.restart());
 

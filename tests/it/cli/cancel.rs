@@ -3,7 +3,9 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
 use std::process::Stdio;
+use std::time::Duration;
 
+use belfry_test_support::wait::wait_until;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -130,6 +132,37 @@ fn a_mistaken_send_is_paused_cancelled_and_exported() {
     assert_eq!((&first_row["reference"], &first_row["state"]), (&json!("crm-2"), &json!("accepted")));
     let resume_output = run(dir, &["pauses", "resume", pause_id], &[]);
     assert_eq!(resume_output.code, 0, "{resume_output:?}");
+}
+
+#[test]
+fn cancelling_and_deleting_say_how_many_runs_remain_and_can_end_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let _server = ServerProcess::start(dir, &["--port", "0"], &[]);
+    let steps = json!([{"name": "wait", "delay": "1d"}, {"name": "mail", "send": {"template": "welcome"}}]);
+    std::fs::write(dir.join("w.json"), json!({"class": "receipt", "steps": steps}).to_string()).unwrap();
+    let stdout_of = |command: &str| {
+        let output = run(dir, &Vec::from_iter(command.split(' ')), &[]);
+        assert_eq!(output.code, 0, "{command}: {output:?}");
+        output.stdout
+    };
+    stdout_of("workflows push w.json");
+    for name in ["ann", "bob"] {
+        stdout_of(&format!("workflows trigger w --key {name} --recipient {name}"));
+    }
+    wait_until("Ann's run waits", Duration::from_secs(60), || {
+        let output = stdout_of("cancel --recipient ann --why left");
+        output.contains("\n1 workflow run is unfinished and may send more. To end them, add --runs.").then_some(())
+    });
+    assert_eq!(run_json(dir, &["cancel", "--recipient", "ann", "--why", "left", "--runs"])["runs_cancelled"], 1);
+    let rejection = run(dir, &["cancel", "--template", "welcome", "--why", "left", "--runs"], &[]);
+    assert!(rejection.code == 2 && rejection.stderr.contains("--template: cannot be combined"), "{rejection:?}");
+    wait_until("Bob's run waits", Duration::from_secs(60), || {
+        stdout_of("workflows delete w").contains("1 run is unfinished and may send more.").then_some(())
+    });
+    let output = stdout_of("workflows delete w --runs");
+    assert!(output.starts_with("w was already deleted\n") && output.contains("runs of 1 trigger"), "{output}");
+    assert_eq!(run_json(dir, &["workflows", "delete", "w"]), json!({"name": "w", "deleted": false}));
 }
 
 /// The progress printed before the command is killed contains the cursor to resume from.

@@ -56,6 +56,18 @@ fn a_workflow_is_pushed_shown_and_deleted_and_the_folder_is_reloaded() {
         let output = run_workflows(dir, &["event", "shipping", "paid", "--recipient", "ann", "--key", "k"]);
         assert_eq!(output.stdout, format!("{result}; the event counts for 1 trigger\n"));
     }
+    let output = run_workflows(dir, &["cancel", "shipping", "order-7", "--sequence", "-1"]);
+    assert!(output.stdout.contains("with a sequence up to -1 sends nothing"), "{output:?}");
+    let stale = r#"trigger shipping --recipient ann --data {"order":7} --cancel-key order-7 --replace --sequence -2
+        --reference r --group g --scope s --metadata {} --cc books@example.com --bcc log@example.com"#;
+    let output = run_workflows(dir, &Vec::from_iter(stale.split_whitespace()));
+    assert!(output.stdout.contains("  superseded;"), "{output:?}");
+    let explanation = run(dir, &["explain", output.stdout.split_whitespace().next().unwrap()], &[]);
+    assert!(explanation.stdout.contains("Sequence: -2.\nSuperseded:"), "{explanation:?}");
+    let output = run_workflows(dir, &["cancel", "shiping", "order-7", "--sequence", "1"]);
+    assert_eq!(output.stdout, "Nothing was cancelled: no workflow is named shiping.\n");
+    let output = run_workflows(dir, &["triggers", "shipping", "--cancel-key", "order-7"]);
+    assert!(output.stdout.starts_with("No triggers"), "{output:?}");
     assert!(run_workflows(dir, &["delete", "shipping"]).stdout.starts_with("shipping deleted"));
     assert!(run_workflows(dir, &["list"]).stdout.starts_with("no workflows"));
 

@@ -53,3 +53,23 @@ fn a_trigger_replaces_the_earlier_one() {
     let ids = ["booked", "moved"].map(|key| runtime.block_on(client.trigger("reminder", key, &trigger)).unwrap().id);
     assert_eq!(ids.map(|id| runtime.block_on(client.read_trigger(&id)).unwrap().state == "cancelled"), [true, false]);
 }
+
+#[test]
+fn a_sequence_decides_which_trigger_stays() {
+    let [eu, _us] = TestRegion::start_pair();
+    eu.store_reminder_workflow();
+    let client = eu.client_builder().build().unwrap();
+    let trigger = Trigger::new().recipient("ann").data(json!({"order": 42})).cancel_key("42").replace();
+    let trigger = trigger.reference("r").group("g").scope("s").metadata(json!({"plan": "pro"}));
+    let trigger = trigger.cc("books@example.com").bcc("log@example.com");
+    eu.server.runtime.block_on(async {
+        client.cancel_workflow_through("reminder", "42", 1).await.unwrap();
+        for (sequence, is_superseded) in [(1, true), (2, false)] {
+            let triggered =
+                client.trigger("reminder", &format!("v{sequence}"), &trigger.clone().sequence(sequence)).await;
+            assert_eq!(triggered.unwrap().superseded, is_superseded);
+        }
+        let listed = client.triggers_with_cancel_key("reminder", "42").next().await.unwrap().unwrap();
+        assert_eq!(listed.sequence, Some(2));
+    });
+}

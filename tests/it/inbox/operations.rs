@@ -37,7 +37,7 @@ fn act(server: &LiveServer, action: &str, body: &Value) -> Value {
 }
 
 fn withdraw(server: &LiveServer, body: &Value) {
-    assert_eq!(server.post("/v1/withdrawals", "", body), json!({"done": true}));
+    assert_eq!(server.post("/v1/withdrawals", "", body)["done"], true);
 }
 
 /// Defines the workflow `note`, whose last step sends `title` to the inbox.

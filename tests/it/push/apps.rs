@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::fixture::{PushFixture, TIMEOUT, delivery_states, hex_token};
+use crate::admission::while_paused;
 use crate::server::{KEY, LiveServer, on_both_stores};
 
 const INBOX_CONFIG: &str = "[channels.inbox]\nproviders = ['bell']\n[providers.bell]\nkind = 'inbox'\n";
@@ -82,6 +83,24 @@ fn a_live_activity_gets_only_its_own_updates_also_after_readdressing() {
         let (_, repeat) =
             server.call("POST", "/v1/notifications", Some("update"), Some(&request(&to_activity, &activity_update())));
         assert_eq!(repeat["id"], update);
+    });
+}
+
+#[test]
+fn deleting_a_live_activitys_device_drops_its_updates_but_not_its_end() {
+    on_both_stores("", |server| {
+        register(server, "order-1", 1, json!({"activity": "order-1"}));
+        let ids = while_paused(server, || {
+            let ids = ["update", "end"].map(|event| {
+                let mut push = activity_update();
+                push["apns"]["aps"]["event"] = event.into();
+                server.send(event, &request(&json!({"recipient": "ann", "activity": "order-1"}), &push))
+            });
+            assert_eq!(server.call_with_retries("DELETE", "/v1/recipients/ann/devices/order-1", None, None).0, 204);
+            ids
+        });
+        assert_eq!(ids.map(|id| server.wait_until_terminal(&id)["state"].take()), ["suppressed", "accepted"]);
+        assert_eq!(received(server, 1), 1);
     });
 }
 

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::fixture::{PushFixture, TIMEOUT, delivery_states, hex_token, now_ms};
+use crate::admission::while_paused;
 use crate::escalation::final_states;
 use crate::server::{LiveServer, on_both_stores};
 
@@ -30,13 +31,6 @@ fn send(server: &LiveServer, key: &str, class: &str, mut request: Value) -> Stri
     request["to"] = json!({"recipient": "ann", "phone": "+46701234567"});
     request["content"] = json!({"push": {"title": key}, "sms": key});
     server.send(key, &request)
-}
-
-fn while_paused<T>(server: &LiveServer, action: impl FnOnce() -> T) -> T {
-    let (_, pause) = server.call("POST", "/v1/pauses", None, Some(&json!({"what": "all"})));
-    let result = action();
-    assert!(server.call("DELETE", &format!("/v1/pauses/{}", pause["id"].as_str().unwrap()), None, None).0 < 300);
-    result
 }
 
 #[test]

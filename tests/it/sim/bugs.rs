@@ -40,6 +40,10 @@ pub enum Bug {
     SplitTransaction,
     /// Ends a cancelled trigger's waiting runs without storing the cancellation on the trigger.
     CancellationNotStored,
+    /// Never stores the highest sequence of a cancel key.
+    SequenceNotStored,
+    /// Writes the highest sequence without the compare-and-set on the version that was read.
+    SequenceWrittenWithoutVersionCheck,
     /// Gives a throttle's reservation a new key on each attempt.
     ReservationPerAttempt,
     /// Nothing notices that the live store has lost the notifications of recorded steps.

@@ -20,6 +20,7 @@ use super::bugs::Bug;
 use super::executor::WORLD;
 use super::faulty_store::FaultyStore;
 use super::workflows::faults::Point;
+use super::workflows::sequences::sequence_record_key;
 use super::workflows::two_stores::TwoStores;
 
 type Result<T> = std::result::Result<T, StoreError>;
@@ -85,6 +86,10 @@ fn is_queued_in(transaction: &Transaction, queues: [WorkQueue; 2]) -> bool {
 
 fn writes_trigger(transaction: &Transaction) -> bool {
     is_queued_in(transaction, [WorkQueue::Triggers, WorkQueue::BulkTriggers])
+}
+
+fn writes_sequence(transaction: &Transaction) -> bool {
+    transaction.writes[0].key == sequence_record_key()
 }
 
 fn creates_run(transaction: &Transaction) -> bool {
@@ -158,6 +163,7 @@ impl FaultyStore {
         let write = match (self.bug, &mut transaction.writes[..]) {
             (Some(Bug::BatchWrittenWithoutVersionCheck), [_, batch]) if batch.due.is_some() => batch,
             (Some(Bug::RunWrittenWithoutVersionCheck), [run]) if updates_run => run,
+            (Some(Bug::SequenceWrittenWithoutVersionCheck), [write]) if write.key == sequence_record_key() => write,
             _ => return,
         };
         let body = self.inner.get_records(vec![write.key]).await.remove(0).unwrap();
@@ -171,6 +177,7 @@ impl RecordStore for FaultyStore {
         let all_done = vec![CommitResult::Done; transactions.len()];
         match self.bug {
             Some(Bug::CancellationNotStored) if transactions.iter().all(writes_trigger) => return Ok(all_done),
+            Some(Bug::SequenceNotStored) if transactions.iter().all(writes_sequence) => return Ok(all_done),
             Some(Bug::FanOutAdvancedFirst) if transactions.iter().all(creates_run) => {
                 return self.commit_with_faults(transactions).await.or(Ok(all_done));
             }

@@ -137,3 +137,14 @@ fn a_test_connection_sends_nothing_survives_a_reset_and_is_never_promoted() {
     assert_eq!(server.call("GET", "/v1/brands/fresh/connections/slack", None, None).0, 404);
     app.slack.assert_no_requests();
 }
+
+#[test]
+fn a_late_repeat_does_not_bring_an_old_token_back() {
+    let fixture = Fixture::start();
+    let put_old_token =
+        |server: &LiveServer| server.call("PUT", CONNECTION, Some("k"), Some(&json!({"token": "xoxb-old"})));
+    assert_eq!(fixture.during(put_old_token, || fixture.accept_token("old", SCOPES)).0, 200);
+    fixture.connect("acme", SCOPES);
+    assert_eq!(put_old_token(&fixture.server), (200, fixture.server.get(CONNECTION)));
+    assert!(fixture.server.get(CONNECTION).to_string().contains("Tacme"));
+}

@@ -1,6 +1,7 @@
 //! Every way of sending against every rule about a person. Each cell has a recipient of its own. All cells are sent
 //! under a pause, so that a rule can change something between accepting and sending.
 
+mod fields;
 mod rules;
 mod ways;
 

@@ -38,9 +38,9 @@ request! {
 
 /// Redrive a delivery
 ///
-/// Requeues a failed or parked delivery as the same send, because the provider accepted nothing. Repeating the request
-/// with the same key does nothing and returns the delivery's current state. A different request with the same key is
-/// rejected.
+/// Requeues a failed or parked delivery as the same send, because the provider accepted nothing. One that was cancelled
+/// gets 409. Repeating the request with the same key does nothing and returns the delivery's current state. A different
+/// request with the same key is rejected.
 #[utoipa::path(
     post,
     path = "/v1/deliveries/{id}/redrive",
@@ -172,6 +172,10 @@ async fn apply_action(
         }
         ActionOutcome::NotFound => Err(Problem::not_found()),
         ActionOutcome::InvalidState(state) => Err(Problem::new(Code::InvalidState, wrong_state_detail(state))),
+        ActionOutcome::Cancelled => Err(Problem::new(
+            Code::InvalidState,
+            "The message was cancelled, so it cannot be redriven. Use send-again if it is wanted after all.",
+        )),
         ActionOutcome::StaleSend { current_send } => Err(Problem::new(
             Code::SendNumberConflict,
             format!("The delivery is now at send {current_send}. Fetch it again before deciding."),

@@ -1,4 +1,4 @@
-//! Withdrawal of inbox messages by their sender.
+//! Withdrawal of messages by their sender: removes those in inboxes, and stops those that are unsent.
 
 use axum::Json;
 use axum::extract::{Request, State};
@@ -10,12 +10,15 @@ use belfry_inbox::{RecordInboxes, WithdrawalScope};
 use belfry_request::caller::Caller;
 use belfry_request::fields::Problems;
 use belfry_request::object::request;
-use belfry_workflows::triggers::{CancelRequest, cancel_key_source};
+use belfry_service::deliveries::cancel::StopCounts;
+use belfry_service::inbox::Withdrawn;
+use belfry_workflows::triggers::cancel_key_source;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::filters::MAX_NAME_CHARS;
 use super::record_inboxes;
+use crate::notifications::cancellations::is_zero;
 use crate::openapi::InboxProblems;
 use crate::problem::Problem;
 use crate::repeats::Attempt;
@@ -40,6 +43,30 @@ request! {
 pub struct Withdrawal {
     /// `false` if messages remain, which Belfry removes in the background.
     pub done: bool,
+    /// Notifications with a delivery that was stopped, dead letters included. Those of a large audience are stopped in
+    /// the background, and not all counted.
+    #[serde(skip_serializing_if = "is_zero")]
+    #[schema(required = false)]
+    pub messages_cancelled: u64,
+    /// Notifications that are being sent at this moment. No further attempt follows.
+    #[serde(skip_serializing_if = "is_zero")]
+    #[schema(required = false)]
+    pub messages_in_flight: u64,
+    /// Notifications that may already have arrived on some channel.
+    #[serde(skip_serializing_if = "is_zero")]
+    #[schema(required = false)]
+    pub messages_already_sent: u64,
+}
+
+impl From<Withdrawn> for Withdrawal {
+    fn from(Withdrawn { is_finished, messages }: Withdrawn) -> Self {
+        Self {
+            done: is_finished,
+            messages_cancelled: messages.cancelled,
+            messages_in_flight: messages.in_flight,
+            messages_already_sent: messages.already_sent,
+        }
+    }
 }
 
 impl NewWithdrawal {
@@ -59,22 +86,22 @@ impl NewWithdrawal {
         Some(self)
     }
 
-    async fn apply(mut self, api: &Api, inboxes: &RecordInboxes, caller: &Caller) -> Result<bool, StoreError> {
+    async fn apply(mut self, api: &Api, inboxes: &RecordInboxes, caller: &Caller) -> Result<Withdrawn, StoreError> {
         let owner = caller.owner();
         if let Some(key) = &self.idempotency_key {
             let Caller { tenant, environment, namespace, .. } = caller;
             self.notification = Some(NotificationId::from_idempotency_key(tenant, environment, namespace, key));
             self.trigger = Some(TriggerId::from_idempotency_key(tenant, environment, namespace, key));
         }
-        let mut is_done = true;
+        let mut withdrawn = Withdrawn { is_finished: true, messages: StopCounts::default() };
         if let Some(id) = self.notification {
-            is_done &= api.features.inbox.withdraw(inboxes, caller, id).await?;
+            withdrawn = api.features.inbox.withdraw(inboxes, caller, id).await?;
         }
         if let Some(id) = self.trigger {
-            is_done &= inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;
-            api.deps.workflows.cancellations.cancel_trigger(&owner, id).await?;
+            withdrawn.is_finished &= inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;
+            withdrawn.messages += api.deps.workflows.cancellations.withdraw_trigger(&owner, id).await?;
         }
-        Ok(is_done)
+        Ok(withdrawn)
     }
 }
 
@@ -84,26 +111,26 @@ async fn withdraw_by_cancel_key(
     owner: &Owner,
     workflow: &str,
     cancel_key: String,
-) -> Result<bool, Problem> {
+) -> Result<Withdrawn, Problem> {
     let inboxes = record_inboxes(api).await?;
     let cancellations = &api.deps.workflows.cancellations;
     let triggers = api.call_store("inbox", cancellations.select(owner, workflow, &cancel_key)).await?;
     // Messages outlast their triggers, so they are selected by the time at which those were accepted.
     let (triggers, until) = attempt.select(api, "triggers", (triggers, api.deps.clock.now())).await?;
     let source = cancel_key_source(owner, workflow, &cancel_key);
-    let is_done =
+    let is_finished =
         api.call_store("inbox", inboxes.withdraw(owner, source, WithdrawalScope::RequestsUntil(until))).await?;
-    let request = CancelRequest { cancel_key, recipients: None };
-    api.call_store("inbox", cancellations.cancel_selected(owner, workflow, &request, triggers)).await?;
-    Ok(is_done)
+    let messages =
+        api.call_store("inbox", cancellations.withdraw_selected(owner, workflow, cancel_key, triggers)).await?;
+    Ok(Withdrawn { is_finished, messages })
 }
 
 /// Withdraw messages
 ///
 /// For API keys only. Removes a request's messages from every inbox, and keeps out those that have not arrived. Also
-/// cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed only if the
-/// withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is accepted within
-/// the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+/// cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if the withdrawal
+/// covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a request that is
+/// accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
 #[utoipa::path(
     post,
     path = "/v1/withdrawals",
@@ -119,7 +146,7 @@ pub(crate) async fn withdraw(
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<Json<Withdrawal>, Problem> {
-    let done = match api.parse_fields(request, NewWithdrawal::validate).await? {
+    let withdrawn = match api.parse_fields(request, NewWithdrawal::validate).await? {
         NewWithdrawal { workflow: Some(workflow), cancel_key: Some(cancel_key), .. } => {
             withdraw_by_cancel_key(&api, &attempt, &auth.caller.owner(), &workflow, cancel_key).await?
         }
@@ -127,7 +154,7 @@ pub(crate) async fn withdraw(
     };
     // A tenant that has changed region has messages in both.
     let Some(home) = (api.deps.policy)().regions.tenant_home(&auth.caller.tenant) else {
-        return Ok(Json(Withdrawal { done }));
+        return Ok(Json(withdrawn.into()));
     };
     let detail = format!(
         "The withdrawal is stored here. The tenant belongs to region {}; send it to {} too.",

@@ -8,11 +8,10 @@ use belfry_request::fields::Problems;
 use belfry_request::json::Node;
 use belfry_request::object::{Field, RequestObject as _, members, request};
 use belfry_service::deliveries::cancel::CancelPageSummary;
-use belfry_workflows::Cursor;
-use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::cancelled_runs::{RunAction, cancel_runs, count_runs, to_cursor, to_run_filter};
 use super::filters::{self, Filter};
 use crate::openapi::BodyProblems;
 use crate::openapi::closed_sets::json_name;
@@ -26,8 +25,6 @@ use crate::state::{Api, SharedApi};
 
 /// Maximum notifications per call. The caller continues with a cursor.
 const PAGE_SIZE: u16 = 100;
-/// Prefix of a cursor that points into a workflow's triggers, which are cancelled before its notifications.
-const TRIGGER_CURSOR_PREFIX: &str = "triggers.";
 /// Human-readable explanation of why resending a corrected campaign needs new idempotency keys. Programs should use
 /// [`CorrectedRunCode`].
 const NEEDS_NEW_KEYS_MESSAGE: &str = "Cancelled notifications are still deduplicated: a request with the same Idempotency-Key, or the same class \
@@ -40,8 +37,12 @@ request! {
         dry_run: Field<bool> = boolean(),
         /// The reason, recorded in the timelines. Required unless `dry_run` is set.
         why: Field<String> = text(200),
+        /// Also ends the unfinished runs of the matching triggers. The filter may then have only `workflow`, `recipient`,
+        /// `reference`, `group` and the times, which are those of the triggers. Defaults to true if `workflow` is the only
+        /// filter, and otherwise to false.
+        runs: Option<bool> = boolean(),
         /// The `next_cursor` of a previous response for the same filter.
-        cursor: Field<String> = text(64),
+        cursor: Field<String> = text(160),
     }
 }
 
@@ -63,6 +64,10 @@ pub struct CancellationPage {
     pub in_flight: u32,
     /// Deliveries that had already ended in another state.
     pub ended: u32,
+    /// Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
+    #[serde(default)]
+    #[schema(required = false)]
+    pub dead_letters: u32,
     /// Of `cancelled` and `ended`, the deliveries that may have reached someone: a provider accepted an attempt, an
     /// attempt's outcome is unknown, or the delivery is part of a digest that was or is being sent.
     pub out: u32,
@@ -70,15 +75,32 @@ pub struct CancellationPage {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub paused_broadcasts: Vec<String>,
-    /// Triggers whose unfinished runs were cancelled, if the only filter is `workflow`.
+    /// Triggers whose unfinished runs were cancelled; see `runs`. With `recipient`, only that person's runs were.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     pub cancelled_triggers: Vec<String>,
+    /// The runs of `cancelled_triggers` that this call ends.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    #[schema(required = false)]
+    pub runs_cancelled: u64,
+    /// Without `runs`, the matching runs that go on and may send more. Only on the first page.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    #[schema(required = false)]
+    pub runs_remaining: u64,
+    /// Whether more runs may remain than were counted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub runs_remaining_partial: bool,
     /// Guidance on sending a corrected version.
     pub corrected_run: CorrectedRun,
     #[serde(flatten)]
     #[schema(inline)]
     pub next: NextPage,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde requires this signature")]
+pub(crate) const fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -104,8 +126,6 @@ pub enum CorrectedRunCode {
 struct BulkCancelRequest {
     query: SearchQuery,
     address_variant_hashes: Vec<String>,
-    /// The workflow whose triggers are yet to be cancelled, and the cursor to continue from.
-    workflow_cursor: Option<(String, Option<Cursor>)>,
     dry_run: bool,
     reason: String,
 }
@@ -138,27 +158,19 @@ pub async fn cancel_many(
     request: Request,
 ) -> Result<Json<CancellationPage>, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let cancellation = parse_request(&api, &auth.caller, &parse_json(&body.bytes)?)?;
+    let (cancellation, run_action) = parse_request(&api, &auth.caller, &parse_json(&body.bytes)?)?;
     let dry_run = cancellation.dry_run;
     if dry_run {
         std::mem::take(&mut attempt).leave_unanswered();
     }
     // Cancel workflow runs first, because they would otherwise send more notifications.
-    let mut cancelled_triggers = Vec::new();
-    if let Some((workflow, after)) = &cancellation.workflow_cursor {
-        let cancellations = &api.deps.workflows.cancellations;
-        let page = api
-            .call_store("workflows", cancellations.find_unfinished(&cancellation.query.owner, workflow, *after))
-            .await?;
-        let page = attempt.select(&api, "triggers", page).await?;
-        if !dry_run {
-            let writes = Vec::from_iter(page.items.iter().map(|id| cancellations.cancel_all_runs(*id)));
-            api.call_store("workflows", try_join_all(writes)).await?;
-        }
-        cancelled_triggers = page.items.iter().map(ToString::to_string).collect();
-        if let Some(cursor) = page.next_cursor {
-            let next = NextPage::new(Some(format!("{TRIGGER_CURSOR_PREFIX}{cursor}")));
-            return Ok(Json(CancellationPage { dry_run, cancelled_triggers, next, ..CancellationPage::default() }));
+    let mut page = CancellationPage { dry_run, ..CancellationPage::default() };
+    if let RunAction::Cancel(position) = &run_action {
+        let selection = cancel_runs(&api, &attempt, &cancellation.query, position.clone(), dry_run).await?;
+        page.cancelled_triggers = selection.triggers.iter().map(ToString::to_string).collect();
+        page.runs_cancelled = selection.run_count;
+        if let Some(position) = &selection.next {
+            return Ok(Json(CancellationPage { next: NextPage::new(Some(to_cursor(position))), ..page }));
         }
     }
     // Pause matching broadcasts before cancelling. Pages go from newest to oldest, so notifications that a broadcast
@@ -172,20 +184,27 @@ pub async fn cancel_many(
                 .await?;
         }
     }
+    let run_filter = to_run_filter(&cancellation.query);
     let page_result = cancel_notifications(&api, &attempt, &auth.caller, cancellation).await?;
+    if let RunAction::Count { needs_workflow_message } = run_action
+        && (page_result.has_workflow_message || !needs_workflow_message)
+    {
+        let remaining = count_runs(&api, &auth.caller.owner(), &run_filter).await;
+        page.runs_remaining = remaining.count;
+        page.runs_remaining_partial = remaining.is_partial;
+    }
     Ok(Json(CancellationPage {
-        dry_run,
         notifications: page_result.notifications.len(),
         ids: page_result.notifications.iter().map(ToString::to_string).collect(),
         cancelled: page_result.cancelled_count,
         cancelled_before: page_result.already_cancelled_count,
         in_flight: page_result.in_flight_count,
         ended: page_result.ended_count,
+        dead_letters: page_result.dead_letter_count,
         out: page_result.possibly_sent_count,
         paused_broadcasts: paused_broadcast_ids.iter().map(ToString::to_string).collect(),
-        cancelled_triggers,
-        corrected_run: CorrectedRun::default(),
         next: NextPage::new(page_result.next_cursor.map(encode_cursor)),
+        ..page
     }))
 }
 
@@ -195,7 +214,7 @@ async fn cancel_notifications(
     caller: &Caller,
     request: BulkCancelRequest,
 ) -> Result<CancelPageSummary, Problem> {
-    let BulkCancelRequest { query, address_variant_hashes: hashes, reason, dry_run, .. } = request;
+    let BulkCancelRequest { query, address_variant_hashes: hashes, reason, dry_run } = request;
     let deliveries = &api.features.deliveries;
     if !attempt.has_key() {
         return api.call_store("apply", deliveries.cancel_page(caller, query, &hashes, &reason, dry_run)).await;
@@ -207,11 +226,12 @@ async fn cancel_notifications(
     Ok(CancelPageSummary { next_cursor, ..summary })
 }
 
-fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<BulkCancelRequest, Problem> {
+fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<(BulkCancelRequest, RunAction), Problem> {
     let validate = |mut request: NewCancellation, problems: &mut Problems| {
         // Require a filter, so that a typo cannot cancel everything.
-        let filter_count = request.filter.as_ref().and(node.member("filter")).map_or(0, |node| members(node).count());
-        if filter_count == 0 {
+        let filter_node = request.filter.as_ref().and(node.member("filter"));
+        let filter_names: Vec<&str> = filter_node.into_iter().flat_map(members).map(|(name, _)| name).collect();
+        if filter_names.is_empty() {
             problems.add("/filter", "must contain at least one filter");
         }
         let dry_run = request.dry_run.take(problems).unwrap_or(request.dry_run.is_present());
@@ -222,16 +242,13 @@ fn parse_request(api: &Api, caller: &Caller, node: &Node<'_>) -> Result<BulkCanc
         let filter = request.filter?;
         let address_variant_hashes = filter.address_variant_hashes(api);
         let mut query = problems.within("filter", |problems| filter.into_query(api, caller, problems));
-        let workflow = query.workflow.clone().filter(|_| filter_count == 1);
-        let workflow_cursor = workflow.and_then(|workflow| match node.member("cursor") {
-            None => Some((workflow, None)),
-            Some(node) => Some((workflow, Some(node.text()?.strip_prefix(TRIGGER_CURSOR_PREFIX)?.parse().ok()?))),
-        });
-        if workflow_cursor.is_none() {
-            query.after = filters::parse_cursor(request.cursor.take(problems), &query, problems);
+        let cursor = request.cursor.take(problems);
+        let run_action = RunAction::new(request.runs, &filter_names, cursor.as_deref(), problems);
+        if !matches!(run_action, RunAction::Cancel(_)) {
+            query.after = filters::parse_cursor(cursor, &query, problems);
         }
         query.limit = PAGE_SIZE;
-        Some(BulkCancelRequest { query, address_variant_hashes, workflow_cursor, dry_run, reason })
+        Some((BulkCancelRequest { query, address_variant_hashes, dry_run, reason }, run_action))
     };
     NewCancellation::parse_with(node, validate).map_err(Problem::invalid)
 }

@@ -27,8 +27,7 @@ request! {
         pub recipient: Option<String> = text(255),
         pub reference: Option<String> = text(255),
         pub group: Option<String> = text(255),
-        /// The name of the workflow that sent the notification, or `@topic` for topic notifications. If this is the only
-        /// filter, the workflow's unfinished runs are cancelled too.
+        /// The name of the workflow that sent the notification, or `@topic` for topic notifications.
         pub workflow: Option<String> = text(64),
         pub class: Option<String> = text(64),
         /// A class's name matches its notifications without a category.

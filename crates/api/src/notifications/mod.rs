@@ -1,6 +1,7 @@
 //! Notification endpoints: accept one or a batch, read, list, search and cancel.
 
 pub mod cancellations;
+mod cancelled_runs;
 pub mod filters;
 pub mod lists;
 mod parsed_body;
@@ -317,7 +318,8 @@ request! {
 
 /// Cancel one notification
 ///
-/// Stops all further attempts, including for deliveries that are being sent right now. Safe to repeat.
+/// Stops all further attempts, including for deliveries that are being sent right now, and redrives of dead letters. Safe
+/// to repeat.
 #[utoipa::path(
     post,
     path = "/v1/notifications/{id}/cancel",
@@ -364,5 +366,6 @@ pub async fn cancel(
         cancelled: to_strings(&outcome.cancelled),
         in_flight: to_strings(&outcome.in_flight),
         ended: to_strings(&outcome.ended),
+        dead_letters: to_strings(&outcome.dead_letters),
     }))
 }

@@ -315,6 +315,10 @@ pub struct Cancellation {
     pub in_flight: Vec<String>,
     /// Deliveries that had already ended.
     pub ended: Vec<String>,
+    /// Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
+    #[serde(default)]
+    #[schema(required = false)]
+    pub dead_letters: Vec<String>,
 }
 
 /// Whether a view includes timelines.

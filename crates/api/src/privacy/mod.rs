@@ -103,7 +103,15 @@ pub struct Erasure {
     pub left: Vec<String>,
     /// Human-readable list of the data that an erasure cannot reach. Filled once `done` is true.
     pub out_of_reach: Vec<&'static str>,
+    /// True if the request had no `addresses` and the recipient had no stored ones. Data that is stored under an address
+    /// alone was then not found. Erase again with `addresses`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub knew_no_address: bool,
 }
+
+const NO_ADDRESS_KNOWN: &str = "whatever is stored under the person's addresses alone: no address was known, because \
+     none was given and no profile had one. Erase again with their addresses";
 
 const NOT_ERASABLE: [&str; 4] = [
     "data held by providers, and messages that were already delivered",
@@ -148,6 +156,7 @@ pub(crate) async fn erase(
     if !progress.is_done {
         attempt.leave_unanswered();
     }
+    let out_of_reach = progress.knew_no_address.then_some(NO_ADDRESS_KNOWN).into_iter().chain(NOT_ERASABLE);
     Ok(Json(Erasure {
         done: progress.is_done,
         in_flight: progress.in_flight_count,
@@ -161,7 +170,8 @@ pub(crate) async fn erase(
         replies: progress.reply_count.unwrap_or(0),
         suppressions_kept: progress.kept_suppression_count,
         left: progress.retained_ids.into_iter().collect(),
-        out_of_reach: if progress.is_done { NOT_ERASABLE.into() } else { Vec::new() },
+        out_of_reach: if progress.is_done { out_of_reach.collect() } else { Vec::new() },
+        knew_no_address: progress.knew_no_address,
     }))
 }
 

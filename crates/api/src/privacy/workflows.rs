@@ -47,14 +47,19 @@ pub struct ExportedWorkflowTrigger {
     pub created_at: String,
     /// Whether the person is the trigger's actor.
     pub is_actor: bool,
+    /// The trigger's `reference`, `group`, `scope` and `metadata`, if it has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>, nullable = false)]
+    pub labels: Option<Box<RawValue>>,
     #[schema(value_type = Object)]
     pub data: Option<Box<RawValue>>,
 }
 
 impl From<ExportedTrigger> for ExportedWorkflowTrigger {
-    fn from(ExportedTrigger { id, workflow, created_at, is_actor, data }: ExportedTrigger) -> Self {
+    fn from(ExportedTrigger { id, workflow, created_at, is_actor, labels, data }: ExportedTrigger) -> Self {
+        let labels = labels.and_then(|json| RawValue::from_string(json).ok());
         let data = RawValue::from_string(data).ok();
-        Self { id: id.to_string(), workflow, created_at: rfc3339(created_at), is_actor, data }
+        Self { id: id.to_string(), workflow, created_at: rfc3339(created_at), is_actor, labels, data }
     }
 }
 

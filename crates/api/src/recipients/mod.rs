@@ -259,10 +259,22 @@ pub async fn read(
     Ok(Json(RecipientView::new(&api, &auth.caller.owner(), id, &recipient)))
 }
 
+/// Answers a repeated write of a profile. It succeeds even if the recipient is gone, so that the caller's task can finish.
+pub(crate) async fn read_written(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanSend>,
+    RecipientPath(id): RecipientPath,
+) -> Result<Json<RecipientView>, Problem> {
+    let owner = auth.caller.owner();
+    let recipient = api.call_store("recipient", api.directory.recipients.get_recipient(&owner, &id)).await?;
+    Ok(Json(RecipientView::new(&api, &owner, id, &recipient.unwrap_or_default())))
+}
+
 /// Delete a recipient
 ///
-/// Also deletes the recipient's devices, destinations and topic subscriptions. Notifications that were already accepted
-/// still go to other addresses. Idempotent.
+/// Also deletes the recipient's devices, destinations, topic subscriptions and inbox, ends their workflow runs, and takes
+/// them out of schedules and broadcasts. Of their preferences, only opt-outs remain. Messages and workflow steps that were
+/// due at once still go to their email address and phone number. Idempotent.
 #[utoipa::path(
     delete,
     path = "/v1/recipients/{id}",
@@ -278,8 +290,10 @@ pub async fn remove(
     RecipientPath(id): RecipientPath,
 ) -> Result<StatusCode, Problem> {
     let owner = auth.caller.owner();
-    api.call_store("destination", api.directory.destinations.clear(&owner, &id)).await?;
-    api.call_store("remove_recipient", api.directory.recipients.remove_recipient(&owner, &id)).await?;
+    // Schedules start runs, and the last steps of runs need the profile.
+    api.call_store("write_schedule", api.deps.privacy.remove_from_schedules(&owner, &id)).await?;
+    api.call_store("workflows", api.deps.workflows.end_runs_of_recipient(&owner, &id)).await?;
+    api.call_store("remove_recipient", api.deps.privacy.delete_recipient(&owner, &id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -432,8 +446,8 @@ pub async fn get_device(
 
 /// Remove a device
 ///
-/// Nothing more is sent to the device or its Live Activities. Idempotent.
-/// Also accepts the recipient's token with `devices`.
+/// Nothing more is sent to the device or its Live Activities, except an activity's `end` that was already accepted.
+/// Idempotent. Also accepts the recipient's token with `devices`.
 #[utoipa::path(
     delete,
     path = "/v1/recipients/{id}/devices/{device}",

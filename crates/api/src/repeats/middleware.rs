@@ -17,9 +17,15 @@ use super::{Recording, Replay};
 use crate::handler::ErasedHandler;
 use crate::notifications::mark_replayed;
 use crate::problem::{Code, Problem};
-use crate::request::body::{MAX_BODY_BYTES, parse_json};
+use crate::request::body::parse_json;
 use crate::request::headers::{IDEMPOTENCY_KEY, idempotency_key};
 use crate::state::{Api, SharedApi};
+
+/// Whether the request has an idempotency key. A dry run does not use one up.
+pub(crate) fn needs_receipt(request: &Request) -> bool {
+    let is_dry_run = request.uri().query().is_some_and(|query| query.split('&').any(|pair| pair == "dry_run=true"));
+    request.headers().get(IDEMPOTENCY_KEY).is_some_and(|key| !key.is_empty()) && !is_dry_run
+}
 
 /// A success is returned only once its receipt is durable. An error is not recorded, so the request can be retried.
 pub(crate) async fn run_once(
@@ -30,7 +36,7 @@ pub(crate) async fn run_once(
 ) -> Result<Response, Problem> {
     let (mut parts, body) = request.into_parts();
     let requester = (recording.authenticate)(&mut parts, &api).await?;
-    let body = api.any_body(Request::from_parts(parts.clone(), body), MAX_BODY_BYTES).await?;
+    let body = api.any_body(Request::from_parts(parts.clone(), body), recording.max_body_bytes).await?;
     parts.headers.remove(header::CONTENT_ENCODING);
     let key = receipt_key(&api, &requester, &parts, &body.bytes);
     let busy = || Problem::new(Code::Busy, "A request with this Idempotency-Key is still in progress.");

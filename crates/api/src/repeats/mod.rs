@@ -6,7 +6,7 @@ mod receipts;
 mod requester;
 
 pub use attempt::Attempt;
-pub(crate) use middleware::run_once;
+pub(crate) use middleware::{needs_receipt, run_once};
 pub(crate) use requester::{Authenticate, key, key_across_resets, key_or_token};
 
 use crate::handler::ErasedHandler;
@@ -16,7 +16,8 @@ pub(crate) enum Repeat {
     NoEffect,
     /// Nothing undoes the request, so a repeat finds its work done.
     Irreversible,
-    /// The request states the whole new value, and a repeat writes it again.
+    /// The request states the whole new value, and a repeat writes it again. Only for requests that cannot have a
+    /// receipt: a browser's form has no key, and a streamed body is not known until it is stored.
     LastWriteWins,
     /// The handler stores the request's identity in the same write as its effect.
     Deduplicated,
@@ -27,6 +28,7 @@ pub(crate) enum Repeat {
 pub(crate) struct Recording {
     pub authenticate: Authenticate,
     pub replay: Replay,
+    pub max_body_bytes: usize,
 }
 
 /// Where the response to a repeat comes from.

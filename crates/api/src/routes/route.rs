@@ -8,8 +8,8 @@ use futures::FutureExt as _;
 
 use super::operations::only_method;
 use crate::handler::{ApiHandler, ErasedHandler, ResponseFuture, erase};
-use crate::repeats::{Authenticate, Recording, Repeat, Replay, run_once};
-use crate::request::headers::IDEMPOTENCY_KEY;
+use crate::repeats::{Authenticate, Recording, Repeat, Replay, needs_receipt, run_once};
+use crate::request::body::MAX_BODY_BYTES;
 use crate::state::SharedApi;
 
 /// The metric label of requests whose route has no label of its own.
@@ -126,17 +126,26 @@ impl Route {
     /// Honours an optional idempotency key, and stores the response, which must have no secret and no personal data.
     /// `authenticate` names the permission that the handler requires.
     pub(super) fn recorded(self, authenticate: Authenticate) -> Self {
-        self.repeat(Repeat::Recorded(Recording { authenticate, replay: Replay::Stored }))
+        self.recorded_with(authenticate, Replay::Stored)
     }
 
     /// Like [`Self::recorded`], but stores only the status. `read` answers repeats.
     pub(super) fn recorded_then_read<T>(self, authenticate: Authenticate, read: impl ApiHandler<T>) -> Self {
-        self.repeat(Repeat::Recorded(Recording { authenticate, replay: Replay::Read(erase(read)) }))
+        self.recorded_with(authenticate, Replay::Read(erase(read)))
     }
 
     /// Like [`Self::recorded`], but stores only the handler's selection, with which it runs again.
     pub(super) fn recorded_then_rerun(self, authenticate: Authenticate) -> Self {
-        self.repeat(Repeat::Recorded(Recording { authenticate, replay: Replay::Rerun }))
+        self.recorded_with(authenticate, Replay::Rerun)
+    }
+
+    /// Like [`Self::recorded`], for a route whose body may be larger than usual.
+    pub(super) fn recorded_up_to(self, authenticate: Authenticate, max_body_bytes: usize) -> Self {
+        self.repeat(Repeat::Recorded(Recording { authenticate, replay: Replay::Stored, max_body_bytes }))
+    }
+
+    fn recorded_with(self, authenticate: Authenticate, replay: Replay) -> Self {
+        self.repeat(Repeat::Recorded(Recording { authenticate, replay, max_body_bytes: MAX_BODY_BYTES }))
     }
 
     pub(super) fn require_repeat(self) -> Self {
@@ -178,7 +187,7 @@ impl Route {
 
     pub fn run(&'static self, api: &SharedApi, request: Request) -> ResponseFuture {
         if let Some(Repeat::Recorded(recording)) = &self.repeat
-            && request.headers().get(IDEMPOTENCY_KEY).is_some_and(|key| !key.is_empty())
+            && needs_receipt(&request)
         {
             return run_once(SharedApi::clone(api), recording, &self.handler, request)
                 .map(IntoResponse::into_response)

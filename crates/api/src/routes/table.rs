@@ -12,7 +12,7 @@ use crate::repeats::Repeat::{Deduplicated, Irreversible, LastWriteWins, NoEffect
 use crate::repeats::{key, key_across_resets, key_or_token};
 use crate::request::auth::{CanAdmin, CanEditTemplates, CanSend};
 use crate::request::recipient_auth::{OwnDevices, OwnInbox, OwnPreferences, OwnSlack, OwnTopics};
-use crate::workflows::request::{RUN_LIST_PARAMETERS, RUN_PARAMETERS};
+use crate::workflows::request::{RUN_LIST_PARAMETERS, RUN_PARAMETERS, TRIGGER_LIST_PARAMETERS};
 use crate::{
     api_keys, api_reference, brands, broadcasts, categories, dead_letters, deliveries, engagement, events, health,
     inbox, integrations, notifications, openapi, otp, outbox, pauses, preferences, privacy, promotions, receipts,
@@ -33,7 +33,7 @@ operations! {
 
     // Workflows
     workflows::definitions::put => Local, query(workflows::definitions::PUT_PARAMS), allow_audited(Edit),
-        repeat(LastWriteWins);
+        recorded(key::<CanEditTemplates>);
     workflows::triggers::trigger => Deferred, sends(), allow_audited(Operate), repeat(Deduplicated);
     // The handler limits editors to their own tests.
     workflows::events::send => Tenant, allow_audited(Edit), allow_audited(Operate), repeat(Deduplicated);
@@ -42,7 +42,8 @@ operations! {
     workflows::definitions::list => Local, allow(View);
     workflows::definitions::read => Local, query(workflows::definitions::READ_PARAMS), allow(View);
     workflows::definitions::remove => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
-    workflows::drafts::put => Local, query(workflows::definitions::PUT_PARAMS), allow(Edit), repeat(LastWriteWins);
+    workflows::drafts::put => Local, query(workflows::definitions::PUT_PARAMS), allow(Edit),
+        recorded_then_read(key::<CanEditTemplates>, workflows::drafts::read);
     workflows::drafts::read => Local, allow(View);
     workflows::drafts::remove => Local, query(workflows::drafts::DELETE_PARAMS), allow(Edit),
         recorded(key::<CanEditTemplates>);
@@ -52,7 +53,7 @@ operations! {
     workflows::publishing::versions => Local, allow(View);
     promotions::preview => Local, allow(Edit), repeat(NoEffect);
     promotions::promote => Local, allow_audited(Edit), recorded(key::<CanAdmin>);
-    workflows::triggers::list => Tenant, query(PAGE_PARAMETERS), allow(View);
+    workflows::triggers::list => Tenant, query(TRIGGER_LIST_PARAMETERS), allow(View);
     workflows::triggers::read => Tenant, allow(View);
     workflows::triggers::read_data => Tenant, allow_audited(Operate);
     workflows::runs::list_for_trigger => Tenant, query(RUN_LIST_PARAMETERS), allow(View);
@@ -82,7 +83,7 @@ operations! {
     broadcasts::abort => Tenant, allow_audited(Broadcast), repeat(Irreversible);
 
     // Schedules
-    schedules::put => Tenant, query(schedules::PUT_PARAMS), repeat(LastWriteWins);
+    schedules::put => Tenant, query(schedules::PUT_PARAMS), recorded_then_read(key::<CanSend>, schedules::read);
     schedules::read => Tenant;
     schedules::list => Tenant, query(PAGE_PARAMETERS), allow(View);
     schedules::pause => Tenant, allow_audited(Operate), recorded_then_read(key::<CanSend>, schedules::read);
@@ -90,8 +91,8 @@ operations! {
     schedules::remove => Tenant, recorded(key::<CanSend>);
 
     // Recipients
-    recipients::put => Recipient, repeat(LastWriteWins);
-    recipients::merge::patch => Recipient, repeat(LastWriteWins);
+    recipients::put => Recipient, recorded_then_read(key::<CanSend>, recipients::read_written);
+    recipients::merge::patch => Recipient, recorded_then_read(key::<CanSend>, recipients::read_written);
     recipients::merge::merge_many => Tenant, recorded(key::<CanSend>);
     recipients::list::list => Tenant, query(PAGE_PARAMETERS);
     recipients::read => Recipient;
@@ -100,7 +101,8 @@ operations! {
     recipients::register => Recipient, recorded_then_read(key_or_token::<OwnDevices>, recipients::read_registration);
     recipients::get_device => Recipient;
     recipients::remove_device => Recipient, recorded(key_or_token::<OwnDevices>);
-    recipients::destinations::put => Recipient, repeat(LastWriteWins);
+    recipients::destinations::put => Recipient,
+        recorded_then_read(key_or_token::<OwnSlack>, recipients::destinations::read);
     recipients::destinations::list => Recipient;
     recipients::destinations::read => Recipient;
     recipients::destinations::remove => Recipient, recorded(key_or_token::<OwnSlack>);
@@ -112,7 +114,7 @@ operations! {
     topics::list_subscribers => Tenant, query(PAGE_PARAMETERS);
     topics::list_topics => Tenant, query(PAGE_PARAMETERS), allow(View);
     topics::get_topic => Tenant;
-    topics::put_topic => Tenant, repeat(LastWriteWins);
+    topics::put_topic => Tenant, recorded_then_read(key::<CanSend>, topics::read_written);
     topics::delete_topic => Tenant, recorded(key::<CanSend>);
     topics::list_recipient_topics => Recipient, query(PAGE_PARAMETERS);
     topics::mute => Recipient, recorded(key_or_token::<OwnTopics>);
@@ -131,14 +133,14 @@ operations! {
         recorded_then_read(key_or_token::<OwnPreferences>, preferences::get_preferences);
 
     // Categories
-    categories::put => Local, allow_audited(Edit), repeat(LastWriteWins);
+    categories::put => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
     categories::read => Local, allow(View);
     categories::list => Local, allow(View);
     categories::remove => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
 
     // In-app inbox
     inbox::list => Recipient, query(inbox::FILTERS);
-    inbox::mark_messages => Recipient, repeat(LastWriteWins);
+    inbox::mark_messages => Recipient, recorded(key_or_token::<OwnInbox>);
     inbox::stream::stream_events => Recipient, query(inbox::STREAM_FILTERS);
     inbox::token => Recipient, repeat(NoEffect);
     inbox::clear => Recipient, recorded(key::<CanSend>);
@@ -150,7 +152,7 @@ operations! {
     inbox::withdrawal::withdraw => Deferred, recorded(key::<CanSend>);
 
     // Suppressions
-    suppressions::put => Tenant, repeat(LastWriteWins);
+    suppressions::put => Tenant, recorded_then_rerun(key::<CanSend>);
     suppressions::check => Tenant, allow(Support), repeat(NoEffect);
     suppressions::list => Tenant, query(PAGE_PARAMETERS), allow(View);
     suppressions::remove => Tenant, allow_audited(Support), recorded(key::<CanSend>);
@@ -166,7 +168,8 @@ operations! {
     preferences::pages::save_preferences => Local, any_query(), secret_path(), repeat(LastWriteWins);
 
     // Templates
-    templates::put => Local, allow_audited(Edit), repeat(LastWriteWins);
+    templates::put => Local, allow_audited(Edit),
+        recorded_up_to(key::<CanEditTemplates>, templates::MAX_TEMPLATE_BODY_BYTES);
     templates::preview::preview => Local, allow(Edit), repeat(NoEffect);
     templates::preview::send_test => Local, allow_audited(Edit), repeat(Deduplicated);
     templates::publish => Local, allow_audited(Edit), recorded(key::<CanEditTemplates>);
@@ -176,7 +179,7 @@ operations! {
     templates::remove => Local, query(templates::DELETE_PARAMS), allow_audited(Edit), recorded(key::<CanEditTemplates>);
 
     // Brands
-    brands::put => Local, allow_audited(Edit), repeat(LastWriteWins);
+    brands::put => Local, allow_audited(Edit), recorded_then_read(key::<CanEditTemplates>, brands::read);
     brands::read => Local, allow(View);
     brands::list => Local, query(CURSOR_PARAMETER), allow(View);
     // The handler keeps editors from deleting a brand that is connected to Slack.
@@ -184,7 +187,7 @@ operations! {
 
     // Slack
     slack::brand::authorize => Local, repeat(NoEffect);
-    slack::brand::put => Local, allow_audited(Operate), repeat(LastWriteWins);
+    slack::brand::put => Local, allow_audited(Operate), recorded_then_read(key::<CanSend>, slack::brand::read);
     slack::brand::read => Local, allow(View);
     slack::brand::channels => Local, query(CURSOR_PARAMETER);
     slack::brand::remove => Local, allow_audited(Operate), recorded(key::<CanSend>);
@@ -197,11 +200,11 @@ operations! {
     outbox::list => Local, query(outbox::LIST_PARAMETERS);
     outbox::clear => Local, query(outbox::CLEAR_PARAMETERS), allow_audited(Operate), recorded(key::<CanSend>);
     outbox::get_simulated_failures => Local, allow(View);
-    outbox::set_simulated_failures => Local, allow_audited(Operate), repeat(LastWriteWins);
+    outbox::set_simulated_failures => Local, allow_audited(Operate), recorded(key::<CanAdmin>);
     reset::reset => Local, recorded(key_across_resets);
 
     // Webhook endpoints
-    webhook_endpoints::put => Tenant, repeat(LastWriteWins);
+    webhook_endpoints::put => Tenant, recorded_then_read(key::<CanSend>, webhook_endpoints::read_secret);
     webhook_endpoints::read => Tenant;
     webhook_endpoints::list => Tenant, query(CURSOR_PARAMETER), allow(View);
     webhook_endpoints::read_secret => Tenant;
@@ -255,7 +258,7 @@ operations! {
 
     // Settings
     settings::list => Local, allow(Administer);
-    settings::put => Local, allow_audited(Administer), repeat(LastWriteWins);
+    settings::put => Local, allow_audited(Administer), recorded_then_read(key::<CanAdmin>, settings::read);
     settings::read => Local, allow(Administer);
     settings::remove => Local, allow_audited(Administer), recorded(key::<CanAdmin>);
     settings::providers::check => Local, allow(Administer), repeat(NoEffect);

@@ -9,11 +9,13 @@ use axum::http::{StatusCode, Uri};
 use belfry_accept::references::References;
 use belfry_accept::rollout::find_newer_field;
 use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, Schedule};
+use belfry_core::store_format::StoreFormat;
 use belfry_core::text::schedule_name::{INVALID_NAME_MESSAGE, is_valid_name};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
 use belfry_service::schedules::request::NewSchedule;
 use belfry_service::schedules::{PutScheduleResult, ScheduleSpec, limit_reached_message};
+use belfry_workflows::triggers::NewTrigger;
 pub use view::{SchedulePage, ScheduleView};
 
 use crate::notifications::stored_content::StoredContent;
@@ -52,6 +54,9 @@ async fn parse_definition(api: &Api, caller: &Caller, name: &str, request: Reque
     let spec = api.deps.schedules.parse(stored.context(caller), name, &node).await.map_err(Problem::invalid)?;
     if let Some((format, field)) = find_newer_field(node.source()) {
         api.require_format(format, field).await?;
+    }
+    if let Some(field) = node.member("trigger").and_then(NewTrigger::member_needing_0_5) {
+        api.require_format(StoreFormat::V0_5, field).await?;
     }
     let problems = api.call_store("workflows", api.deps.schedules.check_trigger(caller, name, &spec)).await?;
     if problems.is_empty() { Ok(spec) } else { Err(Problem::invalid(problems)) }

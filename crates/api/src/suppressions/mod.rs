@@ -140,11 +140,17 @@ impl FromRequestParts<SharedApi> for SuppressionPath {
 )]
 pub async fn put(
     State(api): State<SharedApi>,
+    attempt: Attempt,
     auth: Authorized<CanSend>,
     request: Request,
 ) -> Result<(StatusCode, Json<SuppressionView>), Problem> {
-    let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let owner = auth.caller.owner();
+    if attempt.is_repeat() {
+        let id = attempt.select(&api, "suppression", String::new()).await?.parse().map_err(|_| Problem::not_found())?;
+        let stored = api.call_store("suppress", api.directory.suppressions.get(&owner, id)).await?;
+        return Ok((StatusCode::OK, Json(SuppressionView::new(&owner, stored.ok_or_else(Problem::not_found)?))));
+    }
+    let body = api.json_body(request, MAX_BODY_BYTES).await?;
     let catalog = api.call_store("category", api.directory.catalog(&owner)).await?;
     let suppressions = &api.directory.suppressions;
     let write = suppressions.parse(&owner, &parse_json(&body.bytes)?, &catalog).map_err(Problem::invalid)?;
@@ -172,6 +178,8 @@ pub async fn put(
         }
     };
     let saved = maybe_saved.ok_or_else(|| Problem::new(Code::TooManySuppressions, limit_reached_message()))?;
+    // The response shows the address and the note, so the receipt gets only the id.
+    attempt.select(&api, "suppression", saved.value.id(&owner).to_string()).await?;
     let status = if saved.is_new { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(SuppressionView::new(&owner, saved.value))))
 }

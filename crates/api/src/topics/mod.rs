@@ -114,6 +114,18 @@ pub(crate) async fn get_topic(
     ))
 }
 
+/// Answers a repeated `PUT`, also for a topic that has neither details nor subscribers.
+pub(crate) async fn read_written(
+    State(api): State<SharedApi>,
+    auth: Authorized<CanSend>,
+    TopicPath(topic): TopicPath,
+) -> Result<Json<TopicView>, Problem> {
+    let owner = auth.caller.owner();
+    let subscribers = api.call_store("count_subscribers", api.deps.topics.count_subscribers(&owner, &topic)).await?;
+    let details = api.call_store("topic_details", api.directory.topic_details.get(&owner, &topic)).await?;
+    Ok(Json(TopicView { name: topic, title: details.title, brand: details.brand, subscribers }))
+}
+
 /// Set a topic's title and brand
 ///
 /// Replaces both, and leaves the subscribers as they are. Idempotent.

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
+use axum::response::{IntoResponse as _, Response};
 use belfry_core::ports::api_keys::KeyPermission;
 use belfry_core::store_deadline;
 use belfry_domain::Key;
@@ -25,6 +26,8 @@ use crate::request::body::parse_json;
 use crate::request::query::QueryParams;
 use crate::state::SharedApi;
 
+/// The response header of a deletion that counts the runs that go on.
+pub const RUNS_REMAINING: &str = "runs-remaining";
 /// Query parameters for storing a workflow.
 pub(crate) const PUT_PARAMS: &[&str] = &["dry_run"];
 /// Query parameters for reading a workflow.
@@ -177,15 +180,25 @@ pub(crate) async fn list(
 
 /// Delete a workflow
 ///
-/// Runs that have started go on. New triggers use the workflow of the same name in the server's folder, if there is
-/// one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a key with `templates`.
+/// Runs that have started go on, and `Runs-Remaining` says how many there are. To end them, send `POST /v1/cancellations`
+/// with the filter `workflow` and `runs: true`. New triggers use the workflow of the same name in the server's folder, if
+/// there is one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a key with
+/// `templates`.
 #[utoipa::path(
     delete,
     path = "/v1/workflows/{name}",
     tag = "workflows",
     operation_id = "remove_workflow",
     params(("name" = String, Path, pattern = "^[a-z0-9][a-z0-9._-]{0,63}$")),
-    responses((status = 204, description = "The workflow was deleted or did not exist."), DeleteProblems),
+    responses(
+        (status = 204, description = "The workflow was deleted or did not exist.", headers(
+            (
+                "Runs-Remaining" = Option<String>,
+                description = "The number of its runs that are waiting or have failed. Absent from the response to a repeat."
+            )
+        )),
+        DeleteProblems
+    ),
     security(("key" = []))
 )]
 pub(crate) async fn remove(
@@ -193,7 +206,7 @@ pub(crate) async fn remove(
     auth: Authorized<CanEditTemplates>,
     audit: KeyAudit,
     WorkflowName(name): WorkflowName,
-) -> Result<StatusCode, Problem> {
+) -> Result<Response, Problem> {
     let owner = auth.caller.owner();
     let delete_future = async {
         match api.call_store("write_workflow", api.deps.workflow_definitions.delete(&owner, &name)).await? {
@@ -209,5 +222,8 @@ pub(crate) async fn remove(
             )),
         }
     };
-    audit.run(&api, &auth.key, "", delete_future, |_| StatusCode::NO_CONTENT).await
+    let status = audit.run(&api, &auth.key, "", delete_future, |_| StatusCode::NO_CONTENT).await?;
+    // The workflow is deleted, even if its runs cannot be counted.
+    let run_count = api.call_store("workflows", api.deps.workflows.runs.count_unfinished(&owner, &name)).await.ok();
+    Ok((status, run_count.map(|count| [(RUNS_REMAINING, count.to_string())]), ()).into_response())
 }

@@ -15,6 +15,7 @@ pub mod trigger_view;
 pub(crate) mod triggers;
 pub(crate) mod validation;
 
+pub use definitions::RUNS_REMAINING;
 pub use test_trigger::test_recipient_id;
 
 /// Starts the ids of the recipients that stand for dashboard users in test triggers.

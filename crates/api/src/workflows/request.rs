@@ -3,6 +3,7 @@
 use axum::extract::{FromRequestParts, Path};
 use axum::http::Uri;
 use axum::http::request::Parts;
+use belfry_accept::submission::MAX_NAME_CHARS;
 use belfry_domain::workflow::{TEST_SUFFIX, check_workflow_name};
 use belfry_domain::zone::Zone;
 use belfry_workflows::triggers::TOPIC_NOTIFICATION_WORKFLOW;
@@ -16,6 +17,7 @@ use crate::request::query::QueryParams;
 use crate::state::SharedApi;
 
 pub(crate) const RUN_LIST_PARAMETERS: &[&str] = &["cursor", "limit", "time_zone"];
+pub(crate) const TRIGGER_LIST_PARAMETERS: &[&str] = &["cursor", "limit", "cancel_key"];
 pub(crate) const RUN_PARAMETERS: &[&str] = &["time_zone"];
 
 pub(super) type WorkflowPager = Pager<Cursor, 50, MAX_PAGE_SIZE>;
@@ -47,6 +49,7 @@ pub(super) struct ReadOptions {
     pub after: Option<Cursor>,
     pub limit: u16,
     pub time_zone: Option<Zone>,
+    pub cancel_key: Option<String>,
 }
 
 impl ReadOptions {
@@ -55,9 +58,18 @@ impl ReadOptions {
         let Pager { after, limit } = WorkflowPager::read(&mut params, NOT_FROM_RESPONSE, |text| text.parse().ok());
         let time_zone =
             params.parsed("time_zone", "must be an IANA time zone such as Europe/Stockholm", |text| text.parse().ok());
+        let cancel_key = params.bounded_text("cancel_key", MAX_NAME_CHARS);
         params.finish()?;
-        Ok(Self { after, limit, time_zone })
+        Ok(Self { after, limit, time_zone, cancel_key })
     }
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct CancelKeyParameter {
+    /// Lists only the triggers with this `cancel_key`, without those that were replaced or superseded.
+    #[param(nullable = false, min_length = 1, max_length = 255)]
+    pub cancel_key: Option<String>,
 }
 
 #[derive(IntoParams)]

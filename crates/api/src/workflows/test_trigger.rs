@@ -3,6 +3,8 @@
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
+use belfry_accept::request::label;
+use belfry_accept::submission::MAX_METADATA_BYTES;
 use belfry_directory::recipients::request::id_or_recipient;
 use belfry_domain::workflow::TriggerId;
 use belfry_request::address::parse_mailbox;
@@ -11,7 +13,7 @@ use belfry_request::object::{Field, request};
 use belfry_request::rules::{self, Reader, Rule};
 use belfry_request::schema::Kind;
 use belfry_workflows::definitions::parse_workflow;
-use belfry_workflows::triggers::{TriggerArrival, TriggerTarget};
+use belfry_workflows::triggers::{CopyAddress, TriggerArrival, TriggerTarget, copy_list};
 use serde::Serialize;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
@@ -41,6 +43,58 @@ request! {
         actor: Option<Person> = person(),
         data: Option<String> = raw_object().then(|json, _| Some(json.as_str().to_owned())),
         brand: Option<String> = brand_id(),
+        /// As in a trigger.
+        reference: Option<String> = label(),
+        /// As in a trigger.
+        group: Option<String> = label(),
+        /// As in a trigger.
+        scope: Option<String> = label(),
+        /// As in a trigger.
+        metadata: Option<String> = canonical_object(MAX_METADATA_BYTES),
+        /// As in a trigger. A dashboard user omits it.
+        cc: Vec<CopyAddress> = copy_list(),
+        /// As in a trigger. A dashboard user omits it.
+        bcc: Vec<CopyAddress> = copy_list(),
+    }
+}
+
+impl NewWorkflowTest {
+    /// Returns the pointer of a field that makes the test reach someone of the caller's choice.
+    fn chosen_person(&self) -> Option<&'static str> {
+        let fields = [
+            ("/to", self.to.is_present()),
+            ("/actor", self.actor.is_some()),
+            ("/cc", !self.cc.is_empty()),
+            ("/bcc", !self.bcc.is_empty()),
+        ];
+        fields.into_iter().find_map(|(pointer, is_present)| is_present.then_some(pointer))
+    }
+
+    /// Returns the body of the trigger. It is built as text, so that the numbers in `data` keep their digits.
+    fn to_trigger(&self, to: &Person, actor: Option<&Person>) -> String {
+        let mut body = format!(
+            r#"{{"to":{{"recipients":[{}]}},"actor":{},"data":{},"brand":{},"cancel_key":"test""#,
+            to.json,
+            actor.map_or("null", |actor| &actor.json),
+            self.data.as_deref().unwrap_or("{}"),
+            json!(self.brand)
+        );
+        let text = |value: &Option<String>| value.as_ref().map(|value| json!(value).to_string());
+        let addresses = |copies: &[CopyAddress]| {
+            (!copies.is_empty()).then(|| json!(Vec::from_iter(copies.iter().map(|copy| &copy.text))).to_string())
+        };
+        let optional_members = [
+            ("reference", text(&self.reference)),
+            ("group", text(&self.group)),
+            ("scope", text(&self.scope)),
+            ("metadata", self.metadata.clone()),
+            ("cc", addresses(&self.cc)),
+            ("bcc", addresses(&self.bcc)),
+        ];
+        for (name, json) in optional_members {
+            body.extend(json.map(|json| format!(r#","{name}":{json}"#)));
+        }
+        body + "}"
     }
 }
 
@@ -115,25 +169,17 @@ pub(crate) async fn send_test(
     let caller = &auth.caller;
     let key = format!("test trigger {}", idempotency_key(request.headers())?);
     let id = TriggerId::from_idempotency_key(&caller.tenant, &caller.environment, &caller.namespace, &key);
-    let parse = |NewWorkflowTest { definition, mut to, actor, data, brand }, problems: &mut Problems| {
+    let parse = |mut test: NewWorkflowTest, problems: &mut Problems| {
         let (to, actor) = match &audit.user {
-            Some(_) if to.is_present() || actor.is_some() => {
-                let pointer = if to.is_present() { "/to" } else { "/actor" };
+            Some(_) if let Some(pointer) = test.chosen_person() => {
                 problems.add(pointer, "must be omitted: a dashboard user can send a test only to themselves");
                 return None;
             }
             Some(user) => (Person::for_user(user), Some(Person::sample_actor())),
-            None => (to.take_required(problems)?, actor),
+            None => (test.to.take_required(problems)?, test.actor.take()),
         };
-        // Built as text, so that the numbers in `data` keep their digits.
-        let trigger = format!(
-            r#"{{"to":{{"recipients":[{}]}},"actor":{},"data":{},"brand":{},"cancel_key":"test"}}"#,
-            to.json,
-            actor.as_ref().map_or("null", |actor| &actor.json),
-            data.as_deref().unwrap_or("{}"),
-            json!(brand)
-        );
-        Some((definition, to.id, trigger))
+        let trigger = test.to_trigger(&to, actor.as_ref());
+        Some((test.definition, to.id, trigger))
     };
     let (definition, recipient, trigger) = api.optional_json_body(request, MAX_BODY_BYTES).await?.parse(parse)?;
     let owner = caller.owner();

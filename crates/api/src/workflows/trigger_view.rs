@@ -26,6 +26,14 @@ pub struct TriggerReceiptView {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     pub invalid_profiles: BTreeMap<String, String>,
+    /// The request's `sequence`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub sequence: Option<i64>,
+    /// Present if a higher `sequence`, or a cancellation with the same, had arrived first. The trigger sends nothing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub superseded: bool,
 }
 
 page!(TriggerList = Page<TriggerReceiptView>);
@@ -68,6 +76,15 @@ pub struct TriggerView {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schema(required = false)]
     pub invalid_profiles: BTreeMap<String, String>,
+    /// The request's `sequence`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub sequence: Option<i64>,
+    /// Present if a higher `sequence`, or a cancellation with the same, had arrived first. The trigger is then
+    /// `cancelled` and has no runs.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    pub superseded: bool,
 }
 
 /// Who got no run, and why. A person is counted once for each topic or list through which they were reached.
@@ -96,7 +113,7 @@ pub struct TriggerData {
 /// What a cancellation did.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct WorkflowCancellation {
-    /// Triggers that have the key.
+    /// Triggers that have the key, except those with a higher `sequence`.
     pub triggers: u64,
     /// Those of them that were still creating runs. The cancellation also covers the runs that did not exist yet.
     pub unfinished_fan_outs: u64,
@@ -108,27 +125,39 @@ pub struct WorkflowCancellation {
     pub runs_pending: u64,
     /// Runs that had ended before the request, among those that it examined.
     pub runs_already_ended: u64,
-    /// Unsent notifications that are cancelled too, for triggers with `replace` or a step with `expires_at`. Absent if none.
+    /// Unsent notifications that are cancelled too, dead letters included; see `keep_messages`. Absent if none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub messages_cancelled: Option<u64>,
+    /// Notifications that it covers and that are being sent at this moment. No further attempt follows. Absent if none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub messages_in_flight: Option<u64>,
+    /// Notifications that it covers and that may already have arrived. Absent if none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub messages_already_sent: Option<u64>,
 }
 
 impl From<TriggerReceipt> for TriggerReceiptView {
-    fn from(TriggerReceipt { id, workflow, version, created_at, invalid_profiles }: TriggerReceipt) -> Self {
+    fn from(receipt: TriggerReceipt) -> Self {
+        let TriggerReceipt { id, workflow, version, created_at, invalid_profiles, sequence, is_superseded } = receipt;
         Self {
             id: id.to_string(),
             workflow,
             version: version.to_string(),
             created_at: rfc3339(created_at),
             invalid_profiles,
+            sequence,
+            superseded: is_superseded,
         }
     }
 }
 
 impl From<TriggerStatus> for TriggerView {
     fn from(status: TriggerStatus) -> Self {
-        let TriggerReceiptView { id, workflow, version, created_at, invalid_profiles } = status.receipt.into();
+        let TriggerReceiptView { id, workflow, version, created_at, invalid_profiles, sequence, superseded } =
+            status.receipt.into();
         let SkippedRecipients { excluded, muted, other_region, invalid, empty_topics, .. } = status.skipped;
         Self {
             id,
@@ -136,6 +165,8 @@ impl From<TriggerStatus> for TriggerView {
             version,
             created_at,
             invalid_profiles,
+            sequence,
+            superseded,
             state: status.state_name.into(),
             requested_by: status.requested_by,
             topics: status.topics,
@@ -160,6 +191,8 @@ impl From<CancelCounts> for WorkflowCancellation {
             runs_pending: counts.runs_pending,
             runs_already_ended: counts.runs_already_ended,
             messages_cancelled: Some(counts.messages_cancelled).filter(|count| *count > 0),
+            messages_in_flight: Some(counts.messages_in_flight).filter(|count| *count > 0),
+            messages_already_sent: Some(counts.messages_already_sent).filter(|count| *count > 0),
         }
     }
 }

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::{TEST_SUFFIX, TriggerId};
 use belfry_request::caller::Caller;
 use belfry_request::fields::FieldProblem;
@@ -14,7 +15,7 @@ use belfry_workflows::triggers::{
 use serde_json::value::RawValue;
 
 use super::definitions::WorkflowName;
-use super::request::{ReadOptions, TriggeredWorkflowName, WorkflowPager};
+use super::request::{CancelKeyParameter, ReadOptions, TRIGGER_LIST_PARAMETERS, TriggeredWorkflowName, WorkflowPager};
 use super::test_trigger::test_recipient_id;
 use super::trigger_view::{TriggerData, TriggerList, TriggerReceiptView, TriggerView, WorkflowCancellation};
 use crate::key_audit::KeyAudit;
@@ -23,7 +24,7 @@ use crate::offload::poll_on_blocking_pool;
 use crate::openapi::{
     BodyProblems, Identifier, PathIdProblems, ReadProblems, TopicNotificationProblems, TriggerProblems,
 };
-use crate::paging::{PAGE_PARAMETERS, Page};
+use crate::paging::Page;
 use crate::problem::{Code, Problem};
 use crate::repeats::Attempt;
 use crate::request::auth::{Authorized, CanAdmin, CanRead, CanSend};
@@ -185,8 +186,11 @@ fn accepted_response(receipt: TriggerReceipt) -> Response {
 ///
 /// Cancels the runs of every trigger of this workflow that was accepted with the `cancel_key` before this request: runs
 /// that wait, items of open batches, and runs that do not exist yet. Their unsent messages are cancelled too if the
-/// trigger has `replace` or a step has `expires_at`, and are otherwise not affected.
+/// workflow has `keep_messages: false`, which is the default if the trigger has `replace` or a step has `expires_at`.
 /// An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later triggers.
+///
+/// With `sequence`, triggers that have one are selected by it instead of by their arrival, and always lose their unsent
+/// messages.
 #[utoipa::path(
     post,
     path = "/v1/workflows/{name}/cancel",
@@ -219,6 +223,10 @@ pub(crate) async fn cancel(
     }
     let owner = auth.caller.owner();
     let cancellations = &api.deps.workflows.cancellations;
+    if cancellation.sequence.is_some() {
+        api.require_format(StoreFormat::V0_5, "sequence").await?;
+        api.call_store("cancel_workflow", cancellations.store_sequence(&owner, &name, &cancellation)).await?;
+    }
     let triggers =
         api.call_store("cancel_workflow", cancellations.select(&owner, &name, &cancellation.cancel_key)).await?;
     let triggers = attempt.select(&api, "triggers", triggers).await?;
@@ -246,7 +254,8 @@ pub(crate) async fn cancel(
             pattern = "^([a-z0-9][a-z0-9._-]{0,63}|@topic)$",
             description = "The workflow's name, or `@topic` for topic notifications."
         ),
-        WorkflowPager
+        WorkflowPager,
+        CancelKeyParameter
     ),
     responses((status = 200, description = "A page of triggers.", body = TriggerList), PathIdProblems),
     security(("key" = []))
@@ -257,8 +266,10 @@ pub(crate) async fn list(
     TriggeredWorkflowName(name): TriggeredWorkflowName,
     uri: Uri,
 ) -> Result<Json<TriggerList>, Problem> {
-    let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, PAGE_PARAMETERS)?);
-    let list_future = api.deps.workflows.triggers.list_triggers(&owner, &name, options.after, options.limit);
+    let (owner, options) = (auth.caller.owner(), ReadOptions::from_uri(&uri, TRIGGER_LIST_PARAMETERS)?);
+    let cancel_key = options.cancel_key.as_deref();
+    let list_future =
+        api.deps.workflows.triggers.list_triggers(&owner, &name, cancel_key, options.after, options.limit);
     let page = api.call_store("list_triggers", list_future).await?;
     Ok(Json(Page::new(page.items.into_iter().map(Into::into), page.next_cursor.map(|cursor| cursor.to_string()))))
 }

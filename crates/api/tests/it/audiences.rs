@@ -85,7 +85,7 @@ async fn stored_recipients_are_selected_as_an_audience_by_attributes() {
         "draft"
     );
     assert_eq!(row_count(json!({"recipients": {"attributes": {"plan": "pro", "lang": "sv"}}})).await, 2);
-    // A recipient deleted in the meantime has no address, and one added later is not in the audience.
+    // A recipient deleted in the meantime is refused, and one added later is not in the audience.
     assert_eq!(app.request(Method::DELETE, "/v1/recipients/carl").send().await.status, 204);
     let tasks = Arc::default();
     let fan_out = start_fan_out(&app, &tasks);

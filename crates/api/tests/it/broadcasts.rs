@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::broadcasts::MAX_BROADCASTS;
+use belfry_core::ports::clock::Clock as _;
+use belfry_core::store_format::StoreFormat;
 use belfry_core::system::SystemTasks;
 use belfry_core::worker::Supervisor;
 use belfry_domain::BroadcastId;
@@ -444,4 +446,42 @@ async fn a_partial_broadcast_reaches_the_inbox_of_someone_without_a_device() {
     assert_eq!(broadcast["progress"]["refused"], 1, "Bob has neither channel");
     assert_eq!(notifications[0]["deliveries"][0]["channel"], "inbox");
     assert_eq!(notifications[0]["skipped_channels"], json!({"push": "no_address"}));
+}
+
+/// The class `marketing` expires after a day.
+#[tokio::test]
+async fn a_broadcast_that_would_begin_after_its_classs_expiry_waits_for_a_resume() {
+    let app = TestApp::new().await;
+    let hour = Duration::from_secs(3_600);
+    let mut paths = Vec::new();
+    for (key, starts_in) in [("today", hour), ("tomorrow", 50 * hour)] {
+        let mut request = broadcast_request();
+        request["starts_at"] = app.clock.now().plus(starts_in).to_rfc3339().into();
+        let path = create_broadcast(&app, key, &request).await;
+        upload(&app, &path, CSV, &audience_csv(3)).await;
+        assert_eq!(broadcast_action(&app, &path, "start").await.json()["state"], "running");
+        paths.push(path);
+    }
+    app.clock.advance(72 * hour);
+    let tasks = Arc::default();
+    let _fan_out = start_fan_out(&app, &tasks);
+    wait_for_state(&app, &paths[1], "done").await;
+    let paused = wait_for_state(&app, &paths[0], "paused").await;
+    assert_eq!(paused["why"], "late");
+    assert_eq!(paused["progress"]["walked"], 0);
+    broadcast_action(&app, &paths[0], "resume").await;
+    assert_eq!(wait_for_state(&app, &paths[0], "done").await["progress"]["accepted"], 3);
+}
+
+#[tokio::test]
+async fn a_late_broadcast_is_not_paused_while_version_0_4_must_be_able_to_read_it() {
+    let app = TestApp::with_options(TestAppOptions { keep_rollback: true, ..TestAppOptions::default() }).await;
+    StoreFormat::V0_4.write(&*app.store).await.unwrap();
+    let path = create_broadcast(&app, "today", &broadcast_request()).await;
+    upload(&app, &path, CSV, &audience_csv(3)).await;
+    broadcast_action(&app, &path, "start").await;
+    app.clock.advance(3 * DAY);
+    let tasks = Arc::default();
+    let _fan_out = start_fan_out(&app, &tasks);
+    wait_for_state(&app, &path, "done").await;
 }

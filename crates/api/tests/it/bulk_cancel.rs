@@ -239,7 +239,7 @@ async fn an_interrupted_cancellation_is_resumed_and_counts_each_notification_onc
 }
 
 /// Settles a claim with `outcome` and returns the delivery's resulting state.
-async fn settle_claim(app: &TestApp, claim: &Claim, outcome: Outcome) -> Value {
+pub(super) async fn settle_claim(app: &TestApp, claim: &Claim, outcome: Outcome) -> Value {
     let delivery = app.store.load(vec![claim.delivery.id]).await.unwrap().remove(0);
     let class = &policy().classes[&delivery.class];
     let context = StepContext {
@@ -257,8 +257,9 @@ async fn settle_claim(app: &TestApp, claim: &Claim, outcome: Outcome) -> Value {
     app.get(&format!("/v1/notifications/{id}")).await.json()["deliveries"][0]["state"].clone()
 }
 
-async fn claim_up_to(app: &TestApp, limit: u16) -> Vec<Claim> {
-    let lanes = vec![(Lane::new(OUTBOX_PROVIDER, Priority::Normal), limit)];
+pub(super) async fn claim_up_to(app: &TestApp, limit: u16) -> Vec<Claim> {
+    let lanes =
+        [Priority::Normal, Priority::Low].map(|priority| (Lane::new(OUTBOX_PROVIDER, priority), limit)).to_vec();
     let nonce = getrandom::u64().unwrap();
     app.store.claim(ClaimRequest { worker: "w1".into(), nonce, lanes, is_isolated: false }).await.unwrap().claims
 }

@@ -277,8 +277,8 @@ async fn cancellation_by_filter_supports_a_dry_run_and_is_idempotent() {
     let ids = dry_run["ids"].as_array().unwrap();
     assert!(ids.iter().all(|id| id.as_str().unwrap().starts_with("ntf_")), "{dry_run}");
     let expected = json!({"dry_run": true, "notifications": 3, "ids": ids, "cancelled": 3,
-        "cancelled_before": 0, "in_flight": 0, "ended": 0, "out": 0, "corrected_run": dry_run["corrected_run"],
-        "has_more": false});
+        "cancelled_before": 0, "in_flight": 0, "ended": 0, "dead_letters": 0, "out": 0,
+        "corrected_run": dry_run["corrected_run"], "has_more": false});
     assert_eq!(dry_run["corrected_run"]["code"], "needs_new_keys");
     assert_eq!(dry_run, expected);
     assert_eq!(app.get("/v1/notifications?state=cancelled").await.json()["data"], json!([]));

@@ -162,7 +162,7 @@ async fn only_a_filter_that_asks_for_expired_deliveries_finds_them() {
     ] {
         let redrive = preview(&app, key, filter.clone()).await;
         assert_eq!(redrive["found"], count, "{filter}");
-        assert_eq!(redrive["preview"].get("cancelled").is_some(), filter.get("kind").is_some());
+        assert_eq!(redrive["preview"].get("outdated").is_some(), filter.get("kind").is_some());
     }
     assert_eq!(app.get("/v1/dead-letters?kind=expired").await.json()["data"][0]["id"], id);
 }

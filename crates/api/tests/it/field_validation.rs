@@ -96,7 +96,10 @@ async fn channels_require_an_address_and_content() {
             vec!["/data"],
         ),
         (email_with(&|request| request["version"] = json!(3)), vec!["/version"]),
-        (email_with(&|request| request["content"]["cc"] = json!(["Ann@Example.com"])), vec!["/content/cc/0"]),
+        (
+            email_with(&|request| request["content"]["cc"] = json!(["bo@x.example", "Bo@X.example"])),
+            vec!["/content/cc/1"],
+        ),
         (email_with(&|request| request["content"]["cc"] = json!(["x"])), vec!["/content/cc/0"]),
     ] {
         assert_eq!(error_pointers(&app, &body).await, expected, "{body}");

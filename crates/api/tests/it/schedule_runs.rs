@@ -188,7 +188,7 @@ async fn a_refused_run_is_reported_and_does_not_block_other_schedules_or_later_s
     body["notification"]["to"] = json!({"recipient": "ann"});
     save_schedule(&app, "to-ann", &body).await;
     save_schedule(&app, "to-bob", &every_minute_schedule()).await;
-    assert!(app.request(Method::DELETE, path).send().await.status.is_success());
+    assert!(app.request(Method::PUT, path).json(&json!({})).send().await.status.is_success());
     app.clock.advance(MINUTE);
     run_due_schedules(&scheduler_deps(&app)).await.unwrap();
     assert_eq!(list_notifications(&app).await.len(), 1);

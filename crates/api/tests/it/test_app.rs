@@ -94,6 +94,8 @@ pub struct TestAppOptions {
     /// Whether the dashboard's routes are served too.
     pub dashboard: bool,
     pub policy: Policy,
+    /// Whether the store has an older format and keeps it, as with `store.keep_rollback`.
+    pub keep_rollback: bool,
 }
 
 impl Default for TestAppOptions {
@@ -112,6 +114,7 @@ impl Default for TestAppOptions {
             frozen_clock: false,
             dashboard: false,
             policy: policy(),
+            keep_rollback: false,
         }
     }
 }
@@ -221,7 +224,11 @@ fn api_deps(
         ServiceOptions {
             inboxes: Some(inboxes.clone()),
             stored_templates: Some(templates.clone()),
-            ..ServiceOptions::default()
+            format: if options.keep_rollback {
+                FormatGate::new(store.clone(), true, Arc::new(NoopTelemetry))
+            } else {
+                FormatGate::current()
+            },
         },
     ));
     let workflows = workflow_service(&services, store);

@@ -1,5 +1,6 @@
 //! Topics and workflows in broadcasts, schedules, erasure and the preferences page.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::ports::api_keys::KeyPermission;
@@ -10,7 +11,7 @@ use belfry_service::schedules::worker::run_due_schedules;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use crate::broadcasts::{broadcast_request, create_broadcast, upload};
+use crate::broadcasts::{broadcast_action, broadcast_request, create_broadcast, start_fan_out, upload, wait_for_state};
 use crate::recipient_pages::visit;
 use crate::schedule_runs::scheduler_deps;
 use crate::schedules::{app_at_full_minute, get_schedule, put_schedule, save_schedule};
@@ -52,6 +53,42 @@ async fn a_broadcast_goes_to_the_subscribers_who_have_not_muted_the_topic() {
     app.request(Method::PUT, "/v1/recipients/bob/topics/doc-7/mute").send().await;
     let response = upload(&app, &path, "application/json", selection).await;
     assert_eq!(response.json()["broadcast"]["rows"], 2, "{}", response.text);
+}
+
+#[tokio::test]
+async fn a_broadcast_to_a_workspaces_topic_honours_its_opt_outs() {
+    let mut app = TestApp::new().await;
+    app.api_key = app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await;
+    for (path, body) in [
+        ("/v1/brands/shop", json!({"name": "Shop", "workspace": true})),
+        ("/v1/brands/rival", json!({"name": "Rival"})),
+        ("/v1/topics/doc-7", json!({"brand": "shop"})),
+        ("/v1/recipients/ann", json!({"email": "ann@example.com"})),
+        ("/v1/recipients/bob", json!({"email": "bob@example.com"})),
+        ("/v1/preferences/bob?brand=shop", json!({"every": {"email": false}})),
+    ] {
+        request_expecting_success(&app, Method::PUT, path, &body).await;
+    }
+    subscribe(&app, &["ann", "bob"]).await;
+    let selection = r#"{"recipients": {"topic": "doc-7"}}"#;
+
+    let mut as_rival = broadcast_request();
+    as_rival["notification"]["brand"] = "rival".into();
+    let path = create_broadcast(&app, "rival", &as_rival).await;
+    assert_eq!(upload(&app, &path, "application/json", selection).await.error_pointers(), ["/recipients/topic"]);
+
+    let path = create_broadcast(&app, "k", &broadcast_request()).await;
+    let preview_path = format!("{path}/preview");
+    for (audience, suppressed_count) in [(selection, 1), (r#"{"recipients": {}}"#, 0), (selection, 1)] {
+        assert_eq!(upload(&app, &path, "application/json", audience).await.status, 200);
+        let preview = request_expecting_success(&app, Method::POST, &preview_path, &json!({})).await;
+        assert_eq!(preview["suppressed"], suppressed_count, "{audience}");
+    }
+    let tasks = Arc::default();
+    let _fan_out = start_fan_out(&app, &tasks);
+    broadcast_action(&app, &path, "start").await;
+    assert_eq!(wait_for_state(&app, &path, "done").await["progress"]["suppressed"], 1);
+    assert_eq!(app.get("/v1/notifications?brand=shop").await.json()["data"].as_array().unwrap().len(), 2);
 }
 
 #[tokio::test]

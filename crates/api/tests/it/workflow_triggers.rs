@@ -318,3 +318,41 @@ async fn a_refusal_names_the_variable_that_the_data_lacks() {
     let response = post_with_key(&app, TRIGGER_PATH, "k", &json!({"to": {"topics": ["buyers"]}})).await;
     assert_eq!(response.json()["errors"][0]["missing_variable"], "order");
 }
+
+#[tokio::test]
+async fn a_sequence_orders_triggers_and_cancellations_and_a_cancel_key_lists_what_is_left() {
+    const CANCEL_PATH: &str = "/v1/workflows/shipping/cancel";
+    let app = delayed_mail_app().await;
+    let trigger = async |sequence: i64| {
+        let mut body = order_trigger();
+        body["replace"] = json!(true);
+        body["sequence"] = json!(sequence);
+        let response = post_with_key(&app, TRIGGER_PATH, &format!("version-{sequence}"), &body).await;
+        assert_eq!(response.status, 202, "{}", response.text);
+        response.json()
+    };
+    let cancel = async |sequence: i64| {
+        post(&app, CANCEL_PATH, &json!({"cancel_key": "order-42", "sequence": sequence})).await.json()["triggers"]
+            .take()
+    };
+    assert_eq!(cancel(2).await, 0);
+    let stale = trigger(2).await;
+    assert_eq!(stale["superseded"], true);
+    let view = app.get(&format!("/v1/triggers/{}", stale["id"].as_str().unwrap())).await.json();
+    assert_eq!(json!([view["state"], view["sequence"], view["superseded"]]), json!(["cancelled", 2, true]));
+    let current = trigger(4).await;
+    assert_eq!(current.get("superseded"), None);
+    trigger_and_process(&app, "other", &json!({"to": {"recipients": ["ann"]}, "data": {"order": 1}})).await;
+    let listed = app.get("/v1/workflows/shipping/triggers?cancel_key=order-42").await.json();
+    assert_eq!(listed["data"], json!([current]));
+    assert_eq!(cancel(3).await, 0);
+    assert_eq!(cancel(4).await, 1);
+
+    for body in
+        [json!({"cancel_key": "k", "sequence": 1, "recipients": ["ann"]}), json!({"cancel_key": "k", "sequence": 1.5})]
+    {
+        let response = post(&app, CANCEL_PATH, &body).await;
+        assert_eq!(response.status, 422);
+        assert_eq!(response.error_pointers(), ["/sequence"]);
+    }
+}

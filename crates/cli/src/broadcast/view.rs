@@ -142,6 +142,7 @@ fn describe_state_reason(reason: &str) -> &str {
             "the store was restored from a backup: rows after this position may already have been sent; resuming \
              sends them again"
         }
+        "late" => "it could not begin within its class's expiry: resume it if the message is still true, or abort it",
         "left_alone" => "inactive for 30 days",
         other => other,
     }

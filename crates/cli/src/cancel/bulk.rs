@@ -32,6 +32,7 @@ struct BulkCanceller<'a> {
     filter: &'a Map<String, Value>,
     reason: Option<&'a str>,
     dry_run: bool,
+    ends_runs: bool,
     /// SIGINT listener. Installed only after the confirmation prompt, so that Ctrl-C works normally at the prompt.
     interrupt_signal: Option<Signal>,
 }
@@ -44,7 +45,8 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
     let export_writer = args.export.as_deref().map(ExportWriter::create).transpose()?;
     let pause = if args.pause { Some(create_pause(&client, args, filter).await?) } else { None };
     let reason = args.why.as_deref();
-    let mut canceller = BulkCanceller { client: &client, filter, reason, dry_run: true, interrupt_signal: None };
+    let mut canceller =
+        BulkCanceller { client: &client, filter, reason, dry_run: true, ends_runs: args.runs, interrupt_signal: None };
     let mut expected_count = None;
     if !args.dry_run && !args.yes && stdin().is_terminal() && stderr().is_terminal() {
         let dry_run_result = canceller.cancel_all_pages(args.cursor.clone(), None).await?;
@@ -70,6 +72,14 @@ pub async fn run(context: &CommandContext, args: &CancelArgs, filter: &Map<Strin
         None => None,
     };
     print_report(context, args, &totals, (pause.as_ref(), exported_row_count))
+}
+
+/// Ends all runs of a workflow, and cancels its unsent messages.
+pub async fn cancel_workflow(client: &Client, name: &str, reason: &str) -> Result<CancellationPage, CommandError> {
+    let filter = &Map::from_iter([("workflow".to_owned(), name.into())]);
+    let mut canceller =
+        BulkCanceller { client, filter, reason: Some(reason), dry_run: false, ends_runs: true, interrupt_signal: None };
+    canceller.cancel_all_pages(None, None).await
 }
 
 fn print_report(
@@ -125,6 +135,9 @@ impl BulkCanceller<'_> {
         let mut body = json!({ "filter": self.filter, "dry_run": self.dry_run });
         if let Some(reason) = self.reason {
             body["why"] = reason.into();
+        }
+        if self.ends_runs {
+            body["runs"] = true.into();
         }
         let request = Request::from_path(Method::POST, CANCELLATIONS_PATH).json(&body);
         let mut pager = Pager::new(start_cursor);

@@ -1,6 +1,6 @@
 //! The `cancel` command: cancels one notification, or all that match the filters, page by page.
 
-mod bulk;
+pub(crate) mod bulk;
 
 use std::path::PathBuf;
 
@@ -31,6 +31,10 @@ pub struct CancelArgs {
     /// Continue an earlier command from the cursor that it printed when it was interrupted
     #[arg(long, conflicts_with = "id")]
     cursor: Option<String>,
+    /// Also end the runs of the matching triggers; only with --workflow, --recipient, --reference, --group, --from
+    /// and --until. Implied if --workflow is the only filter
+    #[arg(long, conflicts_with = "id")]
+    runs: bool,
     /// First pause the group, template or class, so that nothing is sent in the meantime
     #[arg(long, conflicts_with_all = ["id", "dry_run"])]
     pause: bool,
@@ -86,6 +90,7 @@ async fn cancel_one(context: &CommandContext, args: &CancelArgs, client: &Client
         cancelled: count_ids(&cancellation.cancelled),
         in_flight: count_ids(&cancellation.in_flight),
         ended: count_ids(&cancellation.ended),
+        dead_letters: count_ids(&cancellation.dead_letters),
         out: possibly_arrived_deliveries.count() as u32,
         ..CancellationPage::default()
     };
@@ -99,7 +104,11 @@ fn add_page(totals: &mut CancellationPage, page: CancellationPage) {
     totals.cancelled_before += page.cancelled_before;
     totals.in_flight += page.in_flight;
     totals.ended += page.ended;
+    totals.dead_letters += page.dead_letters;
     totals.out += page.out;
+    totals.runs_cancelled += page.runs_cancelled;
+    totals.runs_remaining += page.runs_remaining;
+    totals.runs_remaining_partial |= page.runs_remaining_partial;
     totals.paused_broadcasts.extend(page.paused_broadcasts);
     totals.cancelled_triggers.extend(page.cancelled_triggers);
     totals.corrected_run = page.corrected_run;
@@ -111,6 +120,17 @@ fn totals_json(totals: &CancellationPage, dry_run: bool) -> Value {
         "cancelled_before": totals.cancelled_before, "in_flight": totals.in_flight, "ended": totals.ended,
         "out": totals.out,
     });
+    let counts = [
+        ("dead_letters", totals.dead_letters.into()),
+        ("runs_cancelled", totals.runs_cancelled),
+        ("runs_remaining", totals.runs_remaining),
+    ];
+    for (name, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+        body[name] = count.into();
+    }
+    if totals.runs_remaining_partial {
+        body["runs_remaining_partial"] = true.into();
+    }
     if !totals.paused_broadcasts.is_empty() {
         body["paused_broadcasts"] = json!(totals.paused_broadcasts);
     }
@@ -120,7 +140,7 @@ fn totals_json(totals: &CancellationPage, dry_run: bool) -> Value {
     body
 }
 
-fn format_totals(totals: &CancellationPage, dry_run: bool) -> String {
+pub(crate) fn format_totals(totals: &CancellationPage, dry_run: bool) -> String {
     let notifications_text = plural(totals.notifications, "notification", "notifications");
     let format_deliveries = |count: u32| plural(count, "delivery", "deliveries");
     let already_cancelled_count = totals.cancelled_before;
@@ -148,9 +168,27 @@ fn format_totals(totals: &CancellationPage, dry_run: bool) -> String {
             format!("The unfinished runs of {} {verb} cancelled.\n", plural(count, "trigger", "triggers"))
         }
     };
+    let dead_letters_text = match totals.dead_letters {
+        0 => String::new(),
+        count => format!("{} stopped (will not be redriven), ", plural(count, "dead letter", "dead letters")),
+    };
     format!(
-        "{notifications_text}: {cancelled_text}, {} in flight (will not be retried), {} already finished; {} \
-         in total may have reached a recipient\n{pause_notes}{triggers_note}",
-        totals.in_flight, totals.ended, totals.out,
+        "{notifications_text}: {cancelled_text}, {dead_letters_text}{} in flight (will not be retried), {} already \
+         finished; {} in total may have reached a recipient\n{pause_notes}{triggers_note}{}",
+        totals.in_flight,
+        totals.ended.saturating_sub(totals.dead_letters),
+        totals.out,
+        format_remaining_runs(totals),
     )
+}
+
+fn format_remaining_runs(totals: &CancellationPage) -> String {
+    let runs = plural(totals.runs_remaining, "workflow run is", "workflow runs are");
+    let subject = match (totals.runs_remaining, totals.runs_remaining_partial) {
+        (0, false) => return String::new(),
+        (0, true) => "Workflow runs may be".to_owned(),
+        (_, false) => runs,
+        (_, true) => format!("At least {runs}"),
+    };
+    format!("{subject} unfinished and may send more. To end them, add --runs.\n")
 }

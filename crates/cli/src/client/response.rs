@@ -1,5 +1,6 @@
 //! Turns the server's responses into output, error messages and exit codes.
 
+use belfry_api::workflows::RUNS_REMAINING;
 use belfry_client::{Answer, FieldProblem, Problem};
 use reqwest::StatusCode;
 use serde::de::DeserializeOwned;
@@ -18,6 +19,8 @@ pub struct ApiResponse {
     /// Whether the response had `Idempotency-Replayed: true`.
     pub replayed: bool,
     pub(super) etag: Option<String>,
+    /// The `Runs-Remaining` of a deleted workflow.
+    pub runs_remaining: Option<u64>,
     pub body: Value,
     /// The raw response body.
     pub text: String,
@@ -42,6 +45,7 @@ impl TryFrom<Answer> for ApiResponse {
             problem: answer.problem(),
             replayed: answer.replayed(),
             etag: answer.headers.get("etag").and_then(|value| value.to_str().ok()).map(str::to_owned),
+            runs_remaining: answer.headers.get(RUNS_REMAINING).and_then(|value| value.to_str().ok()?.parse().ok()),
             body: answer.json().unwrap_or_default(),
             text: String::from_utf8_lossy(&answer.body).into_owned(),
         })

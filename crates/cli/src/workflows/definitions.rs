@@ -1,20 +1,23 @@
 //! `workflows list`, `show`, `push` and `delete`.
 
+use std::io::{IsTerminal as _, stderr, stdin};
 use std::path::PathBuf;
 
 use belfry_api::workflows::definition_view::{WorkflowList, WorkflowView};
 use belfry_api::workflows::request::is_derived_name;
-use belfry_domain::Key;
 use belfry_domain::workflow::check_workflow_name;
+use belfry_domain::{Key, plural};
 use belfry_workflows::definitions::{MAX_DEFINITION_BYTES, read_document};
 use clap::Args;
 use serde_json::json;
 
 use super::drafts;
 use crate::CommandContext;
+use crate::cancel::bulk::cancel_workflow;
+use crate::cancel::format_totals;
 use crate::client::{Client, ServerArgs};
 use crate::exit::{CommandError, Exit};
-use crate::terminal::{Format, format_table, print, print_json, print_json_text};
+use crate::terminal::{Format, ask_yes_no, format_table, print, print_json, print_json_text};
 
 const WORKFLOWS_PATH: &str = "/v1/workflows";
 
@@ -45,6 +48,9 @@ pub struct DeleteArgs {
     /// Discard the draft instead
     #[arg(long)]
     draft: bool,
+    /// Also end its unfinished runs, and cancel its unsent messages
+    #[arg(long, conflicts_with = "draft")]
+    runs: bool,
 }
 
 #[derive(Args)]
@@ -153,13 +159,37 @@ pub async fn delete(context: &CommandContext, client: &Client, args: &DeleteArgs
     // Deleting is idempotent, but a mistyped name must not look as if a workflow had been deleted.
     let existed = client.get(&path).await?.status != 404
         || !args.draft && client.get(&format!("{path}/draft")).await?.status == 200;
-    client.delete(&path).await?.error_for_status()?;
-    match context.output.format {
-        Format::Json => print_json(&json!({ "name": name, "deleted": existed }))?,
-        Format::Table if args.draft && existed => print(&format!("the draft of {name} is discarded\n"))?,
-        Format::Table if args.draft => print(&format!("{name} has no draft\n"))?,
-        Format::Table if existed => print(&format!("{name} deleted; runs that have started go on\n"))?,
-        Format::Table => print("no workflow has this name; see `belfry workflows list`\n")?,
+    let mut runs_remaining = client.delete(&path).await?.error_for_status()?.runs_remaining.unwrap_or(0);
+    let is_table = context.output.format == Format::Table;
+    if is_table {
+        print(&match (args.draft, existed) {
+            (true, true) => format!("the draft of {name} is discarded\n"),
+            (true, false) => format!("{name} has no draft\n"),
+            (false, true) => format!("{name} deleted\n"),
+            (false, false) if runs_remaining > 0 => format!("{name} was already deleted\n"),
+            (false, false) => "no workflow has this name; see `belfry workflows list`\n".to_owned(),
+        })?;
+    }
+    let remark = format!("{} unfinished and may send more.", plural(runs_remaining, "run is", "runs are"));
+    let can_ask = is_table && runs_remaining > 0 && stdin().is_terminal() && stderr().is_terminal();
+    let mut runs_cancelled = 0;
+    if args.runs || can_ask && ask_yes_no(&format!("{remark} End them, and cancel their unsent messages?"))? {
+        let totals = cancel_workflow(client, name, "its workflow was deleted").await?;
+        runs_cancelled = totals.runs_cancelled;
+        runs_remaining = 0;
+        if is_table {
+            print(&format_totals(&totals, false))?;
+        }
+    }
+    if !is_table {
+        let mut body = json!({ "name": name, "deleted": existed });
+        let counts = [("runs_remaining", runs_remaining), ("runs_cancelled", runs_cancelled)];
+        for (field, count) in counts.into_iter().filter(|(_, count)| *count > 0) {
+            body[field] = count.into();
+        }
+        print_json(&body)?;
+    } else if runs_remaining > 0 {
+        print(&format!("{remark} To end them, run this command again with --runs.\n"))?;
     }
     Ok(Exit::Ok)
 }

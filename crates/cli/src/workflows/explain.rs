@@ -179,7 +179,12 @@ pub(super) fn format_trigger(output: &OutputStyle, trigger: &Value) -> String {
         Some(format_heading(output, trigger)),
         Some(format!("Accepted {} from {}.", field_text(trigger, "created_at"), field_text(trigger, "requested_by"))),
         join_items(&trigger["topics"]).map(|topics| format!("Topics: {topics}.")),
-        trigger["cancelled_at"].as_str().map(|at| format!("Cancelled {at}.")),
+        trigger["sequence"].as_i64().map(|sequence| format!("Sequence: {sequence}.")),
+        if trigger["superseded"] == true {
+            Some("Superseded: a higher trigger, or a cancellation at least as high, had arrived first.".to_owned())
+        } else {
+            trigger["cancelled_at"].as_str().map(|at| format!("Cancelled {at}."))
+        },
         Some(format!("Runs: {}.", describe_counts(&trigger["runs"]).unwrap_or_else(|| "none".into()))),
         no_address_count.map(|count| format!("Runs whose recipient had no address for a step: {count}.")),
         describe_counts(skipped).map(|counts| format!("Left out: {counts}.")),

@@ -38,7 +38,7 @@ pub enum WorkflowsCommand {
     Rollback(drafts::PublishArgs),
     /// List a workflow's published versions
     Versions(NameArgs),
-    /// Delete a stored workflow; runs that have started go on
+    /// Delete a stored workflow; runs that have started go on, unless you end them
     Delete(DeleteArgs),
     /// Play a workflow in virtual time and print who would get what and when; exit code 3 on problems
     Test(play::TestArgs),

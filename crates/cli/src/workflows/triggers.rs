@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use belfry_client::WorkflowCancellation;
+use belfry_client::{Method, Request, WorkflowCancellation};
 use belfry_core::message::mail::MAX_ATTACHMENT_BYTES;
 use belfry_core::text::file;
 use belfry_domain::plural;
@@ -42,6 +42,18 @@ pub struct SharedTriggerArgs {
     /// Id of the stored brand to send under
     #[arg(long, value_name = "ID")]
     brand: Option<String>,
+    /// Your own reference, for finding the notifications
+    #[arg(long)]
+    reference: Option<String>,
+    /// Group for finding and cancelling the notifications together
+    #[arg(long)]
+    group: Option<String>,
+    /// What the notifications are about, such as order:42; used by caps
+    #[arg(long)]
+    scope: Option<String>,
+    /// The notifications' metadata as a JSON object: text, @FILE, or - for standard input
+    #[arg(long, value_name = "JSON")]
+    metadata: Option<String>,
     #[command(flatten)]
     pub server: ServerArgs,
 }
@@ -63,6 +75,15 @@ pub struct TriggerArgs {
     /// Cancel the earlier triggers with this cancel key, and their unsent messages
     #[arg(long, requires = "cancel_key")]
     replace: bool,
+    /// Order by this number instead of by arrival: a trigger that arrives after a higher one sends nothing
+    #[arg(long, value_name = "NUMBER", requires = "replace", allow_negative_numbers = true)]
+    sequence: Option<i64>,
+    /// Send a copy of the one recipient's emails to this address; repeat for several
+    #[arg(long, value_name = "ADDRESS")]
+    cc: Vec<String>,
+    /// Like --cc, but the emails do not show the address
+    #[arg(long, value_name = "ADDRESS")]
+    bcc: Vec<String>,
     /// Attach this file to the emails; repeat for several
     #[arg(long, value_name = "FILE")]
     attach: Vec<PathBuf>,
@@ -82,6 +103,9 @@ pub struct CancelArgs {
     /// Cancel only this recipient's runs; repeat for several
     #[arg(long, value_name = "ID", value_parser = parse_id)]
     recipient: Vec<String>,
+    /// Cancel the triggers with the same or a lower sequence, even those that arrive later, and spare higher ones
+    #[arg(long, value_name = "NUMBER", conflicts_with = "recipient", allow_negative_numbers = true)]
+    sequence: Option<i64>,
     #[command(flatten)]
     pub server: ServerArgs,
 }
@@ -90,6 +114,9 @@ pub struct CancelArgs {
 pub struct ListArgs {
     /// The workflow's name, or @topic for topic notifications
     name: String,
+    /// List only the triggers with this cancel key that were not replaced
+    #[arg(long, value_name = "KEY")]
+    cancel_key: Option<String>,
     /// Maximum number of results
     #[arg(long, default_value_t = 50)]
     limit: usize,
@@ -110,6 +137,14 @@ struct TriggerBody<'a, T> {
     exclude: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
     brand: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reference: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    group: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    scope: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    metadata: Option<Box<RawValue>>,
 }
 
 fn parse_person(text: &str) -> Result<serde_json::Value, &'static str> {
@@ -122,6 +157,7 @@ fn flag_for_pointer(pointer: &str) -> Option<String> {
     match field {
         "data" | "content" => Some(format!("--{field} {rest}").trim_end().to_owned()),
         "actor" | "exclude" | "brand" | "class" | "category" | "template" => Some(format!("--{field}")),
+        "reference" | "group" | "scope" | "metadata" | "cc" | "bcc" | "sequence" => Some(format!("--{field}")),
         "attachments" => Some("--attach".into()),
         "channels" => Some("--channel".into()),
         "cancel_key" => Some("the cancel key".into()),
@@ -147,10 +183,16 @@ impl SharedTriggerArgs {
             actor: self.actor.as_ref(),
             exclude: &self.exclude,
             brand: self.brand.as_deref(),
+            reference: self.reference.as_deref(),
+            group: self.group.as_deref(),
+            scope: self.scope.as_deref(),
+            metadata: self.metadata.as_deref().map(|metadata| read_json_arg("--metadata", metadata)).transpose()?,
         })?;
         post_with_key(context, client, path, self.key.as_ref(), body, |receipt, is_duplicate| {
             let result = if is_duplicate {
                 "duplicate; nothing new was started"
+            } else if receipt["superseded"] == true {
+                "superseded; it sends nothing, because a newer trigger or cancellation arrived first"
             } else {
                 "accepted; follow it with `belfry explain`"
             };
@@ -209,6 +251,14 @@ pub async fn trigger(context: &CommandContext, client: &Client, args: &TriggerAr
     if args.replace {
         fields["replace"] = true.into();
     }
+    if let Some(sequence) = args.sequence {
+        fields["sequence"] = sequence.into();
+    }
+    for (name, addresses) in [("cc", &args.cc), ("bcc", &args.bcc)] {
+        if !addresses.is_empty() {
+            fields[name] = json!(addresses);
+        }
+    }
     if args.partial {
         fields["partial"] = true.into();
     }
@@ -232,9 +282,22 @@ pub async fn cancel(context: &CommandContext, client: &Client, args: &CancelArgs
     if !args.recipient.is_empty() {
         body["recipients"] = json!(args.recipient);
     }
+    if let Some(sequence) = args.sequence {
+        body["sequence"] = sequence.into();
+    }
     let path = format!("{}/cancel", workflow_path(&args.name)?);
     let response = client.post(&path, None, body.to_string()).await?.error_for_status_with_flags(&flag_for_pointer)?;
-    response.print(context, "a cancellation", describe_cancellation)
+    // The server stores a sequence under any name, so a mistyped one would look like a success.
+    let is_unknown_workflow = args.sequence.is_some()
+        && response.body["triggers"] == 0
+        && client.get(&workflow_path(&args.name)?).await.is_ok_and(|workflow| workflow.status.as_u16() == 404);
+    response.print(context, "a cancellation", |counts: &WorkflowCancellation| match args.sequence {
+        _ if is_unknown_workflow => format!("Nothing was cancelled: no workflow is named {}.\n", args.name),
+        Some(sequence) if counts.triggers == 0 => {
+            format!("No trigger matched. One that arrives later with a sequence up to {sequence} sends nothing.\n")
+        }
+        _ => describe_cancellation(counts),
+    })
 }
 
 fn describe_cancellation(counts: &WorkflowCancellation) -> String {
@@ -252,6 +315,8 @@ fn describe_cancellation(counts: &WorkflowCancellation) -> String {
         (counts.runs_pending, "run", "runs", "will be ended in the background; a send in progress may complete"),
         (counts.runs_already_ended, "run", "runs", "had already ended"),
         (counts.messages_cancelled, "unsent message is", "unsent messages are", "cancelled"),
+        (counts.messages_in_flight, "message is", "messages are", "in flight, and will not be retried"),
+        (counts.messages_already_sent, "message", "messages", "may already have arrived"),
     ] {
         if count > 0 {
             text.push_str(&format!("{} {remark}.\n", plural(count, singular, plural_form)));
@@ -262,7 +327,15 @@ fn describe_cancellation(counts: &WorkflowCancellation) -> String {
 
 pub async fn list(context: &CommandContext, client: &Client, args: &ListArgs) -> anyhow::Result<Exit> {
     let path = format!("{}/triggers", triggered_workflow_path(&args.name)?);
-    Listing::fetch(client, &path, args.limit).await?.print(context, "triggers", &["ID", "CREATED", "VERSION"], |item| {
-        json_cells(item, &["id", "created_at", "version"])
-    })
+    let mut request = Request::from_path(Method::GET, &path);
+    if let Some(cancel_key) = &args.cancel_key {
+        request = request.query("cancel_key", cancel_key);
+    }
+    let flag_for_query = |pointer: &str| (pointer == "/query/cancel_key").then(|| "--cancel-key".to_owned());
+    Listing::fetch_with_flags(client, &request, args.limit, flag_for_query).await?.print(
+        context,
+        "triggers",
+        &["ID", "CREATED", "VERSION", "SEQUENCE"],
+        |item| json_cells(item, &["id", "created_at", "version", "sequence"]),
+    )
 }

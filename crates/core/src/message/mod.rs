@@ -167,6 +167,13 @@ impl RenderedContent {
             Self::Webhook { body } => body,
         }
     }
+
+    /// Whether this is the APNs push that ends a Live Activity.
+    #[must_use]
+    pub fn ends_live_activity(&self) -> bool {
+        let Self::Push { payload, .. } = self else { return false };
+        serde_json::from_str::<serde_json::Value>(payload).is_ok_and(|body| body["aps"]["event"] == "end")
+    }
 }
 
 /// The people who caused an inbox message.

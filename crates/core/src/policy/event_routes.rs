@@ -48,7 +48,7 @@ pub struct EventRoute {
     /// The sources that the route applies to; empty means all.
     #[serde(default)]
     pub sources: Vec<String>,
-    /// The workflow to trigger. Without one, the route sends a notification of `class` from `template`.
+    /// The workflow to trigger or, with `cancel`, whose triggers to cancel. Without one, the route sends a notification of `class` from `template`.
     pub workflow: Option<String>,
     #[serde(default)]
     pub class: String,
@@ -58,6 +58,7 @@ pub struct EventRoute {
     pub channels: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
+    #[serde(default)]
     pub to: BTreeMap<String, String>,
     /// JSON pointer to the template's data. Defaults to `/data`.
     #[serde(rename = "data")]
@@ -67,6 +68,18 @@ pub struct EventRoute {
     pub scope: Option<String>,
     pub reference: Option<String>,
     pub group: Option<String>,
+    /// JSON pointer to an object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metadata: Option<String>,
+    /// Gives one address, or points to a list of them, as does `bcc`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cc: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bcc: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub collapse: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     pub unique: Option<String>,
     pub send_at: Option<String>,
     pub expires_at: Option<String>,
@@ -75,6 +88,11 @@ pub struct EventRoute {
     pub cancel_key: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub replace: bool,
+    /// Cancels the workflow's triggers that have `cancel_key`, instead of triggering it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cancel: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sequence: Option<String>,
 }
 
 impl EventRoute {
@@ -83,7 +101,7 @@ impl EventRoute {
         self.sources.is_empty() || self.sources.iter().any(|name| name == source)
     }
 
-    /// Returns the optional text fields that the route sets, with their expressions.
+    /// Returns the optional fields that the route sets, with their expressions.
     pub fn field_mappings(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let fields = [
             ("brand", &self.brand),
@@ -91,11 +109,17 @@ impl EventRoute {
             ("scope", &self.scope),
             ("reference", &self.reference),
             ("group", &self.group),
+            ("metadata", &self.metadata),
+            ("cc", &self.cc),
+            ("bcc", &self.bcc),
+            ("collapse", &self.collapse),
+            ("version", &self.version),
             ("unique", &self.unique),
             ("send_at", &self.send_at),
             ("expires_at", &self.expires_at),
             ("actor", &self.actor),
             ("cancel_key", &self.cancel_key),
+            ("sequence", &self.sequence),
         ];
         fields.into_iter().filter_map(|(name, expression)| Some((name, expression.as_deref()?)))
     }

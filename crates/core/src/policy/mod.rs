@@ -10,6 +10,7 @@ pub mod overrides;
 pub mod phone_aliases;
 pub mod recent_sends;
 pub mod regions;
+pub mod removals;
 pub mod retained;
 pub mod routing;
 pub mod sender_refusals;

@@ -30,6 +30,9 @@ pub trait RunEraser: Send + Sync + 'static {
         retention: &dyn RetentionStore,
     ) -> Result<bool, StoreError>;
 
+    /// Removes the addresses with these hashes from the Cc and Bcc of triggers, whose runs go on without them.
+    async fn erase_copies(&self, owner: &Owner, address_hashes: &[String]) -> Result<(), StoreError>;
+
     /// Deletes the content of a page of other people's notifications that name the person as an actor. Call it after
     /// [`Self::erase_runs`] has finished.
     async fn erase_actor(

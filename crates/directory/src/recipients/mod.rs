@@ -10,6 +10,7 @@ pub mod own_devices;
 pub mod patch;
 pub mod preview;
 pub mod profiles;
+mod removals;
 pub mod request;
 pub mod tokens;
 

@@ -60,7 +60,7 @@ impl RecipientService {
         let keeps_times = self.platform.format.allows(StoreFormat::V0_3).await?;
         profile.written_at = keeps_times.then(|| (ALL_FIELDS.to_owned(), write.at)).into_iter().collect();
         let change = ProfileSwap { recipient: write.id, expected: stored.profile, new: profile };
-        self.preferences.carry_over_unsubscribes(owner, std::slice::from_ref(&change)).await?;
+        self.prepare_address_changes(owner, std::slice::from_ref(&change)).await?;
         self.store.put_profile(owner, id, &change.new).await?;
         Ok(Upserted { value: Recipient { profile: change.new, ..stored }, is_new })
     }
@@ -124,7 +124,7 @@ impl RecipientService {
                 swaps.push(ProfileSwap { recipient: write.id.clone(), expected, new });
                 attempted.push(write);
             }
-            self.preferences.carry_over_unsubscribes(owner, &swaps).await?;
+            self.prepare_address_changes(owner, &swaps).await?;
             let results = self.store.swap_profiles(owner, swaps).await?;
             writes =
                 attempted.into_iter().zip(results).filter(|(_, is_done)| !is_done).map(|(write, _)| write).collect();

@@ -1,5 +1,7 @@
 //! Fan-out progress: which node owns it, how many rows may be sent next, and the results.
 
+use std::time::Duration;
+
 use super::{
     Broadcast, BroadcastCounts, BroadcastState, FanOutOwner, HaltReason, MAX_REPORTED_ROWS, RowCursor, RowProblem,
 };
@@ -74,6 +76,26 @@ impl Broadcast {
     #[must_use]
     pub fn pause_for_restore(&self) -> Self {
         self.to_paused(HaltReason::Restored)
+    }
+
+    /// Whether the fan-out has not begun since the broadcast was started or resumed, and is more than `expiry` overdue.
+    /// Rows that wait for a local time are not due before it.
+    #[must_use]
+    pub fn is_too_late_to_begin(&self, expiry: Duration, now: UnixMs) -> bool {
+        let Some(baseline) = self.progress_baseline.filter(|_| self.state == BroadcastState::Running) else {
+            return false;
+        };
+        let is_overdue = |due_at: UnixMs| now.since(due_at) > expiry;
+        baseline.processed_rows == self.counts.processed
+            && is_overdue(baseline.started_at)
+            && self.plan.local_send_time.as_ref().and_then(|local| local.resolve(None)).is_none_or(is_overdue)
+    }
+
+    /// Pauses a broadcast that [is too late to begin](Self::is_too_late_to_begin). The time until it is abandoned counts
+    /// from now, because it may have been started months ago.
+    #[must_use]
+    pub fn pause_as_late(&self, now: UnixMs) -> Self {
+        Self { touched_at: now, ..self.to_paused(HaltReason::Late) }
     }
 
     /// Pauses because rows are missing from the store; the file must be uploaded again.

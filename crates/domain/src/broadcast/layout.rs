@@ -51,4 +51,10 @@ impl Broadcast {
         let is_needed = self.audience.is_some() && *layout != AudienceLayout::default();
         Self { layout: is_needed.then(|| layout.clone()), ..self }
     }
+
+    /// Adds the brand of the audience's topic to the result of [`Self::complete_upload`].
+    #[must_use]
+    pub fn with_audience_brand(self, brand: Option<&str>) -> Self {
+        Self { audience_brand: self.audience.and(brand).map(str::to_owned), ..self }
+    }
 }

@@ -50,6 +50,8 @@ named_enum!(
         Restored = "restored",
         /// The broadcast was left untouched for too long.
         Abandoned = "left_alone",
+        /// The fan-out could not begin within its class's expiry, so its message may no longer be true.
+        Late = "late",
     }
 );
 
@@ -234,6 +236,9 @@ pub struct Broadcast {
     /// The column mapping and cell formats of the audience. Without it, the rows' data is plain JSON.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layout: Option<AudienceLayout>,
+    /// The brand of the topic that the audience came from, unless the content names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub audience_brand: Option<String>,
     /// The upload in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Upload>,
@@ -300,6 +305,7 @@ impl Broadcast {
             ended_at: None,
             audience: None,
             layout: None,
+            audience_brand: None,
             upload: None,
             upload_count: 0,
             obsolete_chunks: Vec::new(),

@@ -144,6 +144,7 @@ impl Broadcast {
 
     pub(super) fn discard_audience(&mut self) {
         self.layout = None;
+        self.audience_brand = None;
         if let Some(Audience { upload_number, chunk_count, .. }) = self.audience.take() {
             self.mark_obsolete(ObsoleteChunks { upload_number, chunk_count });
         }

@@ -77,6 +77,10 @@ impl Reason {
             ReasonCode::EndpointGone => "the webhook receiver reported that the endpoint is permanently gone",
             ReasonCode::EndpointRemoved => "its endpoint is no longer registered",
             ReasonCode::DestinationRemoved => "the recipient's destination was deleted or replaced",
+            ReasonCode::RecipientRemoved => "the recipient was deleted while the message waited",
+            ReasonCode::AddressRemoved => {
+                "the address was removed from the recipient's profile while the message waited"
+            }
             ReasonCode::QuotaExceeded => "the account's sending quota at the provider is used up",
             ReasonCode::AccountRefused => "the account at the provider is suspended, blocked or limited to a trial",
             ReasonCode::SenderRefused => "the provider does not allow sending from this address or number",

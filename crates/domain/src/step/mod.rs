@@ -1,15 +1,17 @@
 //! The delivery state machine: one pure function from a delivery and an event to the next delivery and the telemetry to
 //! emit. The result is stored with one conditional write. No other code decides a delivery's state.
 
+mod actions;
 mod expired;
 mod receipts;
+mod stops;
 
 use std::time::Duration;
 
-use crate::action::{Action, ActionRequest};
+use crate::action::Action;
 use crate::admission::{AdmissionVerdict, MAX_RECHECK_INTERVAL};
 use crate::class::Class;
-use crate::delivery::{DeferReason, Delivery, ManualResolution, ParkReason, State, StateName, StopRequest};
+use crate::delivery::{DeferReason, Delivery, ParkReason, State, StateName, StopRequest};
 use crate::device::UndeliverableReason;
 use crate::digest::{DigestMembership, DigestSlot, MERGE_GRACE_PERIOD};
 use crate::engagement::Engagement;
@@ -23,7 +25,7 @@ use crate::refusals::recheck_delay;
 use crate::report::{DeliveryReport, PollResult};
 use crate::retry;
 use crate::time::UnixMs;
-use crate::timeline::{ClaimRef, ReceiptKind, Resolution, TimelineEvent};
+use crate::timeline::{ClaimRef, ReceiptKind, TimelineEvent};
 
 /// A delivery is parked as poison after this many lease expiries while it was the worker's only claim.
 pub const POISON_THRESHOLD: u32 = 3;
@@ -31,8 +33,6 @@ pub const POISON_THRESHOLD: u32 = 3;
 const MAX_UNRECOGNISED_ATTEMPTS: u32 = 2;
 /// Delay before repeating a provider lookup that found nothing, because providers' message lists lag.
 const LOOKUP_RETRY_DELAY: Duration = Duration::from_secs(60);
-/// Maximum number of operator actions stored per delivery.
-const MAX_STORED_ACTIONS: usize = 8;
 
 /// An input to the delivery state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -193,9 +193,6 @@ pub enum StepTelemetry {
         kind: ReceiptKind,
     },
 }
-
-/// The actor recorded when Belfry itself redrives a delivery whose token was wrongly rejected.
-const SYSTEM_ACTOR: &str = "belfry";
 
 /// Why an event leaves the delivery unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -360,25 +357,6 @@ impl TransitionBuilder<'_> {
     /// later due time would let a held delivery escape the hold.
     fn requeue(&mut self) {
         self.updated.state = State::Queued;
-    }
-
-    fn end_as_stopped(&mut self, stop_request: &StopRequest) {
-        self.end(match stop_request {
-            StopRequest::Cancel { .. } | StopRequest::MergeIntoDigest { .. } | StopRequest::Unneeded => {
-                State::Cancelled
-            }
-            StopRequest::Supersede { .. } => State::Superseded,
-        });
-    }
-
-    /// Ends the delivery if a stop was requested meanwhile; returns whether it did.
-    fn apply_pending_stop(&mut self) -> bool {
-        let Some(stop_request) = self.updated.stop_request.clone().filter(|_| self.updated.merging_into().is_none())
-        else {
-            return false;
-        };
-        self.end_as_stopped(&stop_request);
-        true
     }
 
     fn on_admitted(&mut self, verdict: AdmissionVerdict) -> Result<(), StepError> {
@@ -817,160 +795,5 @@ impl TransitionBuilder<'_> {
             }
             _ => {}
         }
-    }
-
-    fn on_stop_requested(&mut self, stop_request: StopRequest) -> Result<(), StepError> {
-        if self.updated.stop_request.is_some() {
-            return Err(StepError::Duplicate);
-        }
-        if let StopRequest::Cancel { cancelled_by: actor, reason } = &stop_request {
-            let timeline_event = TimelineEvent::StopRequested { actor: actor.clone(), reason: reason.clone() };
-            self.updated.timeline.push(self.context.now, timeline_event);
-        }
-        self.updated.stop_request = Some(stop_request.clone());
-        match self.updated.state {
-            // A call may be in flight, so only record the request. The worker applies it when it settles the claim.
-            State::Sending { .. } => Ok(()),
-            // The digest may already include this item, so the request takes effect only if the merge is aborted.
-            state if state.is_waiting() && self.updated.merging_into().is_some() => Ok(()),
-            state if state.is_waiting() => {
-                self.end_as_stopped(&stop_request);
-                Ok(())
-            }
-            // Record the request even on this failed delivery, which may be requeued if its token turns out to be good.
-            State::Failed if self.may_requeue_after_token_rejection() => Ok(()),
-            // Likewise, a bulk redrive may requeue an expired delivery.
-            State::Expired => Ok(()),
-            // Likewise, a replay may requeue a webhook.
-            _ if self.updated.endpoint_name().is_some()
-                && matches!(self.updated.state, State::Failed | State::Parked { .. }) =>
-            {
-                Ok(())
-            }
-            // Likewise, an SMS is retried if its carrier reports that it did not arrive.
-            State::Accepted if self.updated.channel.uses_phone() && !self.updated.has_ended() => Ok(()),
-            State::Parked { .. } if self.updated.channel.uses_phone() && self.updated.maybe_sent => Ok(()),
-            _ => Err(self.invalid_state()),
-        }
-    }
-
-    /// Recognises a duplicate action, rejects a different action under the same key, and records a new one.
-    fn record_action(&mut self, action: &Action) -> Result<(), StepError> {
-        if let Some(previous_action) = self.updated.actions.iter().find(|stored_action| stored_action.key == action.key)
-        {
-            let differing_fields = previous_action.request.differing_fields(&action.request);
-            let key_reused_error =
-                StepError::KeyReused { action_name: previous_action.request.name(), differing_fields };
-            return Err(if differing_fields.is_empty() { StepError::Duplicate } else { key_reused_error });
-        }
-        if self.updated.actions.len() == MAX_STORED_ACTIONS {
-            self.updated.actions.remove(0);
-        }
-        self.updated.actions.push(action.clone());
-        Ok(())
-    }
-
-    fn on_operator_action(&mut self, actor: String, action: Action) -> Result<(), StepError> {
-        self.record_action(&action)?;
-        match action.request {
-            ActionRequest::Redrive { after_send } => self.redrive(actor, after_send),
-            ActionRequest::SendAgain { after_send } => self.send_again(actor, after_send),
-            ActionRequest::Resolve { resolution, reason } => self.resolve(actor, resolution, reason),
-        }
-    }
-
-    /// Queues an ended delivery again, with reset counters and an extended expiry.
-    fn reopen(&mut self) {
-        self.updated.attempts = 0;
-        self.updated.unknown_outcomes = 0;
-        self.updated.expired_leases = 0;
-        self.updated.expired_leases_alone = 0;
-        self.updated.marked_attempted = false;
-        self.updated.stop_request = None;
-        self.updated.ended_at = None;
-        self.updated.receipt_until = None;
-        self.updated.manual_resolution = None;
-        // The previous attempt's reason does not explain anything that happens from now on.
-        self.updated.last_reason = None;
-        let new_expiry = self.context.now.plus(self.class.expiry);
-        self.updated.expires_at = self.updated.expires_at.max(new_expiry);
-        self.queue_now();
-    }
-
-    fn redrive(&mut self, actor: String, after_send: u32) -> Result<(), StepError> {
-        if self.updated.send != after_send {
-            return Err(StepError::OutdatedSend { current_send: self.updated.send });
-        }
-        if !matches!(self.updated.state, State::Failed | State::Parked { .. }) {
-            return Err(self.invalid_state());
-        }
-        self.updated.timeline.push(self.context.now, TimelineEvent::Redriven { actor });
-        self.reopen();
-        Ok(())
-    }
-
-    /// Requeues a delivery whose token was wrongly rejected, keeping its original expiry.
-    fn on_token_rejection_reverted(&mut self) -> Result<(), StepError> {
-        // A stop request also prevents this automatic requeue.
-        if !self.may_requeue_after_token_rejection() || self.updated.stop_request.is_some() {
-            return Err(self.invalid_state());
-        }
-        let expires_at = self.updated.expires_at;
-        self.updated.timeline.push(self.context.now, TimelineEvent::Redriven { actor: SYSTEM_ACTOR.into() });
-        self.reopen();
-        self.updated.expires_at = expires_at;
-        Ok(())
-    }
-
-    /// Whether the delivery failed because its token was rejected, and this send has not yet been requeued
-    /// automatically. A token that is rejected again after others were accepted really is bad.
-    fn may_requeue_after_token_rejection(&self) -> bool {
-        let is_token_rejection = |reason: &Reason| matches!(reason.code, ReasonCode::BadToken | ReasonCode::WrongApp);
-        let is_automatic_redrive =
-            |event: &TimelineEvent| matches!(event, TimelineEvent::Redriven { actor } if actor == SYSTEM_ACTOR);
-        self.updated.state == State::Failed
-            && self.updated.manual_resolution.is_none()
-            && self.updated.last_reason.as_ref().is_some_and(is_token_rejection)
-            && !self
-                .updated
-                .timeline
-                .entries_for_send(self.updated.send)
-                .iter()
-                .any(|entry| is_automatic_redrive(&entry.event))
-    }
-
-    fn send_again(&mut self, actor: String, after_send: u32) -> Result<(), StepError> {
-        if self.updated.send != after_send {
-            return Err(StepError::OutdatedSend { current_send: self.updated.send });
-        }
-        // The current send is still in progress; a new one would race it.
-        if self.updated.state.is_waiting() || matches!(self.updated.state, State::Sending { .. }) {
-            return Err(self.invalid_state());
-        }
-        self.updated.send += 1;
-        self.updated.possibly_reached |= self.updated.maybe_sent;
-        self.updated.maybe_sent = false;
-        self.updated.possibly_duplicated = false;
-        self.updated.first_unknown_at = None;
-        self.updated.provider_ref = None;
-        self.updated.timeline.push(self.context.now, TimelineEvent::SentAgain { actor, send: self.updated.send });
-        self.reopen();
-        Ok(())
-    }
-
-    fn resolve(&mut self, actor: String, resolution: Resolution, reason: String) -> Result<(), StepError> {
-        if !matches!(self.updated.state, State::Unknown | State::Parked { .. }) {
-            return Err(self.invalid_state());
-        }
-        self.updated.possibly_reached |= resolution == Resolution::Delivered;
-        let manual_resolution = ManualResolution { resolved_by: actor.clone(), reason: reason.clone() };
-        self.updated.timeline.push(self.context.now, TimelineEvent::Resolved { actor, to: resolution, reason });
-        self.updated.ended_at = None;
-        self.end(match resolution {
-            Resolution::Delivered => State::Delivered,
-            Resolution::Failed => State::Failed,
-        });
-        self.updated.manual_resolution = Some(manual_resolution);
-        Ok(())
     }
 }

@@ -6,13 +6,19 @@ use std::time::Duration;
 use super::branch::choose_arm;
 use super::evaluator::{EvaluationError, Evaluator, evaluate, render_key};
 use super::fetch::{FetchFailure, FetchStep};
+use super::reminders::NextReminder;
 use super::run::{RunEnd, RunError, RunState, RunStatus, SendProgress, StepOutcome};
 use super::step_data::StepData;
 use super::steps::{BatchStep, SendStep, Step, StepKind, ThrottleStep, Workflow, mentions};
+use super::timetable::MIN_LATENESS;
+use super::timing::Window;
 use crate::frequency::Frequency;
 use crate::key::{BatchId, Key, KeyKind, NotificationId, RunId, derive_key};
 use crate::notification::Collapse;
 use crate::time::UnixMs;
+
+/// How long a batch stays open if its local time passed while the run that opens it waited for a worker.
+const MISSED_BATCH_WINDOW: Duration = Duration::from_secs(60);
 
 /// The context of a run, as loaded by the caller. Not `Debug`, because it names the recipient.
 #[derive(Clone, Copy)]
@@ -26,14 +32,18 @@ pub struct RunFacts<'a> {
     pub zone: Option<&'a str>,
     /// The recipient's frequency by category, for batch steps with `windows`. A missing one is `instant`.
     pub frequencies: &'a BTreeMap<String, Frequency>,
-    /// Identifies the trigger's attachments. Only runs with the same ones are batched together.
-    pub attachments: Option<&'a str>,
+    /// Identifies the trigger's attachments, scope and copies. Only runs with the same ones are batched together.
+    pub batch_identity: Option<&'a str>,
     /// Whether the run continues a batch of more than one item.
     pub has_several_items: bool,
     pub step_data: &'a StepData,
     /// When the caller began to read `step_data` and the progress of sends. A wait times out only on what was read
     /// after its deadline.
     pub read_at: UnixMs,
+    /// When the run's trigger was accepted.
+    pub triggered_at: UnixMs,
+    /// When the caller resumed after it was last stopped or could not reach its store.
+    pub downtime_ended_at: Option<UnixMs>,
     pub evaluator: &'a dyn Evaluator,
 }
 
@@ -69,6 +79,8 @@ pub struct SendNotification<'w> {
     pub collapse: Option<Collapse>,
     /// May have passed, since only the caller can tell whether the notification was accepted before a crash.
     pub expires_at: Option<UnixMs>,
+    /// When the delay or wait before the step ended, if there is one. An at-most-once class's expiry counts from then.
+    pub due_since: Option<UnixMs>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +103,10 @@ pub struct ReserveThrottle {
     pub window: Duration,
     /// The result if the limit is reached.
     pub if_full: ActionResult,
+    /// The [group](JoinBatch::group) that batches the runs over the limit. While it has an open batch, the result is
+    /// `if_full` without a reservation, because this run's message would overtake that batch. The batch step's
+    /// condition makes the run store the result before it sends.
+    pub overflow_group: Option<Key>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,6 +119,16 @@ pub struct JoinBatch {
     pub closes_at: UnixMs,
     /// The batch closes as soon as it has this many items.
     pub max_items: u16,
+    pub late: Option<LateJoin>,
+}
+
+/// The times of a run that a late worker brings to a batch step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LateJoin {
+    /// When the run should have joined. It can still join an overdue batch that was open then.
+    pub planned_at: UnixMs,
+    /// When a batch that it had opened then would close.
+    pub planned_close: UnixMs,
 }
 
 /// The result of an action. A temporary error is not a result: the caller repeats the action later.
@@ -183,6 +209,15 @@ pub fn next_action<'w>(
         }
         must_save |= matches!(step.kind, StepKind::Branch(_));
         if run.status == RunStatus::Ready {
+            match run.next_reminder(workflow, facts, now) {
+                NextReminder::None => {}
+                // After a crash it could be due, and the step would be recorded as skipped although it was sent.
+                NextReminder::NotDue => must_save = true,
+                NextReminder::Due => {
+                    run.record(StepOutcome::Skipped(None), now);
+                    return NextAction::Save;
+                }
+            }
             let stop_if = if let StepKind::StopIf(condition) = &step.kind { Some(condition) } else { None };
             must_save |= step.condition.iter().chain(stop_if).any(|condition| depends_on_mutable_data(condition));
         }
@@ -209,8 +244,9 @@ fn continue_open_step<'w>(
     };
     Ok(match (&step.kind, outcome) {
         (StepKind::Wait(wait), StepOutcome::Waiting { until }) => {
+            let until = wait.deadline_after_downtime(until, workflow, run, facts);
             let result = wait.outcome(until, workflow, run, facts)?;
-            run.replace_outcome(result.unwrap_or(outcome));
+            run.replace_outcome(result.unwrap_or(StepOutcome::Waiting { until }));
             // Later steps need the result to be stored, and an evaluator that knows it.
             Some(if result.is_some() { NextAction::Save } else { NextAction::Sleep { until } })
         }
@@ -259,7 +295,9 @@ fn start_step<'w>(
             let id = facts.run_id.notification_id(&step.name);
             let collapse = send.render_collapse(facts.evaluator)?;
             let expires_at = send.render_expiry(&workflow.zone_for(facts.zone), facts.evaluator)?;
-            return Ok(Some(NextAction::Send(SendNotification { step: step_index, id, send, collapse, expires_at })));
+            let due_since = run.due_since(workflow, facts);
+            let notification = SendNotification { step: step_index, id, send, collapse, expires_at, due_since };
+            return Ok(Some(NextAction::Send(notification)));
         }
         StepKind::Throttle(throttle) => {
             return Ok(Some(NextAction::Throttle(plan_throttle_reservation(
@@ -272,7 +310,11 @@ fn start_step<'w>(
             action => return Ok(action),
         },
         StepKind::Delay(delay) => {
-            StepOutcome::Delayed { until: delay.ends_at(&workflow.zone_for(facts.zone), facts.evaluator, now)? }
+            let planned = || run.planned_time(workflow, facts, now);
+            let until = delay.ends_at(&workflow.zone_for(facts.zone), facts.evaluator, now, planned)?;
+            let reached_at = run.time_of_reaching(step, until, workflow, facts, now);
+            run.record(StepOutcome::Delayed { until }, reached_at);
+            return Ok(None);
         }
         StepKind::StopIf(condition) => match evaluate(condition, workflow, run, facts.evaluator)? {
             (true, cause) => StepOutcome::Stopped(cause),
@@ -305,6 +347,9 @@ fn plan_throttle_reservation(
         limit: throttle.limit,
         window: throttle.window,
         if_full: if throttle.continues { ActionResult::OverLimit } else { ActionResult::Throttled },
+        overflow_group: workflow
+            .overflow_batch(step_index)
+            .map(|batch| batch_group(workflow, batch, &key, None, facts)),
     })
 }
 
@@ -323,18 +368,35 @@ fn plan_batch_join(
         return Ok(Some(NextAction::HandOn));
     }
     let key = render_key(batch.key.as_deref(), facts.evaluator)?;
-    let version = workflow.version.to_string();
-    let mut parts = vec![key.as_str(), &version, facts.brand.unwrap_or("")];
-    parts.extend(frequency.map(Frequency::name));
-    parts.extend(facts.attachments);
-    let group = run_group_key(workflow, step, facts, &parts);
+    let group = batch_group(workflow, step, &key, frequency, facts);
+    let zone = workflow.zone_for(facts.zone);
+    let planned_at = run.planned_time(workflow, facts, now).at;
+    let late = if now.since(planned_at) >= MIN_LATENESS {
+        Some(LateJoin { planned_at, planned_close: window.closes_at(&zone, planned_at)? })
+    } else {
+        None
+    };
+    let closes_at = match (window, late) {
+        // The run has missed its batch's time. The rest of the backlog gets a moment to join it.
+        (Window::LocalTime(_), Some(late)) if late.planned_close <= now => now.plus(MISSED_BATCH_WINDOW),
+        _ => window.closes_at(&zone, now)?,
+    };
     Ok(Some(NextAction::JoinBatch(JoinBatch {
         step: run.next_step(),
         group,
         new_batch: BatchId::new(group, facts.run_id, run.redrives),
-        closes_at: window.closes_at(&workflow.zone_for(facts.zone), now)?,
+        closes_at,
         max_items: batch.max_items,
+        late,
     })))
+}
+
+fn batch_group(workflow: &Workflow, step: &Step, key: &str, frequency: Option<Frequency>, facts: &RunFacts<'_>) -> Key {
+    let version = workflow.version.to_string();
+    let mut parts = vec![key, &version, facts.brand.unwrap_or("")];
+    parts.extend(frequency.map(Frequency::name));
+    parts.extend(facts.batch_identity);
+    run_group_key(workflow, step, facts, &parts)
 }
 
 fn run_group_key(workflow: &Workflow, step: &Step, facts: &RunFacts<'_>, extra_parts: &[&str]) -> Key {

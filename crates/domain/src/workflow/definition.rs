@@ -8,6 +8,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
+use super::branch::FlatStep;
 use super::steps::reads_engagement;
 use crate::channel::ChannelKind;
 use crate::key::{Key, KeyKind, derive_key};
@@ -36,6 +37,11 @@ pub struct Definition {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(max_items = 10, required = false)]
     pub exit_on: Vec<String>,
+    /// Whether cancelling a run spares the messages that it has accepted and that have not left yet, such as a receipt.
+    /// Defaults to true, unless a step has `expires_at`. `replace` and `exit_on` always stop them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub keep_messages: Option<bool>,
     #[schema(min_items = 1, max_items = 20)]
     pub steps: Vec<StepDefinition>,
 }
@@ -176,6 +182,7 @@ pub struct SendDefinition {
     #[schema(min_length = 1, max_length = 1000, nullable = false)]
     pub version: Option<String>,
     /// A template that gives the time from which the message is no longer sent, such as `{{ data.starts_at }}`.
+    /// A date lasts to its end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(min_length = 1, max_length = 1000, nullable = false)]
     pub expires_at: Option<String>,
@@ -190,7 +197,8 @@ pub enum DelayDefinition {
     Fields(DelayFields),
 }
 
-/// Has `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`.
+/// Has `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`, and
+/// `local_time`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = WorkflowDelayFields)]
@@ -198,7 +206,8 @@ pub struct DelayFields {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub duration: Option<String>,
-    /// A time of day such as `09:00`, or a cron expression, in the recipient's time zone.
+    /// A time of day such as `09:00`, or a cron expression, in the recipient's time zone. With `until`, it replaces
+    /// the time of day, and `before` and `after` are whole days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub local_time: Option<String>,
@@ -215,6 +224,7 @@ pub struct DelayFields {
     #[schema(nullable = false)]
     pub after: Option<String>,
     /// With `until`: `skip` skips the next step if the delay's end has already passed, and sets `steps.NAME.past`.
+    /// After an outage, it also skips that step if the next delay with `until` has ended too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub if_past: Option<String>,
@@ -381,14 +391,27 @@ impl Definition {
             .or_else(|| self.flat_steps().iter().find_map(|flat| in_step(flat.step)))
     }
 
+    /// Returns a field whose use version 0.4 would refuse, if there is one.
+    #[must_use]
+    pub fn field_needing_0_5(&self) -> Option<&'static str> {
+        let has_local_time_beside_until = |flat: &FlatStep<'_>| {
+            let fields = flat.step.delay.as_ref().map(DelayDefinition::to_fields);
+            fields.is_some_and(|fields| fields.until.is_some() && fields.local_time.is_some())
+        };
+        self.keep_messages
+            .and(Some("keep_messages"))
+            .or_else(|| self.flat_steps().iter().any(has_local_time_beside_until).then_some("delay.local_time"))
+    }
+
     /// Returns the hash of the content. It does not depend on the format, the order of keys or comments. Absent fields
     /// are not hashed, so adding an optional field to the format keeps existing versions.
     #[must_use]
     pub fn version(&self) -> Key {
-        let Self { description, class, category, zone, exit_on, steps } = self.clone();
+        let Self { description, class, category, zone, exit_on, keep_messages, steps } = self.clone();
         let mut fields =
             vec![("description", description), ("class", Some(class)), ("category", category), ("zone", zone)];
         fields.extend(exit_on.into_iter().map(|event| ("exit_on", Some(event))));
+        fields.push(("keep_messages", keep_messages.map(|flag| flag.to_string())));
         fields.extend(steps.into_iter().flat_map(step_fields));
         let parts: Vec<&[u8]> = fields
             .iter()

@@ -129,6 +129,12 @@ impl Explainer<'_> {
             (StepOutcome::Skipped(_), _) if self.run.skips_as_past(self.workflow, index) => {
                 "skipped: its time had already passed".to_owned()
             }
+            (StepOutcome::Skipped(None), _) if self.run.skipped_for_next_reminder(self.workflow, index) => {
+                "skipped: the next reminder was already due".to_owned()
+            }
+            (StepOutcome::Expired, StepKind::Send(SendStep { expires_at: None, .. })) => {
+                "not sent: the run was late by more than its class's expiry".to_owned()
+            }
             (StepOutcome::Expired, _) => "not sent: its `expires_at` had passed".to_owned(),
             (StepOutcome::OverLimit, _) => "continued: the limit was reached".to_owned(),
             (StepOutcome::Skipped(cause), _) => {

@@ -13,9 +13,11 @@ mod evaluator;
 mod explain;
 mod fetch;
 mod ids;
+mod reminders;
 mod run;
 mod step_data;
 mod steps;
+mod timetable;
 mod timing;
 mod trigger_check;
 mod url;
@@ -23,7 +25,7 @@ mod validation;
 mod wait;
 
 pub use advance::{
-    ActionResult, FetchCall, JoinBatch, NextAction, ReserveThrottle, RunFacts, SendNotification, next_action,
+    ActionResult, FetchCall, JoinBatch, LateJoin, NextAction, ReserveThrottle, RunFacts, SendNotification, next_action,
 };
 pub use batch::{ItemDecision, decide_item};
 pub use branch::{Arm, ArmPath, FlatStep};
@@ -44,7 +46,7 @@ pub use url::UrlTemplate;
 pub use validation::{
     DefinitionError, MAX_BATCH_ITEMS, MAX_EXPRESSION_LENGTH, MAX_KEY_LENGTH, MAX_STEPS, MAX_WAIT, check_workflow_name,
 };
-pub use wait::{WaitStep, WaitTarget, Waiter, parse_event_name};
+pub use wait::{EVENT_RETRY_PERIOD, WaitStep, WaitTarget, Waiter, parse_event_name};
 
 pub use crate::key::{BatchId, RunId, TriggerId};
 

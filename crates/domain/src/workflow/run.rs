@@ -1,8 +1,6 @@
 //! The state of a run: what each step did, and what the run waits for. It holds no data, names or addresses.
 
 use super::fetch::FailedAttempts;
-use super::steps::{StepKind, Workflow};
-use super::timing::Delay;
 use crate::delivery::{Delivery, State};
 use crate::key::{BatchId, RunId};
 use crate::lane::named_enum;
@@ -112,7 +110,7 @@ pub enum StepOutcome {
     NoAddress,
     /// The step's channels have no provider, and `outbox.fallback` is off. The send counts as failed, and the run goes on.
     NoProvider,
-    /// The step's `expires_at` had passed. The send counts as failed, and the run goes on.
+    /// The step's `expires_at` or its class's expiry had passed. The send counts as failed, and the run goes on.
     Expired,
     Delayed {
         until: UnixMs,
@@ -426,14 +424,6 @@ impl RunState {
         self.steps().any(|(step, record)| match record.outcome {
             StepOutcome::Delayed { until } => step == index && until <= record.at,
             outcome => step == index && outcome == StepOutcome::OverLimit,
-        })
-    }
-
-    /// Whether the `if_past` of the preceding delay skips step `index`.
-    pub(super) fn skips_as_past(&self, workflow: &Workflow, index: u8) -> bool {
-        index.checked_sub(1).is_some_and(|previous| {
-            let kind = workflow.step(previous).map(|step| &step.kind);
-            matches!(kind, Some(StepKind::Delay(Delay::Until { skips_if_past: true, .. }))) && self.has_flag(previous)
         })
     }
 

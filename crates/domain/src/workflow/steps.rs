@@ -122,6 +122,12 @@ impl Workflow {
         self
     }
 
+    /// Whether a plain cancellation spares a run's unsent messages.
+    #[must_use]
+    pub fn keeps_messages(&self) -> bool {
+        self.definition.keep_messages.unwrap_or_else(|| self.sends().all(|(_, send)| send.expires_at.is_none()))
+    }
+
     /// Whether a run needs the stored recipient, for a condition or for the time zone.
     #[must_use]
     pub fn reads_recipient(&self) -> bool {
@@ -163,6 +169,30 @@ impl Workflow {
     #[must_use]
     pub fn has_step_data(&self) -> bool {
         self.has_exits() || self.steps.iter().any(|step| step.fetch().is_some() || step.awaited_event().is_some())
+    }
+
+    /// Returns the batch step that collects what the throttle at `index` holds back, in "the first at once, the rest
+    /// together". A batch with another key or a longer window is a separate summary, which later messages may pass.
+    pub(super) fn overflow_batch(&self, index: u8) -> Option<&Step> {
+        let throttle_step = self.step(index)?;
+        let StepKind::Throttle(throttle @ ThrottleStep { continues: true, .. }) = &throttle_step.kind else {
+            return None;
+        };
+        let flag = format!("steps.{}.throttled", throttle_step.name);
+        let requires_flag =
+            |condition: &str| !mentions(condition, "or") && condition.split(" and ").any(|term| term.trim() == flag);
+        self.steps.iter().skip(index.into()).find(|step| {
+            let Some(BatchStep { windows: Windows::Single(Window::Fixed(window)), key, .. }) = step.batch() else {
+                return false;
+            };
+            let arm_conditions = step.arms.0.iter().filter_map(|arm| match &self.step(arm.branch)?.kind {
+                StepKind::Branch(conditions) => conditions.get(usize::from(arm.index))?.as_deref(),
+                _ => None,
+            });
+            *window <= throttle.window
+                && *key == throttle.key
+                && arm_conditions.chain(step.condition.as_deref()).any(requires_flag)
+        })
     }
 
     /// Returns the recipient's time zone, or the workflow's if the recipient's is missing or unknown.
@@ -275,10 +305,21 @@ impl SendStep {
         Ok(Some(Collapse { key: render_key(Some(key), evaluator)?, version }))
     }
 
+    /// Returns the version that one item of a batch has, if the item has the collapse key of `newest` and a higher
+    /// version. `evaluator` has that item's data. An item whose key or version cannot be rendered has none.
+    #[must_use]
+    pub fn higher_version(&self, newest: &Collapse, evaluator: &dyn Evaluator) -> Option<i64> {
+        let version = render_version(self.version.as_deref()?, evaluator).ok()?;
+        let has_same_key = || render_key(self.collapse.as_deref(), evaluator).is_ok_and(|key| key == newest.key);
+        (Some(version) > newest.version && has_same_key()).then_some(version)
+    }
+
+    /// A date lasts to its end.
+    ///
     /// # Errors
     /// The template does not give a time.
     pub fn render_expiry(&self, zone: &Zone, evaluator: &dyn Evaluator) -> Result<Option<UnixMs>, EvaluationError> {
-        self.expires_at.as_ref().map(|time| render_time(time, zone, evaluator)).transpose()
+        self.expires_at.as_ref().map(|time| render_time(time, zone, evaluator)?.end(zone)).transpose()
     }
 
     /// Returns the channels that the step names, with `push` expanded.

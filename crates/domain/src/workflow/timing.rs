@@ -1,22 +1,26 @@
 //! When delays end and batches close.
 //!
 //! A duration is exact: `1d` is 24 hours, also when clocks change. A local time follows the recipient's clock, by the
-//! rules of [`crate::schedule`].
+//! rules of [`crate::schedule`], and so do the days that are added to a local time or to a date.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use jiff::civil::DateTime;
+use jiff::civil::{Date, DateTime, Time};
 
 use super::evaluator::{EvaluationError, Evaluator};
 use super::run::RunError;
+use super::timetable::PlannedTime;
 use super::validation::MAX_WAIT;
 use crate::duration::ConfigDuration;
 use crate::frequency::Frequency;
 use crate::schedule::{Cron, Recurrence};
 use crate::time::UnixMs;
 use crate::zone::Zone;
+
+pub(super) const DAY: Duration = Duration::from_secs(24 * 3_600);
+const MILLISECOND: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Delay {
@@ -31,6 +35,8 @@ pub enum Delay {
         time: String,
         before: Duration,
         after: Duration,
+        /// Replaces the time of day: the delay ends at the first match from the start of that day.
+        local_time: Option<Cron>,
         /// Whether the next step is skipped if that time has passed.
         skips_if_past: bool,
     },
@@ -73,24 +79,64 @@ impl Windows {
 }
 
 impl Delay {
-    /// Returns the end of a delay that starts at `now`. A time taken from the trigger's data may be in the past.
+    /// Returns the end of a delay that starts at `now` and was planned to start at `planned`. It may be in the past.
     pub(super) fn ends_at(
         &self,
         zone: &Zone,
         evaluator: &dyn Evaluator,
         now: UnixMs,
+        planned: impl FnOnce() -> PlannedTime,
     ) -> Result<UnixMs, EvaluationError> {
         match self {
             Self::For(duration) => Ok(now.plus(*duration)),
-            // Search from 1 ms earlier, so that a cron match exactly at the end of the duration counts.
             Self::LocalTime { after, cron } => {
-                next_cron_match(cron, zone, now.plus(*after).minus(Duration::from_millis(1)))
+                let planned = planned();
+                if after.is_zero() && planned.is_used {
+                    return next_cron_match(cron, zone, planned.at);
+                }
+                let earliest = add_calendar_duration(planned.at, *after, zone).ok_or_else(out_of_range)?;
+                // A match lasts its whole minute, because no trigger arrives exactly at 09:00:00.000.
+                let minute_start = UnixMs(earliest.0 - earliest.0.rem_euclid(60_000));
+                Ok(next_cron_match(cron, zone, minute_start.minus(MILLISECOND))?.max(earliest))
             }
-            Self::Until { time, before, after, .. } => {
-                check_not_too_far(render_time(time, zone, evaluator)?.minus(*before).plus(*after), now)
+            Self::Until { time, before, after, local_time, .. } => {
+                let time = render_time(time, zone, evaluator)?;
+                let shift = |local: DateTime| local.checked_sub(*before).ok()?.checked_add(*after).ok();
+                let end = match (local_time, time.date) {
+                    (Some(cron), _) => {
+                        let day = zone.to_datetime(time.at).and_then(shift);
+                        let day_start = day.and_then(|day| start_of(day.date(), zone)).ok_or_else(out_of_range)?;
+                        next_cron_match(cron, zone, day_start.minus(MILLISECOND))?
+                    }
+                    (None, Some(date)) => shift(date.to_datetime(Time::midnight()))
+                        .and_then(|local| zone.first_instant(local))
+                        .ok_or_else(out_of_range)?,
+                    (None, None) => time.at.minus(*before).plus(*after),
+                };
+                check_not_too_far(end, now)
             }
         }
     }
+
+    pub(super) const fn has_local_time(&self) -> bool {
+        matches!(self, Self::LocalTime { .. } | Self::Until { local_time: Some(_), .. })
+    }
+}
+
+/// Adds the whole days of `duration` on the zone's calendar, and the rest exactly.
+fn add_calendar_duration(at: UnixMs, duration: Duration, zone: &Zone) -> Option<UnixMs> {
+    let days = DAY * u32::try_from(duration.as_secs() / DAY.as_secs()).ok()?;
+    if days.is_zero() {
+        return Some(at.plus(duration));
+    }
+    // When clocks jump from 02:00 to 03:00, a delay until 02:30 ends at the jump. Reading the clock just before it keeps
+    // the next day's 02:30 ahead.
+    let local = zone.to_datetime(at.minus(MILLISECOND))?.checked_add(days + MILLISECOND).ok()?;
+    Some(zone.first_instant(local)?.plus(duration.saturating_sub(days)))
+}
+
+fn start_of(date: Date, zone: &Zone) -> Option<UnixMs> {
+    zone.first_instant(date.to_datetime(Time::midnight()))
 }
 
 impl Window {
@@ -103,13 +149,37 @@ impl Window {
     }
 }
 
+/// A time from the trigger's data.
+pub(super) struct RenderedTime {
+    pub at: UnixMs,
+    /// Set if the data has no time of day. `at` is then the start of this day.
+    date: Option<Date>,
+}
+
+impl RenderedTime {
+    /// Returns the time or, for a date, the end of that day.
+    pub fn end(&self, zone: &Zone) -> Result<UnixMs, EvaluationError> {
+        let Some(date) = self.date else { return Ok(self.at) };
+        date.tomorrow().ok().and_then(|next_day| start_of(next_day, zone)).ok_or_else(out_of_range)
+    }
+}
+
 /// Renders a template such as `{{ data.starts_at }}` as a time.
-pub(super) fn render_time(template: &str, zone: &Zone, evaluator: &dyn Evaluator) -> Result<UnixMs, EvaluationError> {
-    parse_time(evaluator.text(template)?.trim(), zone).ok_or_else(|| {
+pub(super) fn render_time(
+    template: &str,
+    zone: &Zone,
+    evaluator: &dyn Evaluator,
+) -> Result<RenderedTime, EvaluationError> {
+    let text = evaluator.text(template)?;
+    let text = text.trim();
+    let at = parse_time(text, zone).ok_or_else(|| {
         invalid_time(
             "expected a time such as 2026-12-24T09:00:00Z, with or without a UTC offset, a date, or a Unix time",
         )
-    })
+    })?;
+    // The parser of dates would ignore a time of day.
+    let date = text.parse::<Date>().ok().filter(|_| text.len() <= "2026-12-24".len());
+    Ok(RenderedTime { at, date })
 }
 
 pub(super) fn check_not_too_far(time: UnixMs, now: UnixMs) -> Result<UnixMs, EvaluationError> {
@@ -145,6 +215,10 @@ fn parse_unix_time(text: &str) -> Option<UnixMs> {
         13 => Some(UnixMs(number)),
         _ => None,
     }
+}
+
+fn out_of_range() -> EvaluationError {
+    invalid_time("the time is outside the supported range of years")
 }
 
 fn invalid_time(problem: &str) -> EvaluationError {

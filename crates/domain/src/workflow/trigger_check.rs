@@ -9,6 +9,7 @@ use super::branch::{ARM_FIELDS, Arm};
 use super::evaluator::{EvaluationError, Evaluator, evaluate, render_key, render_version};
 use super::run::RunState;
 use super::steps::{EXPIRY_FIELD, SendStep, Step, StepKind, VERSION_FIELD, Workflow, mentions};
+use super::timetable::PlannedTime;
 use crate::time::UnixMs;
 
 /// A step cannot use the trigger's data.
@@ -114,7 +115,8 @@ impl TriggerCheck<'_> {
                 StepKind::Fetch(_) if mentions(template, "recipient") => continue,
                 StepKind::Fetch(_) => self.evaluator.text(template).map(drop),
                 StepKind::Delay(delay) => {
-                    delay.ends_at(&self.workflow.fallback_zone, self.evaluator, self.run.started_at).map(drop)
+                    let now = self.run.started_at;
+                    delay.ends_at(&self.workflow.fallback_zone, self.evaluator, now, || PlannedTime::new(now)).map(drop)
                 }
                 StepKind::Wait(wait) => {
                     wait.ends_at(&self.workflow.fallback_zone, self.evaluator, self.run.started_at).map(drop)

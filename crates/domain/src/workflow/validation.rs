@@ -11,7 +11,7 @@ use super::definition::{
 };
 use super::fetch::read_fetch;
 use super::steps::{BatchStep, EXPIRY_FIELD, SendStep, Step, StepKind, ThrottleStep, VERSION_FIELD, Workflow};
-use super::timing::{Delay, Window, Windows, parse_local_time};
+use super::timing::{DAY, Delay, Window, Windows, parse_local_time};
 use super::wait::{MAX_EVENT_NAMES, check_exits, read_wait};
 use crate::caps::Cap;
 use crate::channel::ChannelKind;
@@ -282,6 +282,7 @@ fn read_delay(delay: &DelayDefinition) -> Result<Delay, FieldError> {
     let duration_field = if matches!(delay, DelayDefinition::Duration(_)) { "delay" } else { "delay/duration" };
     let duration_or_zero =
         |field, text: Option<String>| text.map_or(Ok(Duration::ZERO), |text| read_duration(field, &text, MAX_WAIT));
+    let read_local_time = |text: &str| parse_local_time(text).map_err(|problem| ("delay/local_time", problem));
     match delay.to_fields() {
         DelayFields { if_past: Some(_), until: None, .. } => {
             Err(("delay/if_past", "is allowed only together with `until`".to_owned()))
@@ -293,20 +294,29 @@ fn read_delay(delay: &DelayDefinition) -> Result<Delay, FieldError> {
             Ok(Delay::For(read_duration(duration_field, &duration, MAX_WAIT)?))
         }
         DelayFields { duration, local_time: Some(local_time), until: None, before: None, after: None, .. } => {
-            let cron = parse_local_time(&local_time).map_err(|problem| ("delay/local_time", problem))?;
+            let cron = read_local_time(&local_time)?;
             Ok(Delay::LocalTime { after: duration_or_zero(duration_field, duration)?, cron })
         }
         DelayFields { before: Some(_), after: Some(_), .. } => {
             Err(("delay", "cannot have both `before` and `after`".to_owned()))
         }
-        DelayFields { duration: None, local_time: None, until: Some(time), before, after, if_past } => {
+        DelayFields { duration: None, local_time, until: Some(time), before, after, if_past } => {
             read_template("delay/until", Some(&time))?;
-            let (before, after) = (duration_or_zero("delay/before", before)?, duration_or_zero("delay/after", after)?);
-            Ok(Delay::Until { time, before, after, skips_if_past: if_past.is_some() })
+            let local_time = local_time.as_deref().map(read_local_time).transpose()?;
+            let read_offset = |field, text| match duration_or_zero(field, text)? {
+                offset if local_time.is_some() && !offset.as_millis().is_multiple_of(DAY.as_millis()) => {
+                    Err((field, "must be whole days together with `local_time`".to_owned()))
+                }
+                offset => Ok(offset),
+            };
+            let before = read_offset("delay/before", before)?;
+            let after = read_offset("delay/after", after)?;
+            Ok(Delay::Until { time, before, after, local_time, skips_if_past: if_past.is_some() })
         }
         _ => Err((
             "delay",
-            "must have `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`"
+            "must have `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`, and \
+             `local_time`"
                 .to_owned(),
         )),
     }

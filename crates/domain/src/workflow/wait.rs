@@ -19,6 +19,8 @@ use crate::zone::Zone;
 
 /// Maximum number of different events that one workflow waits for.
 pub(super) const MAX_EVENT_NAMES: usize = 10;
+/// How long a wait that would time out gives the caller to repeat an event that an outage kept out.
+pub const EVENT_RETRY_PERIOD: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WaitStep {
@@ -104,8 +106,32 @@ impl WaitStep {
         now: UnixMs,
     ) -> Result<UnixMs, EvaluationError> {
         let Some(until) = &self.until else { return Ok(now.plus(self.timeout)) };
-        let until = render_time(until, zone, evaluator)?;
+        let until = render_time(until, zone, evaluator)?.at;
         if self.timeout < MAX_WAIT { Ok(until.min(now.plus(self.timeout))) } else { check_not_too_far(until, now) }
+    }
+
+    /// Returns the deadline of the run's wait, before any extension, if it began at `start`.
+    pub(super) fn deadline_from(&self, start: UnixMs, workflow: &Workflow, facts: &RunFacts<'_>) -> Option<UnixMs> {
+        self.ends_at(&workflow.zone_for(facts.zone), facts.evaluator, start).ok()
+    }
+
+    /// Returns the deadline of the run's open wait, which is stored as `until`. A wait for an event that fell due
+    /// during downtime is extended, unless it has been extended before.
+    pub(super) fn deadline_after_downtime(
+        &self,
+        until: UnixMs,
+        workflow: &Workflow,
+        run: &RunState,
+        facts: &RunFacts<'_>,
+    ) -> UnixMs {
+        let (WaitTarget::Event(_), Some(resumed_at), Some(record)) =
+            (&self.target, facts.downtime_ended_at, run.records.last())
+        else {
+            return until;
+        };
+        let fell_due_in_downtime = record.at < until && until < resumed_at;
+        let is_extended = || self.deadline_from(record.at, workflow, facts).is_none_or(|original| until > original);
+        if fell_due_in_downtime && !is_extended() { resumed_at.plus(EVENT_RETRY_PERIOD) } else { until }
     }
 
     /// Whether the run sent none of the messages that the condition reads, so that its result cannot change.

@@ -23,6 +23,8 @@ impl Inboxes {
             Fact::InboxCleared { inbox, at } => inboxes.clear_until(*inbox, *at).await,
             Fact::Event(_)
             | Fact::Replacement { .. }
+            | Fact::Sequence(_)
+            | Fact::CopyErased { .. }
             | Fact::ProfilesWritten(_)
             | Fact::Cancellation(_)
             | Fact::BatchClosed(_)

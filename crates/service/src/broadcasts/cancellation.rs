@@ -49,9 +49,10 @@ impl BroadcastService {
         let text_member = |name| content.as_ref()?.member(NOTIFICATION_MEMBER)?.member(name).and_then(Node::text);
         let matches_filter =
             |filter: &Option<String>, value: Option<&str>| filter.is_none() || filter.as_deref() == value;
+        let brand = text_member("brand").or(broadcast.audience_brand.as_deref()).unwrap_or(DEFAULT_BRAND);
         Ok(matches_filter(&query.class, Some(&broadcast.class))
             && matches_filter(&query.category, text_member("category").or(Some(&broadcast.class)))
-            && matches_filter(&query.brand, text_member("brand").or(Some(DEFAULT_BRAND)))
+            && matches_filter(&query.brand, Some(brand))
             && !query.excluded_classes.contains(&broadcast.class)
             && matches_filter(&query.requested_by, Some(&broadcast.created_by))
             && matches_filter(&query.template, text_member("template"))

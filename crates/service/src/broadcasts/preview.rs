@@ -87,8 +87,7 @@ impl BroadcastService {
     ) -> Result<Result<BroadcastPreview, BroadcastError>, StoreError> {
         let Some(audience) = broadcast.audience else { return Ok(Err(BroadcastError::NoAudience)) };
         let content = self.store.get_broadcast_content(&broadcast_owner(broadcast), broadcast.id).await?;
-        let content =
-            BroadcastContent::from_stored(&content.ok_or_else(missing_audience_error)?, &broadcast.id.to_string())?;
+        let content = BroadcastContent::of_broadcast(broadcast, &content.ok_or_else(missing_audience_error)?)?;
         let deadline = self.platform.clock.monotonic() + PREVIEW_TIME_BUDGET;
         let mut preview =
             BroadcastPreview { has_literal_placeholders: content.has_literal_placeholders(), ..Default::default() };
@@ -138,8 +137,7 @@ impl BroadcastService {
     ) -> Result<Result<Vec<(u64, NewNotification)>, BroadcastError>, StoreError> {
         let Some(audience) = broadcast.audience else { return Ok(Err(BroadcastError::NoAudience)) };
         let content = self.store.get_broadcast_content(&broadcast_owner(broadcast), broadcast.id).await?;
-        let content =
-            BroadcastContent::from_stored(&content.ok_or_else(missing_audience_error)?, &broadcast.id.to_string())?;
+        let content = BroadcastContent::of_broadcast(broadcast, &content.ok_or_else(missing_audience_error)?)?;
         let chunk_id = ChunkId { broadcast: broadcast.id, upload_number: audience.upload_number, chunk_index: 0 };
         let mut rows = decode_chunk(&self.store.get_rows(chunk_id).await?.unwrap_or_default())?;
         rows.truncate(MAX_REPORTED_ROWS);

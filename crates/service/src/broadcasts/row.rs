@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use belfry_accept::brands::find_brand_id;
 use belfry_core::ports::StoreError;
 use belfry_domain::UnixMs;
-use belfry_domain::broadcast::AudienceLayout;
+use belfry_domain::broadcast::{AudienceLayout, Broadcast};
 use belfry_request::instant::rfc3339;
 use belfry_request::json::{Node, Value, parse};
 use belfry_request::object::members;
@@ -132,6 +132,16 @@ impl BroadcastContent {
         let mut content = Self::from_notification(notification, default_group).ok_or_else(corrupt_error)?;
         if let (Some(partial), None) = (node.member("partial"), notification.member("partial")) {
             write!(content.common_members, ",\"partial\":{}", partial.raw).unwrap_or_default();
+        }
+        Ok(content)
+    }
+
+    /// Like [`Self::from_stored`], with the group and the brand that the broadcast supplies.
+    pub(super) fn of_broadcast(broadcast: &Broadcast, stored_json: &str) -> Result<Self, StoreError> {
+        let mut content = Self::from_stored(stored_json, &broadcast.id.to_string())?;
+        if let (None, Some(brand)) = (&content.brand, &broadcast.audience_brand) {
+            write!(content.common_members, ",\"brand\":\"{}\"", JsonEscaped(brand)).unwrap_or_default();
+            content.brand = Some(brand.clone());
         }
         Ok(content)
     }

@@ -95,7 +95,7 @@ impl RowService {
         } else {
             // Refreshes the known format, which decides whether profiles fill `name`.
             self.platform.format.allows(StoreFormat::V0_4).await?;
-            self.loader.load_stored_recipients(&broadcast_caller(broadcast), recipient_ids).await
+            self.loader.load_chosen_recipients(&broadcast_caller(broadcast), recipient_ids, broadcast.created_at).await
         }
     }
 
@@ -272,6 +272,8 @@ impl RowService {
         let mut candidate = self.intake.prepare_derived(intent, context, &node).await;
         if let Some(reason) = row.removal_reason() {
             candidate.refuse(FieldProblem::new("/to", reason));
+        } else if context.recipients.has_deleted(|| row.recipient_field("recipient")) {
+            candidate.refuse(FieldProblem::new("/to/recipient", "was deleted after the broadcast was created"));
         } else if broadcast.upload_count > 1 && broadcast.may_repeat_rows(dedup_window(&self.platform, broadcast), now)
         {
             candidate.refuse(FieldProblem::new("/to", "may have got this broadcast before the class's dedup_window"));

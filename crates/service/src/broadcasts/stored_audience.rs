@@ -1,5 +1,5 @@
 //! Builds an audience from stored recipients or a topic: a snapshot of their current ids. Recipients added later are
-//! not included; recipients deleted later have no address by the time their row is sent.
+//! not included; the rows of recipients deleted later are refused.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use std::time::Duration;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, Profile};
 use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, TopicStore};
+use belfry_core::store_format::StoreFormat;
 use belfry_directory::recipients::guests::is_guest;
 use belfry_domain::BroadcastId;
 use belfry_domain::workflow::EvaluationError;
@@ -44,6 +45,7 @@ request! {
         /// Selects recipients for whom this condition is true. It is written as in a workflow, and reads `recipient`.
         r#if: Field<String> = text(MAX_CONDITION_CHARS).then(check_condition).example("recipient.attributes.orders >= 3"),
         /// Selects this topic's subscribers, except those who have muted it. Cannot be combined with the other fields.
+        /// The broadcast takes the topic's brand.
         topic: Option<String> = identifier(parse_id).doc_pattern(ID_PATTERN),
     }
 }
@@ -98,6 +100,10 @@ fn condition_error(detail: String) -> UploadError {
     UploadError::File(vec![FieldProblem::new("/recipients/if", detail)])
 }
 
+fn topic_error(detail: &str) -> UploadError {
+    UploadError::File(vec![FieldProblem::new("/recipients/topic", detail)])
+}
+
 /// Counts a recipient who is left out because the condition has no answer for them. The first problem stands for all.
 fn warn_of_skipped(warnings: &mut Vec<AudienceWarning>, position: u64, error: &EvaluationError) {
     match warnings.first_mut() {
@@ -144,8 +150,7 @@ async fn copy_subscriber_pages(
         }
     }
     if row_number == 0 {
-        let detail = "has no subscribers, or all of them have muted it";
-        return Err(UploadError::File(vec![FieldProblem::new("/recipients/topic", detail)]));
+        return Err(topic_error("has no subscribers, or all of them have muted it"));
     }
     upload.complete().await
 }
@@ -164,7 +169,10 @@ impl BroadcastService {
     ) -> Result<Option<UploadSummary>, UploadError> {
         let Some(mut upload) = self.upload(owner, id, Options::default()).await? else { return Ok(None) };
         let result = match &filter.topic {
-            Some(topic) => copy_subscriber_pages(topics, owner, topic, &mut upload).await,
+            Some(topic) => match self.use_topic_brand(owner, topic, &mut upload).await {
+                Ok(()) => copy_subscriber_pages(topics, owner, topic, &mut upload).await,
+                Err(error) => Err(error),
+            },
             None => self.copy_recipient_pages(owner, filter, &mut upload).await,
         };
         match result {
@@ -175,6 +183,29 @@ impl BroadcastService {
                 Err(error)
             }
         }
+    }
+
+    /// Gives the rows the topic's brand, as a trigger would, so that its workspace's preferences apply to them.
+    async fn use_topic_brand(
+        &self,
+        owner: &Owner,
+        topic: &str,
+        upload: &mut AudienceUpload<'_>,
+    ) -> Result<(), UploadError> {
+        let Some(brand) = self.directory.topic_details.get(owner, topic).await?.brand else { return Ok(()) };
+        match &upload.content.brand {
+            Some(named) if *named == brand => return Ok(()),
+            Some(_) => return Err(topic_error("has another brand than the broadcast")),
+            None => {}
+        }
+        if self.loader.brands.get(owner, &brand).await?.is_none() {
+            return Err(topic_error("has a brand that is not stored"));
+        }
+        // Version 0.4 would drop the brand when it next wrote the broadcast.
+        if self.platform.format.raise(StoreFormat::V0_5).await?.is_ok() {
+            upload.topic_brand = Some(brand);
+        }
+        Ok(())
     }
 
     /// Adds a row to `upload` for each stored recipient that matches `filter`, then completes the upload.

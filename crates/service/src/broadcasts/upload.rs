@@ -47,7 +47,7 @@ pub struct AudienceUpload<'d> {
     upload_number: u32,
     reserved_chunk_count: u32,
     reader: AudienceReader,
-    content: BroadcastContent,
+    pub(super) content: BroadcastContent,
     /// Held while a workbook is received and read.
     workbook_permit: Option<WorkbookPermit>,
     workbook: Option<WorkbookStream>,
@@ -63,6 +63,8 @@ pub struct AudienceUpload<'d> {
     notes_key: NotesKey,
     /// Warnings about a selection of stored recipients.
     pub(super) selection_warnings: Vec<AudienceWarning>,
+    /// Becomes [`Broadcast::audience_brand`].
+    pub(super) topic_brand: Option<String>,
 }
 
 /// Result of a completed upload.
@@ -131,6 +133,7 @@ impl BroadcastService {
             row_problems: Vec::new(),
             notes_key: NotesKey::new(&broadcast, upload.number),
             selection_warnings: Vec::new(),
+            topic_brand: None,
         }))
     }
 }
@@ -239,10 +242,12 @@ impl AudienceUpload<'_> {
         // Stored first, so that the audience is never seen without its warnings.
         self.service.write_notes(self.notes_key, &notes).await?;
         let row_problems = &self.row_problems;
+        let topic_brand = self.topic_brand.as_deref();
         let update_result = self
             .service
             .update_broadcast(&self.owner, self.broadcast_id, |stored, now| {
-                Ok(stored.complete_upload(audience, row_problems.clone(), now)?.with_layout(&layout))
+                let completed = stored.complete_upload(audience, row_problems.clone(), now)?;
+                Ok(completed.with_layout(&layout).with_audience_brand(topic_brand))
             })
             .await?;
         let (broadcast, _) =

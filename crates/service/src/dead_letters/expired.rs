@@ -2,20 +2,14 @@
 
 use belfry_core::policy::routing::PROVIDER_TEST_GROUP;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::search::SearchQuery;
-use belfry_core::store_rules::collapse::collapse_groups_of;
-use belfry_core::store_rules::search::address_hash_at_accept;
-use belfry_domain::delivery::{StateName, StopRequest};
-use belfry_domain::notification::NotificationRecord;
+use belfry_domain::delivery::StateName;
 use belfry_domain::redrive::RedriveVerdict;
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{Class, Delivery, Notification, UnixMs};
 use belfry_templates::inputs::RenderInputs;
 
+use super::stopped::stop_verdict;
 use super::{DeadLetterService, Result};
-
-/// Maximum number of pages of an address's later notifications that are searched for a collapse key.
-const MAX_COLLAPSE_PAGES: usize = 10;
 
 impl DeadLetterService {
     /// Returns what speaks against sending the delivery, apart from consent and caps.
@@ -31,10 +25,9 @@ impl DeadLetterService {
         // A backup does not know what was sent after it was taken.
         let due_at = notification.send_at.unwrap_or(notification.created_at).max(notification.created_at);
         let may_have_arrived = delivery.may_have_arrived() || restored_at.is_some_and(|at| due_at <= at);
-        let exclusion = match &delivery.stop_request {
+        let exclusion = match stop_verdict(delivery) {
             _ if notification.is_login_code() => Some(RedriveVerdict::LoginCode),
-            Some(StopRequest::Supersede { .. }) => Some(RedriveVerdict::Replaced),
-            Some(_) => Some(RedriveVerdict::Cancelled),
+            Some(verdict) => Some(verdict),
             None if is_outdated(notification, class, self.platform.clock.now()) => Some(RedriveVerdict::Outdated),
             None if may_have_arrived && class.is_at_most_once() => Some(RedriveVerdict::AtMostOnce),
             None => None,
@@ -54,37 +47,6 @@ impl DeadLetterService {
         } else {
             may_have_arrived.then_some(RedriveVerdict::MayRepeat)
         })
-    }
-
-    /// Whether the address has a higher version of the collapse key or, without versions, a later message with that key.
-    async fn is_replaced(&self, owner: &Owner, delivery: &Delivery, notification: &Notification) -> Result<bool> {
-        let Some(collapse) = &notification.collapse else { return Ok(false) };
-        let hash = |parts: &[&[u8]]| self.platform.secret.hash(parts);
-        if let Some(own) = collapse_groups_of(notification, std::slice::from_ref(delivery), hash).pop().flatten() {
-            return Ok(self.deliveries.newest_version(vec![own.group]).await? > Some(own.version));
-        }
-        let has_same_key = |record: &NotificationRecord| {
-            record.notification.collapse.as_ref().is_some_and(|own| own.key == collapse.key)
-        };
-        let mut query = SearchQuery {
-            address_hash: Some(address_hash_at_accept(delivery).to_owned()),
-            channel: Some(delivery.channel),
-            accepted_from: Some(notification.created_at),
-            ..SearchQuery::for_owner(owner.clone())
-        };
-        for _ in 0..MAX_COLLAPSE_PAGES {
-            let page = self.deliveries.search(query.clone()).await?;
-            // Results are newest first.
-            if let Some(newest) = page.records.into_iter().find(has_same_key) {
-                return Ok(newest.notification.id != notification.id);
-            }
-            query.after = page.next_cursor;
-            if query.after.is_none() {
-                return Ok(false);
-            }
-        }
-        // Leaving a message out is better than showing an old one over its replacement.
-        Ok(true)
     }
 }
 

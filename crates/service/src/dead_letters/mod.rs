@@ -6,6 +6,7 @@
 mod expired;
 mod redrives;
 mod steps;
+mod stopped;
 mod verdicts;
 pub mod worker;
 

@@ -263,7 +263,7 @@ impl DeadLetterService {
                 let outcome = self.delivery_service.perform_action(caller, delivery.id, &redrive.id, request).await?;
                 return Ok(match outcome {
                     ActionOutcome::Done { .. } => one_redriven,
-                    ActionOutcome::ContentPurged => one_skipped,
+                    ActionOutcome::ContentPurged | ActionOutcome::Cancelled => one_skipped,
                     _ => one_already_handled,
                 });
             }

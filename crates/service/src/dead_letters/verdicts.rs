@@ -83,6 +83,9 @@ impl DeadLetterService {
                 }
             }
             DeadLetter::Delivery(delivery, notification) => {
+                if let Some(verdict) = self.evaluate_stopped(owner, delivery, notification).await? {
+                    return Ok(single_verdict(verdict));
+                }
                 let conditions = [
                     (delivery.may_have_arrived(), RedriveVerdict::MayRepeat),
                     (delivery.expires_at <= self.platform.clock.now(), RedriveVerdict::Expired),

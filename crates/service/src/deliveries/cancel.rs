@@ -1,7 +1,9 @@
-//! Cancels one notification, or everything a query matches, page by page. Waiting deliveries end, deliveries being sent
-//! get no further attempt, and ended ones are unchanged, so repeating a call changes nothing.
+//! Stops the messages of one notification, or of everything a query matches, page by page. Every way to cancel, replace
+//! or withdraw ends here. Waiting deliveries end, deliveries being sent get no further attempt, and dead letters can no
+//! longer be redriven. Repeating a call changes nothing.
 
 use std::collections::BTreeMap;
+use std::ops::AddAssign;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
@@ -23,6 +25,37 @@ pub struct CancelResult {
     pub in_flight: Vec<DeliveryId>,
     /// Deliveries that had already ended.
     pub ended: Vec<DeliveryId>,
+    /// Those of `ended` that are dead letters, which no redrive will send.
+    pub dead_letters: Vec<DeliveryId>,
+    /// Whether one of `ended` or `cancelled` may have reached the recipient.
+    pub may_have_arrived: bool,
+}
+
+/// What was stopped and what was not, in notifications. One with several deliveries can be in several counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StopCounts {
+    pub cancelled: u64,
+    pub in_flight: u64,
+    pub already_sent: u64,
+}
+
+impl AddAssign for StopCounts {
+    fn add_assign(&mut self, other: Self) {
+        self.cancelled += other.cancelled;
+        self.in_flight += other.in_flight;
+        self.already_sent += other.already_sent;
+    }
+}
+
+impl CancelResult {
+    #[must_use]
+    pub fn counts(&self) -> StopCounts {
+        StopCounts {
+            cancelled: u64::from(!self.cancelled.is_empty() || !self.dead_letters.is_empty()),
+            in_flight: u64::from(!self.in_flight.is_empty()),
+            already_sent: u64::from(self.may_have_arrived),
+        }
+    }
 }
 
 /// Result of one page of a cancellation by filter. The counts are of deliveries.
@@ -35,6 +68,10 @@ pub struct CancelPageSummary {
     pub already_cancelled_count: u32,
     pub in_flight_count: u32,
     pub ended_count: u32,
+    /// How many of the ended deliveries are dead letters.
+    pub dead_letter_count: u32,
+    /// Whether a workflow sent one of the notifications.
+    pub has_workflow_message: bool,
     /// How many deliveries, excluding those in flight, may have reached a recipient.
     pub possibly_sent_count: u32,
     /// Cursor for the next page.
@@ -78,6 +115,10 @@ fn cancel_outcome(delivery: &Delivery) -> CancelOutcome {
     }
 }
 
+fn was_possibly_sent(delivery: &Delivery) -> bool {
+    delivery.may_have_arrived() && delivery.state.name() != StateName::Sending
+}
+
 impl CancelPageSummary {
     fn record_delivery(&mut self, was_cancelled: bool, delivery: &Delivery) {
         let counter = match cancel_outcome(delivery) {
@@ -87,8 +128,8 @@ impl CancelPageSummary {
         };
         *counter += 1;
         self.already_cancelled_count += u32::from(was_cancelled);
-        self.possibly_sent_count +=
-            u32::from(delivery.may_have_arrived() && delivery.state.name() != StateName::Sending);
+        self.dead_letter_count += u32::from(delivery.is_dead_letter());
+        self.possibly_sent_count += u32::from(was_possibly_sent(delivery));
     }
 }
 
@@ -124,6 +165,8 @@ impl DeliveryService {
         let mut result =
             CancelResult { ended: others.iter().map(|delivery| delivery.id).collect(), ..CancelResult::default() };
         for delivery in self.apply_event_to_all(selected, cancel_event(caller, reason)).await? {
+            result.dead_letters.extend(delivery.is_dead_letter().then_some(delivery.id));
+            result.may_have_arrived |= was_possibly_sent(&delivery) || delivery.merged_into().is_some();
             match cancel_outcome(&delivery) {
                 CancelOutcome::Cancelled => result.cancelled.push(delivery.id),
                 CancelOutcome::InFlight => result.in_flight.push(delivery.id),
@@ -151,6 +194,7 @@ impl DeliveryService {
         let mut deliveries = Vec::new();
         for record in page.records {
             summary.notifications.push(record.notification.id);
+            summary.has_workflow_message |= record.notification.workflow.is_some();
             deliveries.extend(record.deliveries);
         }
         let is_cancelled =

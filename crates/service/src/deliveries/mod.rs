@@ -28,8 +28,8 @@ use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::{StepError, step};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::{
-    Action, ActionRequest, Class, Delivery, DeliveryEvent, DeliveryId, Key, KeyKind, StepContext, Transition,
-    derive_key,
+    Action, ActionRequest, Class, Delivery, DeliveryEvent, DeliveryId, Key, KeyKind, Notification, StepContext,
+    Transition, derive_key,
 };
 use belfry_request::caller::Caller;
 use belfry_templates::inputs::RenderInputs;
@@ -51,6 +51,8 @@ pub enum ActionOutcome {
     NotFound,
     /// The action is not possible in this state.
     InvalidState(StateName),
+    /// The dead letter was cancelled, so it cannot be redriven.
+    Cancelled,
     /// The request refers to an older send than the current one.
     StaleSend { current_send: u32 },
     /// The key was already used for a different action on this delivery.
@@ -95,6 +97,7 @@ impl DeliveryService {
             return Ok(ActionOutcome::NotFound);
         };
         let causes_send = matches!(request, ActionRequest::Redrive { .. } | ActionRequest::SendAgain { .. });
+        let is_redrive = matches!(request, ActionRequest::Redrive { .. });
         let action = Action { key: action_key(caller, key, id), request };
         let event = DeliveryEvent::OperatorAction { actor: caller.key_id.clone(), action };
         let mut rebound_delivery = None;
@@ -112,15 +115,7 @@ impl DeliveryService {
         Ok(match self.apply_delivery_event(rebound_delivery.unwrap_or_else(|| delivery.clone()), &event).await? {
             TransitionOutcome::Written(delivery) => ActionOutcome::Done { delivery, replayed: false },
             TransitionOutcome::Rejected(StepError::Duplicate, delivery) => {
-                let age = self.platform.clock.now().since(delivery.created_at);
-                let window = record.notification.dedup_until.since(record.notification.created_at);
-                let notification = record.notification.id;
-                self.platform.telemetry.record(&TelemetryEvent::DuplicateDetected {
-                    notification,
-                    hop: EntryPoint::Action,
-                    age,
-                    window,
-                });
+                self.report_duplicate_action(&record.notification);
                 ActionOutcome::Done { delivery, replayed: true }
             }
             TransitionOutcome::Rejected(StepError::KeyReused { action_name: verb, differing_fields }, _) => {
@@ -133,6 +128,11 @@ impl DeliveryService {
             TransitionOutcome::Rejected(StepError::OutdatedSend { current_send }, _) => {
                 ActionOutcome::StaleSend { current_send }
             }
+            TransitionOutcome::Rejected(_, current)
+                if is_redrive && current.is_dead_letter() && current.stop_request.is_some() =>
+            {
+                ActionOutcome::Cancelled
+            }
             TransitionOutcome::Rejected(StepError::InvalidState(state), _) => ActionOutcome::InvalidState(state),
             // Cannot happen for a manual action: only a receipt causes `EarlyReceipt`.
             TransitionOutcome::Rejected(StepError::EarlyReceipt, delivery) => {
@@ -140,6 +140,15 @@ impl DeliveryService {
             }
             TransitionOutcome::NotFound => ActionOutcome::NotFound,
         })
+    }
+
+    fn report_duplicate_action(&self, notification: &Notification) {
+        self.platform.telemetry.record(&TelemetryEvent::DuplicateDetected {
+            notification: notification.id,
+            hop: EntryPoint::Action,
+            age: self.platform.clock.now().since(notification.created_at),
+            window: notification.dedup_until.since(notification.created_at),
+        });
     }
 
     /// Points a delivery at its endpoint's current URL, before an operator sends it again.

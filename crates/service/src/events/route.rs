@@ -1,4 +1,5 @@
-//! Turns an event into one notification request or workflow trigger per matching route. Pure functions, without I/O.
+//! Turns an event into one notification request, workflow trigger or cancellation per matching route. Pure functions,
+//! without I/O.
 
 use std::cell::OnceCell;
 
@@ -28,8 +29,12 @@ use super::{EventOutcome, epoch};
 pub struct RoutedEvent {
     pub route_name: String,
     pub id: NotificationId,
-    /// The workflow name and trigger id, if the route triggers a workflow. The trigger id is used instead of `id`.
+    /// The workflow name and trigger id, if the route names a workflow. The trigger id is used instead of `id`, and also
+    /// identifies a cancellation.
     pub trigger: Option<(String, TriggerId)>,
+    pub(super) is_cancellation: bool,
+    pub(super) replaces: bool,
+    pub(super) cancel_key: Option<String>,
     /// The entry point at which a duplicate of this event is detected.
     pub(super) entry_point: EntryPoint,
     /// JSON text of the event's type and data. These are equal in a duplicate, even if a relay changed other
@@ -43,7 +48,7 @@ pub struct RoutedEvent {
     pub(super) time: Option<UnixMs>,
     pub(super) recipient: Option<String>,
     pub(super) brand: Option<String>,
-    /// The request body, as `POST /v1/notifications` or the workflow's trigger route accepts it.
+    /// The request body, as `POST /v1/notifications` or the workflow's trigger or cancel route accepts it.
     pub request: Result<String, FieldProblem>,
 }
 
@@ -165,6 +170,9 @@ impl MatchedRoute<'_> {
             route_name: name.to_owned(),
             id,
             trigger: route.workflow.clone().map(to_trigger),
+            is_cancellation: route.cancel,
+            replaces: route.replace,
+            cancel_key: event.evaluate_optional(route.cancel_key.as_ref()),
             entry_point,
             fingerprint_json: identity.fingerprint_json.clone(),
             legacy_fingerprint_json: identity.legacy_fingerprint_json.clone(),
@@ -260,7 +268,7 @@ impl<'a> StructuredEvent<'a> {
         (expression.starts_with('/') && !expression.contains('{')).then(|| resolve_pointer(&self.node, expression))?
     }
 
-    /// Evaluates an expression to a list of ids: a pointer may lead to a list. A missing value is an empty list.
+    /// Evaluates an expression to a list of ids or addresses: a pointer may lead to a list. A missing value is an empty list.
     fn evaluate_ids(&self, expression: &str, allows_people: bool) -> Result<Vec<Json>, String> {
         let person = |node: &Node<'_>| inline_person(node).filter(|_| allows_people);
         match self.node_at(expression) {
@@ -273,17 +281,18 @@ impl<'a> StructuredEvent<'a> {
         }
     }
 
+    fn evaluate_list(&self, name: &str, expression: &str) -> Result<Vec<Json>, FieldProblem> {
+        self.evaluate_ids(expression, name == "to/recipients")
+            .map_err(|reason| evaluation_problem(name, expression, &reason))
+    }
+
     fn build_trigger(&self, route: &EventRoute) -> Result<Json, FieldProblem> {
-        let ids_for = |name: &str, expression: &str| {
-            self.evaluate_ids(expression, name == "to/recipients")
-                .map_err(|reason| evaluation_problem(name, expression, &reason))
-        };
         let mut body = json!({"to": {}});
         for (name, expression) in &route.to {
-            body["to"][name.as_str()] = ids_for(&format!("to/{name}"), expression)?.into();
+            body["to"][name.as_str()] = self.evaluate_list(&format!("to/{name}"), expression)?.into();
         }
         if let Some(expression) = &route.exclude {
-            body["exclude"] = ids_for("exclude", expression)?.into();
+            body["exclude"] = self.evaluate_list("exclude", expression)?.into();
         }
         Ok(body)
     }
@@ -316,7 +325,40 @@ impl<'a> StructuredEvent<'a> {
         Ok(body)
     }
 
+    /// Evaluates one of a route's [`EventRoute::field_mappings`] to the value that the request has for it.
+    fn field_value(&self, name: &str, expression: &str) -> Result<Json, FieldProblem> {
+        if name == "actor"
+            && let Some(actor) = self.node_at(expression).and_then(inline_person)
+        {
+            return Ok(actor);
+        }
+        let text = self.evaluate_field(name, expression)?.ok_or_else(|| missing_field_problem(name, expression))?;
+        // Text that cannot be converted stays as it is, and validation names the field.
+        let converted = match name {
+            "send_at" | "expires_at" => epoch::parse(&text).map(|time| instant::rfc3339(time).into()),
+            "sequence" | "version" => {
+                text.parse::<i64>().ok().or_else(|| Some(instant::parse(&text)?.0)).map(Json::from)
+            }
+            _ => None,
+        };
+        Ok(converted.unwrap_or_else(|| text.into()))
+    }
+
+    fn build_cancellation(&self, route: &EventRoute) -> Result<String, FieldProblem> {
+        let mut body = json!({});
+        for (name, expression) in route.field_mappings() {
+            body[name] = self.field_value(name, expression)?;
+        }
+        if let Some(expression) = route.to.get("recipients") {
+            body["recipients"] = self.evaluate_list("recipients", expression)?.into();
+        }
+        Ok(body.to_string())
+    }
+
     fn build_request(&self, route: &EventRoute, time: Option<UnixMs>) -> Result<String, FieldProblem> {
+        if route.cancel {
+            return self.build_cancellation(route);
+        }
         let mut body =
             if route.workflow.is_some() { self.build_trigger(route)? } else { self.build_notification(route, time)? };
         if route.partial {
@@ -325,17 +367,23 @@ impl<'a> StructuredEvent<'a> {
         if route.replace {
             body["replace"] = true.into();
         }
+        // Copied as text, like the data, so that its numbers keep their digits.
+        let mut metadata_member = String::new();
         for (name, expression) in route.field_mappings() {
-            if name == "actor"
-                && let Some(actor) = self.node_at(expression).and_then(inline_person)
-            {
-                body[name] = actor;
-                continue;
+            match name {
+                "metadata" => {
+                    let node = self.node_at(expression).ok_or_else(|| missing_field_problem(name, expression))?;
+                    metadata_member = format!("\"metadata\":{},", node.raw);
+                }
+                "cc" | "bcc" => {
+                    let addresses = self.evaluate_list(name, expression)?;
+                    if !addresses.is_empty() {
+                        let parent = if route.workflow.is_some() { &mut body } else { &mut body["content"] };
+                        parent[name] = addresses.into();
+                    }
+                }
+                _ => body[name] = self.field_value(name, expression)?,
             }
-            let value =
-                self.evaluate_field(name, expression)?.ok_or_else(|| missing_field_problem(name, expression))?;
-            let epoch_time = epoch::parse(&value).filter(|_| matches!(name, "send_at" | "expires_at"));
-            body[name] = epoch_time.map_or(value, instant::rfc3339).into();
         }
         let data = match &route.data_pointer {
             Some(pointer) => {
@@ -343,7 +391,7 @@ impl<'a> StructuredEvent<'a> {
             }
             None => resolve_pointer(&self.node, "/data").map_or("{}", |node| node.raw),
         };
-        Ok(format!("{{\"data\":{data},{}", &body.to_string()[1..]))
+        Ok(format!("{{\"data\":{data},{metadata_member}{}", &body.to_string()[1..]))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Submits workflow triggers for events whose route names a `workflow`.
+//! Submits triggers and cancellations for events whose route names a `workflow`.
 
 use belfry_accept::unreadable;
 use belfry_core::policy::event_routes::SourceRules;
@@ -8,7 +8,7 @@ use belfry_request::fields::summarize_problems;
 use futures::future::try_join_all;
 
 use super::{EventOutcome, EventService, Result, RoutedEvent};
-use crate::workflows::{DerivedOutcome, DerivedTrigger, TriggerTarget};
+use crate::workflows::{DerivedCancellation, DerivedOutcome, DerivedTrigger, TriggerTarget};
 
 /// Number of triggers that are written together.
 const MAX_CONCURRENT_TRIGGERS: usize = 32;
@@ -22,7 +22,8 @@ impl EventService {
         triggers: &[(usize, RoutedEvent)],
     ) -> Result<Vec<(usize, EventOutcome)>> {
         let mut outcomes = Vec::with_capacity(triggers.len());
-        for group in triggers.chunks(MAX_CONCURRENT_TRIGGERS) {
+        while outcomes.len() < triggers.len() {
+            let group = take_independent_group(&triggers[outcomes.len()..]);
             let mut submissions = Vec::with_capacity(group.len());
             for (_, routed_event) in group {
                 submissions.push(self.submit_trigger(caller, rules, routed_event, false));
@@ -45,6 +46,17 @@ impl EventService {
         let Some((workflow, id)) = &routed_event.trigger else {
             return Err(StoreError::Corrupt("the route names no workflow".into()));
         };
+        if routed_event.is_cancellation {
+            let cancellation = DerivedCancellation {
+                id: *id,
+                workflow,
+                body: routed_event.request.as_deref(),
+                fingerprint_json: &routed_event.fingerprint_json,
+                intent_at: routed_event.time,
+                dry_run,
+            };
+            return self.workflows.get()?.submit_cancellation(&caller.owner(), cancellation).await;
+        }
         let trigger = DerivedTrigger {
             id: *id,
             target: TriggerTarget::Workflow(workflow),
@@ -58,6 +70,24 @@ impl EventService {
         };
         self.workflows.get()?.submit_trigger(caller, trigger).await
     }
+}
+
+impl RoutedEvent {
+    /// Whether one of the two can cancel the other, so that the result depends on their order.
+    fn conflicts_with(&self, other: &Self) -> bool {
+        let workflows = [self, other].map(|event| event.trigger.as_ref().map(|(workflow, _)| workflow));
+        [self, other].iter().any(|event| event.is_cancellation || event.replaces)
+            && self.cancel_key == other.cancel_key
+            && workflows[0] == workflows[1]
+    }
+}
+
+/// Returns the first triggers that can be submitted concurrently, and at least one. The others keep the source's order.
+fn take_independent_group(triggers: &[(usize, RoutedEvent)]) -> &[(usize, RoutedEvent)] {
+    let limit = triggers.len().min(MAX_CONCURRENT_TRIGGERS);
+    let must_wait =
+        |index: &usize| triggers[..*index].iter().any(|(_, event)| event.conflicts_with(&triggers[*index].1));
+    &triggers[..(1..limit).find(must_wait).unwrap_or(limit)]
 }
 
 fn to_event_outcome(route: &str, outcome: DerivedOutcome) -> EventOutcome {

@@ -14,6 +14,7 @@ use belfry_templates::inputs::INBOX_SLOT;
 use serde_json::Value;
 
 use crate::deliveries::DeliveryService;
+use crate::deliveries::cancel::StopCounts;
 
 /// How many of a delivery's sends are searched when its record may have expired.
 const SEARCHED_SENDS: u32 = 8;
@@ -24,6 +25,14 @@ fn message_ids(notification: NotificationId, sends: u32) -> Vec<Key> {
     (1..=sends).map(|send| delivery.send_key(send)).collect()
 }
 
+/// What a withdrawal did.
+#[derive(Clone, Copy, Debug)]
+pub struct Withdrawn {
+    /// Whether all inbox messages are removed.
+    pub is_finished: bool,
+    pub messages: StopCounts,
+}
+
 #[derive(Clone)]
 pub struct InboxService {
     pub(crate) inboxes: Option<Arc<Inboxes>>,
@@ -32,18 +41,20 @@ pub struct InboxService {
 }
 
 impl InboxService {
-    /// Withdraws a notification's inbox messages and cancels its waiting deliveries. Returns whether all are removed.
-    pub async fn withdraw(&self, inboxes: &RecordInboxes, caller: &Caller, id: NotificationId) -> Result<bool> {
+    /// Withdraws a notification's inbox messages and stops its deliveries.
+    pub async fn withdraw(&self, inboxes: &RecordInboxes, caller: &Caller, id: NotificationId) -> Result<Withdrawn> {
         let owner = caller.owner();
         let is_finished = inboxes.withdraw(&owner, id.0, WithdrawalScope::OneRequest).await?;
+        let Some((result, record)) = self.delivery_service.cancel(caller, id, "withdrawn").await? else {
+            return Ok(Withdrawn { is_finished, messages: StopCounts::default() });
+        };
         // Only the record leads to a workflow's message, which is listed under its trigger.
-        if let Some((_, record)) = self.delivery_service.cancel(caller, id, "withdrawn").await?
-            && let Some(delivery) = record.deliveries.iter().find(|delivery| delivery.channel == ChannelKind::Inbox)
+        if let Some(delivery) = record.deliveries.iter().find(|delivery| delivery.channel == ChannelKind::Inbox)
             && let Some(recipient) = record.notification.recipient
         {
             inboxes.withdraw_messages(&RecipientRef { owner, recipient }, &message_ids(id, delivery.send)).await?;
         }
-        Ok(is_finished)
+        Ok(Withdrawn { is_finished, messages: result.counts() })
     }
 }
 

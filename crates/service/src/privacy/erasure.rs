@@ -59,6 +59,9 @@ pub struct ErasureReport {
     /// else.
     #[serde(rename = "left")]
     pub retained_ids: BTreeSet<String>,
+    /// Whether neither the request nor a profile gave an address, so that only data under the id could be found.
+    #[serde(skip)]
+    pub knew_no_address: bool,
 }
 
 impl ErasureReport {
@@ -202,7 +205,7 @@ impl PrivacyService {
                 cancelled_count: report.cancelled_count,
             }));
         }
-        Ok(report)
+        Ok(ErasureReport { knew_no_address: next_state.address_hashes.all().next().is_none(), ..report })
     }
 
     /// Identifies an erasure. The hash covers only the request's own addresses, not their other spellings, so that the

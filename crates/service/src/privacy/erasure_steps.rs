@@ -7,7 +7,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::outbox::SeqRange;
 use belfry_core::ports::preferences::RecipientRef;
 use belfry_core::ports::recipients::{MAX_DEAD_TOKEN_PAGE_SIZE, Recipient};
-use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, Schedule, WriteScheduleResult};
+use belfry_core::ports::schedules::{MAX_SCHEDULE_PAGE_SIZE, WriteScheduleResult};
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::store_deadline;
 use belfry_core::store_format::StoreFormat;
@@ -22,7 +22,6 @@ use super::{Result, profile_addresses};
 use crate::dead_letters::DeadLetterId;
 use crate::otp::CodeScope;
 use crate::replies::Reply;
-use crate::schedules::trigger::ScheduledTrigger;
 
 /// Page size when scanning the outbox for a notification's messages.
 pub(super) const OUTBOX_PAGE_SIZE: u16 = 1_000;
@@ -43,6 +42,11 @@ impl ErasureStep<'_> {
             && !runs.erase_runs(&self.owner, recipient_id, &*self.privacy.retention).await?
         {
             return Ok(ErasureStage::Recipient);
+        }
+        if let Some(runs) = &self.privacy.runs
+            && (self.erased_at.is_none() || !runs.has_separate_store())
+        {
+            runs.erase_copies(&self.owner, &Vec::from_iter(self.address_hashes.all().cloned())).await?;
         }
         let known_addresses =
             stored_recipient.iter().flat_map(|recipient| profile_addresses(&recipient.profile)).map(str::to_owned);
@@ -81,7 +85,9 @@ impl ErasureStep<'_> {
         let store = &self.privacy.schedules;
         let page = store.list_schedules(&self.owner, after.as_deref(), MAX_SCHEDULE_PAGE_SIZE).await?;
         for schedule in page.schedules {
-            if self.erase_from_scheduled_trigger(&schedule).await? {
+            if let Some(person) = &self.subject.recipient
+                && self.privacy.remove_from_schedule(&schedule, person).await?
+            {
                 self.report.schedule_count += 1;
                 continue;
             }
@@ -101,30 +107,6 @@ impl ErasureStep<'_> {
             self.report.schedule_count += 1;
         }
         Ok(if page.next_cursor.is_some() { ErasureStage::Schedules(page.next_cursor) } else { FIRST_RECORDS_STAGE })
-    }
-
-    /// Removes the person from a schedule's trigger, and deletes the schedule if they were its only recipient. Returns
-    /// whether the schedule referred to the person.
-    async fn erase_from_scheduled_trigger(&self, listed_schedule: &Schedule) -> Result<bool> {
-        let Some(recipient_id) = &self.subject.recipient else { return Ok(false) };
-        let Some(trigger) = ScheduledTrigger::from_stored(&listed_schedule.notification) else { return Ok(false) };
-        let remaining_trigger = trigger.without_person(recipient_id);
-        if remaining_trigger.as_ref() == Some(&trigger) {
-            return Ok(false);
-        }
-        let store = &self.privacy.schedules;
-        let Some(stored) = store.get_schedule(&self.owner, &listed_schedule.name).await? else { return Ok(false) };
-        let updated_schedule =
-            remaining_trigger.map(|trigger| Schedule { notification: trigger.to_stored(), ..stored.schedule.clone() });
-        if stored.schedule.notification != listed_schedule.notification
-            || store
-                .write_schedule(&self.owner, &listed_schedule.name, Some(&stored.raw), updated_schedule.as_ref())
-                .await?
-                != WriteScheduleResult::Done
-        {
-            return Err(StoreError::Unavailable("a schedule was modified concurrently".into()));
-        }
-        Ok(true)
     }
 
     pub async fn erase_dead_tokens(&mut self, after: Option<String>) -> Result<ErasureStage> {
@@ -193,6 +175,7 @@ impl ErasureStep<'_> {
             // These writes have their own entries in the change log, which yield to newer preferences.
             if self.erased_at.is_none() {
                 preferences.erase(&recipient).await?;
+                self.privacy.directory.recipients.erase_removals(&self.owner, recipient_id).await?;
             }
             self.redact_suppressions(preferences.retained(&recipient).await?.address_hashes).await?;
             if !self.keeps_permanent_data {

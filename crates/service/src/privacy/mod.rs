@@ -1,6 +1,7 @@
 //! Export and erasure of one person's data. Every fallible operation returns a [`StoreError`] and is safe to retry.
 
 mod audiences;
+mod deletion;
 mod destinations;
 mod erasure;
 mod erasure_steps;
@@ -9,6 +10,7 @@ mod names;
 mod profiles;
 mod replay;
 mod reset;
+mod schedules;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

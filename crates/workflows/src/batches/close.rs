@@ -161,9 +161,11 @@ impl Batches {
     /// Builds the run that executes the steps after the batch step, unless there are no items.
     pub(super) fn continuation_of(&self, batch: &Batch, items: &[ActiveRun]) -> Option<ActiveRun> {
         let last_item = items.last()?;
+        let planned_close = batch.planned_close.unwrap_or(batch.closes_at);
+        let started_at = RunState::start_after_batch(planned_close, batch.closes_at, self.clock.now());
         let run = Run {
             items: items.iter().map(|item| item.trigger.id).collect(),
-            state: RunState::after_batch(batch.step, self.clock.now()),
+            state: RunState::after_batch(batch.step, started_at),
             is_bulk: batch.is_bulk,
             ..last_item.record.value.clone()
         };

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use belfry_core::ports::documents::version_stamp;
 use belfry_core::ports::records::CommitResult;
 use belfry_core::records::{Change, Index, Result, Tracked};
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::Key;
 use belfry_domain::workflow::{ActionResult, JoinBatch, RunStatus};
 
@@ -77,8 +78,8 @@ impl Batches {
             || self.vault.is_reencryption_of(&body, &run.record.stamp))
     }
 
-    /// Builds the transaction that adds `run` to its group's batch, opening a new batch if there is none or it is
-    /// overdue. A full or overdue batch moves from the group's key to its own id, where it waits to be closed.
+    /// Builds the transaction that adds `run` to its group's batch, opening a new batch if there is none or it was
+    /// overdue when the run should have joined. A full or overdue batch moves from the group's key to its own id, where it waits to be closed.
     async fn plan_join(
         &self,
         mut run: ActiveRun,
@@ -88,6 +89,7 @@ impl Batches {
     ) -> Result<Change> {
         let (now, mut change) = (self.clock.now(), Change::default());
         let is_bulk = run.record.value.is_bulk;
+        let planned_close = join.late.map(|late| late.planned_close).filter(|at| *at < join.closes_at);
         let new_batch = Batch {
             id: join.new_batch,
             step: join.step,
@@ -95,9 +97,11 @@ impl Batches {
             is_bulk,
             items: Vec::new(),
             kept_count: None,
+            planned_close: planned_close.filter(|_| self.sends.format.is_known_to_allow(StoreFormat::V0_5)),
         };
+        let planned_at = join.late.map_or(now, |late| late.planned_at);
         let mut record = match open_batch {
-            Some(mut overdue) if overdue.value.closes_at <= now => {
+            Some(mut overdue) if overdue.value.closes_at <= planned_at => {
                 let batch = std::mem::replace(&mut overdue.value, new_batch);
                 self.put_batch(&mut change, &mut Tracked::new(batch.id.0, batch), &run.trigger);
                 overdue
@@ -117,6 +121,7 @@ impl Batches {
         let is_full = record.value.is_full(join.max_items);
         if is_full {
             record.value.closes_at = now;
+            record.value.planned_close = record.value.planned_close.and(Some(planned_at));
         }
         let joined = ActionResult::Joined { batch: record.value.id, closes_at: record.value.closes_at };
         run.record.value.state.apply(joined, now);

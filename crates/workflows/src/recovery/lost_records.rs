@@ -9,6 +9,7 @@ use crate::WorkflowService;
 use crate::runs::record::ActiveRun;
 use crate::runs::runner::StepRunner;
 use crate::triggers::lost_triggers::{note_rank, note_written_profiles};
+use crate::triggers::sequence::apply_sequence;
 
 impl WorkflowService {
     /// Applies a fact again, if it concerns workflows.
@@ -21,6 +22,8 @@ impl WorkflowService {
             Fact::Event(event) => self.waits.replay(event).await,
             Fact::Cancellation(cancellation) => self.cancellations.replay(cancellation).await,
             Fact::Replacement { trigger, rank } => note_rank(&recovery.records, *trigger, *rank).await,
+            Fact::Sequence(sequence) => apply_sequence(&recovery.records, sequence).await.map(drop),
+            Fact::CopyErased { list, at } => self.erasure.trigger_erasure.erase_copy(*list, Some(*at)).await,
             Fact::ProfilesWritten(id) => note_written_profiles(&recovery.records, *id).await,
             Fact::BatchClosed(batch) => self.worker.batches.note_if_sent(batch).await,
             Fact::PersonErased(person) => self.erasure.replay(person, &*recovery.live_store.retention).await,

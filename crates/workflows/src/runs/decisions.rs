@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use belfry_accept::content_check::MAX_CONCURRENT_RENDERS;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::recipients::RecipientStore;
 use belfry_core::records::{Records, Result};
 use belfry_domain::UnixMs;
-use belfry_domain::workflow::{Evaluator, NextAction, RunFacts, RunState, StepData, Workflow, next_action};
+use belfry_domain::notification::Collapse;
+use belfry_domain::workflow::{Evaluator, NextAction, RunFacts, RunState, SendStep, StepData, Workflow, next_action};
 use belfry_sandbox::{JobError, Purpose, Requester, Sandbox};
 use belfry_templates::conditions::{RunEvaluator, RunVariables, evaluate_in_sandbox};
 use futures::future::try_join_all;
@@ -18,9 +20,12 @@ use super::record::ActiveRun;
 use super::sends::items_json;
 use crate::definitions::Definitions;
 use crate::step_data::load_step_data;
+use crate::triggers::record::{Trigger, TriggerContent};
+use crate::waits::downtime::Downtime;
 
 /// Evaluates a workflow's expressions, and loads what they read.
 pub(crate) struct Conditions {
+    pub downtime: Downtime,
     pub progress: Arc<ProgressReader>,
     pub sandbox: Sandbox,
     pub definitions: Arc<Definitions>,
@@ -47,6 +52,17 @@ impl Conditions {
 
     /// Like [`Self::evaluate`], with the run's variables.
     pub(crate) async fn evaluate_for_run<T>(&self, run: &ActiveRun, decide: impl Fn(&dyn Evaluator) -> T) -> Result<T> {
+        self.evaluate_with(run, &run.trigger.content, &run.items, decide).await
+    }
+
+    /// Like [`Self::evaluate_for_run`], with `data` and `actor` from `content`, and with these `items`.
+    async fn evaluate_with<T>(
+        &self,
+        run: &ActiveRun,
+        content: &TriggerContent,
+        items: &[Arc<Trigger>],
+        decide: impl Fn(&dyn Evaluator) -> T,
+    ) -> Result<T> {
         let recipient = run.trigger.workflow.reads_recipient().then(|| {
             let profile = run.profile.clone().unwrap_or_default();
             json!({
@@ -57,9 +73,8 @@ impl Conditions {
             })
             .to_string()
         });
-        let items = (!run.items.is_empty()).then(|| items_json(&run.items));
+        let items = (!items.is_empty()).then(|| items_json(items));
         let results = run.results_json();
-        let content = &run.trigger.content;
         let variables = RunVariables {
             data: &content.data,
             recipient: recipient.as_deref(),
@@ -73,6 +88,29 @@ impl Conditions {
         decision.map_err(|error| StoreError::Unavailable(format!("an expression {error}").into()))
     }
 
+    /// Raises the version of a batch's message, which is that of its last item, to the highest among the items that have
+    /// its collapse key. Each item is evaluated as a batch of its own.
+    pub(super) async fn use_highest_version(
+        &self,
+        run: &ActiveRun,
+        send: &SendStep,
+        collapse: &mut Option<Collapse>,
+    ) -> Result<()> {
+        let Some(collapse) = collapse.as_mut().filter(|collapse| collapse.version.is_some()) else { return Ok(()) };
+        let Some((_, earlier_items)) = run.items.split_last() else { return Ok(()) };
+        let last_collapse = collapse.clone();
+        let higher_version = |evaluator: &dyn Evaluator| send.higher_version(&last_collapse, evaluator);
+        for items in earlier_items.chunks(MAX_CONCURRENT_RENDERS) {
+            let mut evaluations = Vec::with_capacity(items.len());
+            for item in items {
+                evaluations.push(self.evaluate_with(run, &item.content, std::slice::from_ref(item), &higher_version));
+            }
+            let versions = try_join_all(evaluations).await?;
+            collapse.version = versions.into_iter().fold(collapse.version, Ord::max);
+        }
+        Ok(())
+    }
+
     /// Advances `state` through the steps that have no side effect. Returns the new state and the run's next action.
     pub(super) async fn decide<'w>(
         &self,
@@ -81,8 +119,10 @@ impl Conditions {
         state: &RunState,
         now: UnixMs,
     ) -> Result<(RunState, NextAction<'w>)> {
+        let downtime_ended_at = self.downtime.ended_at();
         self.evaluate_for_run(run, |evaluator| {
             let no_data = StepData::default();
+            let batch_identity = run.trigger.content.batch_identity();
             let facts = RunFacts {
                 tenant: &run.trigger.state.tenant,
                 environment: &run.trigger.state.environment,
@@ -91,10 +131,12 @@ impl Conditions {
                 brand: run.trigger.content.brand_id(),
                 zone: run.profile.as_ref().and_then(|profile| profile.time_zone.as_deref()),
                 frequencies: &run.frequencies,
-                attachments: run.trigger.content.attachments.as_ref().map(|attachments| attachments.digest.as_str()),
+                batch_identity: batch_identity.as_deref(),
                 has_several_items: run.items.len() > 1,
                 step_data: run.step_data.as_deref().unwrap_or(&no_data),
                 read_at: run.read_at,
+                triggered_at: run.trigger.state.created_at,
+                downtime_ended_at,
                 evaluator,
             };
             let mut state = state.clone();

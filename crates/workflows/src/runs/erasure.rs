@@ -172,6 +172,10 @@ impl RunEraser for Erasure {
         Ok(is_done)
     }
 
+    async fn erase_copies(&self, owner: &Owner, address_hashes: &[String]) -> Result<()> {
+        self.trigger_erasure.erase_copies(owner, address_hashes).await
+    }
+
     async fn erase_actor(
         &self,
         owner: &Owner,

@@ -84,7 +84,8 @@ impl Recovery {
                 if run.reason_to_cancel_messages().is_some() {
                     break;
                 }
-                let pending = PendingSend { run: run.clone(), step, id, collapse: None, expires_at: None };
+                let pending =
+                    PendingSend { run: run.clone(), step, id, collapse: None, expires_at: None, class_deadline: None };
                 is_done &= self.replace_send(pending, accepted_at, pass).await?;
             }
         }
@@ -103,7 +104,8 @@ impl Recovery {
         let rendered = self.conditions.evaluate_for_run(&send.run, |evaluator| {
             (step.render_collapse(evaluator), step.render_expiry(&zone, evaluator))
         });
-        let (Ok(collapse), Ok(expires_at)) = rendered.await? else { return Ok(None) };
+        let (Ok(mut collapse), Ok(expires_at)) = rendered.await? else { return Ok(None) };
+        Box::pin(self.conditions.use_highest_version(&send.run, step, &mut collapse)).await?;
         send.collapse = collapse;
         send.expires_at = expires_at;
         let (recipients, templates) = self.sends.load_send_inputs(caller, std::slice::from_ref(send)).await?;

@@ -24,6 +24,7 @@ use super::sends::{
     PendingSend, ROLLOUT_RETRY_PERIOD, SLOW_TEMPLATE_RETRY_PERIOD, Sends, StepRequest, items_json, parse_step_request,
 };
 use crate::expected_results::ExpectedResults;
+use crate::triggers::labels::Labels;
 use crate::triggers::people::actors_of;
 
 pub(super) struct SendPreparer<'a> {
@@ -84,6 +85,7 @@ impl SendPreparer<'_> {
         let (step_name, send) = pending.send_step()?;
         let request = StepRequest {
             content,
+            labels: &Labels::shared_by(run.sources().iter().map(|trigger| &trigger.content.labels)),
             send: &SendStep { channels: channels.to_vec(), ..send.clone() },
             to: match &send.app {
                 Some(app) => json!({ "recipient": run.recipient(), "app": app }).to_string(),
@@ -127,7 +129,8 @@ impl Sends {
         let _memory = self.attachments.reserve_attachment_memory(std::slice::from_ref(&run)).await;
         let caller = run.trigger.caller();
         // The notification is never accepted, so any id will do.
-        let pending = PendingSend { id: run.id().notification_id(""), run, step, collapse: None, expires_at: None };
+        let id = run.id().notification_id("");
+        let pending = PendingSend { id, run, step, collapse: None, expires_at: None, class_deadline: None };
         let Some((_, send)) = pending.send_step() else { return Ok(Vec::new()) };
         let (recipients, templates) = self.load_send_inputs(&caller, std::slice::from_ref(&pending)).await?;
         let preparer = SendPreparer {

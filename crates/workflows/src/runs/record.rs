@@ -94,6 +94,11 @@ impl Run {
         matches!(self.state.end(), Some(RunEnd::Failed(_))) && !self.is_discarded
     }
 
+    /// Whether the run can still send, at least after a redrive.
+    pub fn is_open(&self) -> bool {
+        OPEN_STATES.contains(&self.state_name())
+    }
+
     /// Returns the run that continues the batch into which this run was merged.
     pub fn merged_into(&self) -> Option<RunId> {
         self.state.batch().filter(|_| self.state.end() == Some(RunEnd::Merged)).map(RunId::from_batch)
@@ -127,7 +132,7 @@ impl Run {
         let mut counters = Vec::new();
         if self.items.is_empty() {
             counters.push((self.trigger.0, self.state_name().to_owned()));
-        } else if OPEN_STATES.contains(&self.state_name()) {
+        } else if self.is_open() {
             counters.extend(self.items.iter().map(|item| (item.0, OPEN_BATCH_RUNS_COUNTER.to_owned())));
         }
         if self.state.own_steps().any(|(_, record)| record.outcome == StepOutcome::NoAddress) {

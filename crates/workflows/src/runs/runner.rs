@@ -11,7 +11,11 @@ use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::records::{CommitResult, Due};
 use belfry_core::records::{Change, Index, Records, Result};
-use belfry_domain::workflow::{ActionResult, NextAction, RunEnd, RunError, SendNotification, TriggerId, Workflow};
+use belfry_core::store_format::StoreFormat;
+use belfry_domain::workflow::{
+    ActionResult, EVENT_RETRY_PERIOD, NextAction, RunEnd, RunError, RunId, RunState, RunStatus, SendNotification,
+    SendStep, StepOutcome, TriggerId, Workflow,
+};
 use belfry_domain::{Lane, UnixMs};
 use belfry_sandbox::Sandbox;
 use belfry_service::background::TENANT_ROUND_BUDGET;
@@ -34,6 +38,24 @@ use crate::waits::missed_events::guard_timeout;
 const MAX_ROUNDS: usize = 512;
 /// How long other work waits for leased runs with attachments. The rest are taken again when their lease expires.
 const MAX_ATTACHMENT_TURN: Duration = Duration::from_secs(2);
+
+/// Returns when a leased run was redriven, unless it has waited in a step since then.
+fn redrive_time(run: &ActiveRun) -> Option<UnixMs> {
+    let stored = run.record.saved.as_ref()?;
+    let is_redriven = stored.state.redrives > 0 && matches!(stored.state.status, RunStatus::Ready | RunStatus::Decided);
+    is_redriven.then_some(stored.updated_at)
+}
+
+/// Moves `due_since` if it is the original deadline of a wait that an outage extended. The time that the wait gave the
+/// caller does not use up the next message's expiry, and an event that came in that time is fresh.
+fn allow_for_extended_wait(state: &RunState, due_since: UnixMs) -> UnixMs {
+    let wait_ends = state.records.iter().filter_map(|record| match record.outcome {
+        StepOutcome::Matched { at } => Some(at),
+        StepOutcome::TimedOut { at } => Some(at.min(due_since.plus(EVENT_RETRY_PERIOD))),
+        _ => None,
+    });
+    wait_ends.fold(due_since, Ord::max)
+}
 
 /// Takes runs through their steps.
 pub(crate) struct StepRunner {
@@ -89,12 +111,13 @@ impl StepRunner {
             }
         }
         let mut runs = self.ensure_batch_runs_durable(runs).await;
+        let redrive_times = BTreeMap::from_iter(runs.iter().filter_map(|run| Some((run.id(), redrive_time(run)?))));
         let mut lanes = Vec::new();
         for _ in 0..MAX_ROUNDS {
             if runs.is_empty() {
                 break;
             }
-            runs = self.run_round(runs, &mut lanes).await.unwrap_or_else(|error| {
+            runs = self.run_round(runs, &redrive_times, &mut lanes).await.unwrap_or_else(|error| {
                 self.records.report(error);
                 Vec::new()
             });
@@ -185,13 +208,39 @@ impl StepRunner {
 
     /// Advances the run through the steps that have no side effect, and returns its next action.
     async fn decide<'w>(&self, run: &mut ActiveRun, workflow: &'w Workflow, now: UnixMs) -> Result<NextAction<'w>> {
-        let (state, action) = self.conditions.decide(run, workflow, run.state(), now).await?;
+        let (state, mut action) = self.conditions.decide(run, workflow, run.state(), now).await?;
         run.record.value.state = state;
+        if let NextAction::Send(SendNotification { send, collapse: collapse @ Some(_), .. }) = &mut action {
+            self.conditions.use_highest_version(run, send, collapse).boxed().await?;
+        }
         // A redrive is the operator's decision to send.
         if run.state().redrives > 0 || self.records.loss_affecting(run.state().started_at).is_none() {
             return Ok(action);
         }
         self.stop_if_diverged(run, action).boxed().await.inspect_err(|error| self.records.report(error.clone()))
+    }
+
+    /// In an at-most-once class, the expiry counts from when the step was due, or else from the run's redrive.
+    fn plan_send(
+        &self,
+        run: ActiveRun,
+        send: SendNotification<'_>,
+        redriven_at: Option<UnixMs>,
+        now: UnixMs,
+    ) -> PendingSend {
+        let SendNotification { step, id, send: SendStep { class, .. }, collapse, expires_at, due_since } = send;
+        let policy = (self.progress.policy)();
+        // Version 0.3 cannot read a run with an expired step.
+        let deadline = due_since.filter(|_| self.sends.format.is_known_to_allow(StoreFormat::V0_4)).and_then(|since| {
+            let class = policy.classes.get(class).filter(|class| class.is_at_most_once())?;
+            let since = allow_for_extended_wait(run.state(), since);
+            Some(redriven_at.map_or(since, |at| at.max(since)).plus(class.expiry))
+        });
+        // With a past expiry the accept path refuses the request, unless it was accepted before a crash.
+        let expires_at = expires_at.into_iter().chain(deadline.filter(|at| *at <= now)).min();
+        // A digest item needs time to wait for its slot.
+        let class_deadline = deadline.filter(|_| policy.admission_rules(class).digest.is_none());
+        PendingSend { run, step, id, collapse, expires_at, class_deadline }
     }
 
     /// Consecutive sends share one write of their run, so no conflict reveals a cancellation between them. This checks for
@@ -215,7 +264,12 @@ impl StepRunner {
     }
 
     /// Takes one action for each run, and returns the runs that can take another.
-    async fn run_round(&self, mut runs: Vec<ActiveRun>, lanes: &mut Vec<Lane>) -> Result<Vec<ActiveRun>> {
+    async fn run_round(
+        &self,
+        mut runs: Vec<ActiveRun>,
+        redrive_times: &BTreeMap<RunId, UnixMs>,
+        lanes: &mut Vec<Lane>,
+    ) -> Result<Vec<ActiveRun>> {
         let now = self.clock.now();
         let (mut sends, mut throttles, mut joins) = (Vec::new(), Vec::new(), Vec::new());
         let (mut changes, mut saved_runs) = (Vec::new(), Vec::new());
@@ -228,8 +282,9 @@ impl StepRunner {
             // The cause has been reported. The run is resumed when its lease expires.
             let Ok(action) = decision else { continue };
             match action {
-                NextAction::Send(SendNotification { step, id, collapse, expires_at, .. }) => {
-                    sends.push(PendingSend { run, step, id, collapse, expires_at })
+                NextAction::Send(send) => {
+                    let redriven_at = redrive_times.get(&run.id()).copied();
+                    sends.push(self.plan_send(run, send, redriven_at, now));
                 }
                 NextAction::Throttle(throttle) => throttles.push((run, throttle)),
                 NextAction::JoinBatch(join) => joins.push((run, join)),

@@ -35,6 +35,7 @@ use super::preparation::SendPreparer;
 use super::progress::{MIN_OUTCOME_CHECK_DELAY, ProgressReader};
 use super::record::ActiveRun;
 use crate::triggers::attachments::TriggerAttachments;
+use crate::triggers::labels::Labels;
 use crate::triggers::record::{Program, Trigger, TriggerContent};
 
 /// A step whose template keeps timing out is retried for this long, then fails.
@@ -49,6 +50,8 @@ pub(super) struct PendingSend {
     pub id: NotificationId,
     pub collapse: Option<Collapse>,
     pub expires_at: Option<UnixMs>,
+    /// When the class's expiry ends, if it counts from before the notification is accepted.
+    pub class_deadline: Option<UnixMs>,
 }
 
 impl PendingSend {
@@ -79,6 +82,7 @@ pub(crate) fn item_json(content: &TriggerContent, at: UnixMs) -> String {
 /// The notification request of one step, for one recipient.
 pub(crate) struct StepRequest<'a> {
     pub content: &'a TriggerContent,
+    pub labels: &'a Labels,
     pub send: &'a SendStep,
     /// The request's `to` object, as JSON text.
     pub to: String,
@@ -119,7 +123,15 @@ impl StepRequest<'_> {
         }
         members.extend(self.send.category.as_ref().map(|category| ("category", json!(category).to_string())));
         let attachments = self.content.attachments.as_ref().and_then(|files| files.json_for(self.send, channels));
-        members.extend(attachments.map(|json| ("content", format!(r#"{{"attachments":{json}}}"#))));
+        let copies = self.content.copies.iter().flat_map(|copies| copies.members_for(self.send, channels));
+        let mut envelope = Vec::from_iter(copies);
+        envelope.extend(attachments.map(|json| ("attachments", json.clone())));
+        if !envelope.is_empty() {
+            members.push(("content", json_object(envelope)));
+        }
+        for label in self.labels.members() {
+            members.push(label);
+        }
         members.extend(self.content.brand_id().map(|brand| ("brand", json!(brand).to_string())));
         if let Some(Collapse { key, version }) = self.collapse {
             // Data may have control characters, which a request's key may not.
@@ -137,9 +149,17 @@ impl StepRequest<'_> {
         if let Program::Notification(notification) = &self.content.program {
             members.extend(notification.members.iter().map(|(name, json)| (name.as_str(), json.clone())));
         }
-        let members: Vec<String> = members.iter().map(|(name, json)| format!("\"{name}\":{json}")).collect();
-        format!("{{{}}}", members.join(","))
+        json_object(members)
     }
+}
+
+/// Builds the text of an object from the names of its members, which need no escaping, and their JSON texts.
+pub(crate) fn json_object<'a>(members: impl IntoIterator<Item = (&'a str, String)>) -> String {
+    let mut object = String::from("{");
+    for (name, json) in members {
+        object.extend([if object.len() > 1 { ",\"" } else { "\"" }, name, "\":", &json]);
+    }
+    object + "}"
 }
 
 /// Parses a step's request. It is built from valid JSON, so this should not fail. Validation rejects the `null` fallback.
@@ -218,7 +238,10 @@ impl Sends {
             if (index + 1) % SENDS_BETWEEN_YIELDS == 0 {
                 tokio::task::yield_now().await;
             }
-            let Some(candidate) = candidate else { continue };
+            let Some(mut candidate) = candidate else { continue };
+            if let Some(deadline) = send.class_deadline {
+                candidate.expire_deliveries_by(deadline);
+            }
             if candidate.problems().is_empty() {
                 valid_sends.push((send, candidate.lanes()));
                 candidates.push(candidate);

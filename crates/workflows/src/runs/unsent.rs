@@ -1,8 +1,9 @@
-//! Cancels the messages that a run has accepted and that have not left yet, for `replace`, `exit_on` and reminders.
+//! Cancels the messages that a run has accepted and that have not left yet, dead letters included.
 
 use belfry_core::records::Result;
 use belfry_domain::NotificationId;
 use belfry_domain::workflow::{RunEnd, RunId, Workflow};
+use belfry_service::deliveries::cancel::StopCounts;
 
 use super::record::{ActiveRun, Run, RunRecords};
 
@@ -24,8 +25,8 @@ impl ActiveRun {
                 Some(format!("the event `{event}` ended its run"))
             }
             _ => {
-                let is_reminder = self.sources().iter().all(|trigger| trigger.state.is_reminder);
-                is_reminder.then(|| "its run was cancelled".to_owned())
+                let cancels_messages = self.sources().iter().all(|trigger| trigger.state.cancels_messages);
+                cancels_messages.then(|| "its run was cancelled".to_owned())
             }
         }
     }
@@ -33,15 +34,15 @@ impl ActiveRun {
 
 impl RunRecords {
     /// Does nothing without a [reason](ActiveRun::reason_to_cancel_messages). Idempotent.
-    /// Returns how many of the messages are cancelled.
-    pub(crate) async fn cancel_unsent_messages(&self, run: &ActiveRun) -> Result<u64> {
-        let Some(reason) = run.reason_to_cancel_messages() else { return Ok(0) };
-        let mut count = 0;
+    pub(crate) async fn cancel_unsent_messages(&self, run: &ActiveRun) -> Result<StopCounts> {
+        let mut counts = StopCounts::default();
+        let Some(reason) = run.reason_to_cancel_messages() else { return Ok(counts) };
         let caller = run.trigger.caller();
         for id in run.record.value.notification_ids(run.id(), &run.trigger.workflow) {
-            let outcome = Box::pin(self.deliveries.cancel(&caller, id, &reason)).await?;
-            count += u64::from(outcome.is_some_and(|(result, _)| !result.cancelled.is_empty()));
+            if let Some((result, _)) = Box::pin(self.deliveries.cancel(&caller, id, &reason)).await? {
+                counts += result.counts();
+            }
         }
-        Ok(count)
+        Ok(counts)
     }
 }

@@ -235,6 +235,14 @@ impl Runs {
         Ok(steps)
     }
 
+    /// Counts the runs of all versions of a workflow that are waiting or have failed.
+    ///
+    /// # Errors
+    /// A store error.
+    pub async fn count_unfinished(&self, owner: &Owner, workflow: &str) -> Result<u64> {
+        Ok(self.step_counts(owner, workflow).await?.values().map(|counts| counts.waiting + counts.failed).sum())
+    }
+
     pub(super) async fn list_runs(
         &self,
         owner: &Owner,

@@ -14,7 +14,7 @@ use belfry_request::fields::{Problems, summarize_problems};
 use belfry_request::{json, rules};
 use jiff::Timestamp;
 use serde::Deserialize;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::definitions::deserialize;
 
@@ -80,7 +80,7 @@ struct EventFields {
 
 #[derive(Clone, Debug)]
 pub(super) enum Event {
-    Trigger(Trigger),
+    Trigger(Box<Trigger>),
     Receipt(SendFact, Receipt),
     Named(NamedEvent),
     Cancel(Cancel),
@@ -104,6 +104,16 @@ pub(super) struct Trigger {
     pub cancel_key: Option<String>,
     #[serde(default)]
     pub replace: bool,
+    pub sequence: Option<i64>,
+    // A scenario can repeat a real request. These fields decide nothing in it, apart from which triggers share a batch.
+    reference: Option<String>,
+    group: Option<String>,
+    scope: Option<String>,
+    metadata: Option<Map<String, Value>>,
+    #[serde(default)]
+    cc: Vec<String>,
+    #[serde(default)]
+    bcc: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -132,6 +142,12 @@ impl TryFrom<Value> for Named {
 impl Trigger {
     pub fn actor_id(&self) -> Option<&str> {
         self.actor.as_ref().map(|actor| actor.0.id.as_str())
+    }
+
+    /// Returns what the triggers of one batch have in common.
+    pub fn batch_identity(&self) -> Option<String> {
+        let is_plain = self.scope.is_none() && self.cc.is_empty() && self.bcc.is_empty();
+        (!is_plain).then(|| json!([self.scope, self.cc, self.bcc]).to_string())
     }
 }
 
@@ -164,6 +180,7 @@ pub(super) struct Receipt {
 pub(super) struct Cancel {
     pub cancel_key: String,
     pub recipients: Option<Vec<String>>,
+    pub sequence: Option<i64>,
 }
 
 /// The body of a request to the events route.
@@ -264,7 +281,7 @@ impl EventFields {
         ];
         let receipts = receipts.into_iter().filter_map(|(fact, receipt)| Some(Event::Receipt(fact, receipt?)));
         let other_events = [
-            self.trigger.map(Event::Trigger),
+            self.trigger.map(Box::new).map(Event::Trigger),
             self.event.map(Event::Named),
             self.cancel.map(Event::Cancel),
             self.update.map(Event::Update),

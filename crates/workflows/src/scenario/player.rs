@@ -1,5 +1,6 @@
 //! Applies a scenario's events in order, advancing virtual time through delays and batch windows between them.
 
+mod cancellations;
 mod results;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -18,8 +19,10 @@ use belfry_templates::people::People;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 
-use super::format::{Cancel, Event, FetchResult, Named, Receipt, Recipient, Scenario, Subscription, Trigger};
+use super::format::{Event, FetchResult, Named, Receipt, Recipient, Scenario, Subscription, Trigger};
 use super::report::{PlayedMessage, PlayedRun, Report};
+use crate::triggers::sequence::SequenceMark;
+use crate::warnings::skipped_delay_warnings;
 
 /// Maximum number of runs that a scenario's triggers start.
 const MAX_RUNS: usize = 10_000;
@@ -88,6 +91,7 @@ async fn play_with(
         triggers: BTreeMap::new(),
         runs: Vec::new(),
         cancelled_origins: BTreeMap::new(),
+        highest_sequences: BTreeMap::new(),
         timers: BTreeSet::new(),
         open_batches: HashMap::new(),
         throttles: HashMap::new(),
@@ -156,6 +160,8 @@ struct Player<'a> {
     triggers: BTreeMap<String, &'a Trigger>,
     runs: Vec<Run<'a>>,
     cancelled_origins: BTreeMap<usize, RunEnd>,
+    /// By cancel key.
+    highest_sequences: BTreeMap<&'a str, SequenceMark>,
     timers: BTreeSet<(UnixMs, Timer)>,
     open_batches: HashMap<Key, OpenBatch>,
     /// For each throttle's ledger key, the times at which it let a run through.
@@ -177,10 +183,7 @@ impl<'a> Player<'a> {
             }
             Event::Receipt(fact, receipt) => self.receipt(*fact, receipt),
             Event::Named(event) => self.receive(event),
-            Event::Cancel(cancel) => {
-                self.cancel(cancel);
-                Ok(())
-            }
+            Event::Cancel(cancel) => self.cancel(cancel),
             Event::Update(update) => {
                 let recipient = self.recipients.entry(update.recipient.clone()).or_default();
                 recipient.attributes.extend(update.attributes.clone());
@@ -230,10 +233,12 @@ impl<'a> Player<'a> {
             self.report.problems.push(format!("trigger {key} is refused: {error}"));
             return Ok(());
         }
+        if self.is_superseded(trigger)? {
+            self.report.notes.push(format!("trigger {key} is superseded: a later `sequence` arrived before it"));
+            self.triggers.insert(key, trigger);
+            return Ok(());
+        }
         if trigger.replace {
-            if trigger.cancel_key.is_none() {
-                return Err("`replace` needs `cancel_key`".to_owned());
-            }
             self.cancel_where(RunEnd::Replaced, |run| run.trigger.cancel_key == trigger.cancel_key);
         }
         for Named(person) in trigger.actor.iter().chain(&trigger.to.recipients) {
@@ -290,30 +295,6 @@ impl<'a> Player<'a> {
         if was_sent { Ok(()) } else { Err(format!("step `{step}` has sent no such message to {recipient} by then")) }
     }
 
-    fn cancel(&mut self, Cancel { cancel_key, recipients }: &Cancel) {
-        let cancelled_count = self.cancel_where(RunEnd::Cancelled, |run| {
-            run.trigger.cancel_key.as_ref() == Some(cancel_key)
-                && recipients.as_ref().is_none_or(|recipients| recipients.contains(&run.recipient))
-        });
-        if cancelled_count == 0 {
-            self.report.notes.push(format!("the cancellation of {cancel_key} found no waiting run"));
-        }
-    }
-
-    /// Cancels the selected runs of triggers, and those that continue only them. Returns how many were waiting.
-    fn cancel_where(&mut self, end: RunEnd, is_selected: impl Fn(&Run<'_>) -> bool) -> usize {
-        let mut cancelled_count = 0_usize;
-        for run in &mut self.runs {
-            // A run comes after its origins, so they are already decided.
-            if run.origins.len() == 1 && is_selected(run) {
-                self.cancelled_origins.insert(run.origins[0], end);
-            }
-            let is_cancelled = run.origins.iter().all(|origin| self.cancelled_origins.contains_key(origin));
-            cancelled_count += usize::from(is_cancelled && run.state.cancel_as(end, self.now));
-        }
-        cancelled_count
-    }
-
     fn start(&mut self, run: Run<'a>) {
         self.timers.insert((self.now, Timer::Advance(self.runs.len())));
         self.runs.push(run);
@@ -363,6 +344,7 @@ impl<'a> Player<'a> {
             json!({"id": run.recipient, "locale": locale, "time_zone": time_zone, "attributes": attributes});
         let (data, recipient) = (json!(run.trigger.data).to_string(), recipient.to_string());
         let items = run.items.as_ref().map(|items| json!(items).to_string());
+        let batch_identity = run.trigger.batch_identity();
         let step_data = self.step_data_of(run);
         let results = step_data.results_json(self.workflow, &run.state);
         let variables = RunVariables {
@@ -380,10 +362,12 @@ impl<'a> Player<'a> {
                 brand: run.trigger.brand.as_deref(),
                 zone: time_zone.as_deref(),
                 frequencies: &self.recipient(&run.recipient).frequency,
-                attachments: None,
+                batch_identity: batch_identity.as_deref(),
                 has_several_items: run.origins.len() > 1,
                 step_data: &step_data,
                 read_at: self.now,
+                triggered_at: run.state.started_at,
+                downtime_ended_at: None,
                 evaluator,
             })
         })
@@ -428,11 +412,12 @@ impl<'a> Player<'a> {
     }
 
     fn throttle(&mut self, run_index: usize, throttle: ReserveThrottle) {
-        let ReserveThrottle { ledger_key, limit, window, if_full, .. } = throttle;
+        let ReserveThrottle { ledger_key, limit, window, if_full, overflow_group, .. } = throttle;
         let now = self.now;
+        let has_open_batch = overflow_group.is_some_and(|group| self.open_batches.contains_key(&group));
         let reservation_times = self.throttles.entry(ledger_key).or_default();
         reservation_times.retain(|at| now.since(*at) < window);
-        let is_under_limit = reservation_times.len() < limit as usize;
+        let is_under_limit = !has_open_batch && reservation_times.len() < limit as usize;
         reservation_times.extend(is_under_limit.then_some(now));
         self.runs[run_index].state.apply(if is_under_limit { ActionResult::Reserved } else { if_full }, now);
     }
@@ -440,7 +425,7 @@ impl<'a> Player<'a> {
     async fn join_batch(
         &mut self,
         run_index: usize,
-        JoinBatch { step, group, new_batch, closes_at, max_items }: JoinBatch,
+        JoinBatch { step, group, new_batch, closes_at, max_items, .. }: JoinBatch,
     ) -> Result<(), JobError> {
         let batch =
             self.open_batches.entry(group).or_insert(OpenBatch { id: new_batch, step, closes_at, members: Vec::new() });
@@ -509,6 +494,7 @@ impl<'a> Player<'a> {
 
     fn into_report(self) -> Report {
         let mut report = self.report;
+        report.notes.extend(skipped_delay_warnings(self.workflow).into_iter().map(|warning| warning.detail));
         report.templates = self.workflow.sends().map(|(_, send)| send.template.clone()).collect();
         for Run { id, recipient, trigger_key, state, .. } in self.runs {
             if let Some(RunEnd::Failed(error)) = state.end() {

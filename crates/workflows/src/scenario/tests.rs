@@ -226,3 +226,50 @@ fn reminders_are_replaced_skipped_expired_and_ended_by_events() {
     assert_eq!((report.messages.len(), report.problems), (2, Vec::<String>::new()));
     assert_eq!([0, 4].map(|run| report.runs[run].state.end()), [Some(RunEnd::Replaced), Some(RunEnd::Exited(0))]);
 }
+
+#[test]
+fn sequenced_triggers_and_cancellations_leave_the_same_run_in_any_order() {
+    let steps = json!([{"name": "wait", "delay": "1h"}, {"name": "mail", "send": {"template": "t"}}]);
+    let sequenced = |sequence: i64| {
+        let mut event = trigger("0s", &sequence.to_string());
+        event["trigger"]["cancel_key"] = "invoice".into();
+        event["trigger"]["replace"] = true.into();
+        event["trigger"]["sequence"] = sequence.into();
+        event
+    };
+    for (cancelled_through, expected) in [(2, vec!["3"]), (3, vec![]), (4, vec![])] {
+        let cancel = json!({"cancel": {"cancel_key": "invoice", "sequence": cancelled_through}});
+        let events = [sequenced(1), sequenced(3), cancel];
+        for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+            let (_, report) = play_json(&steps, &json!({"events": order.map(|index: usize| &events[index])}));
+            let ids = Vec::from_iter(report.messages.iter().map(|message| message.data["id"].as_str().unwrap()));
+            assert_eq!(ids, expected, "{cancelled_through} {order:?}");
+        }
+    }
+}
+
+#[test]
+fn a_sequence_is_refused_where_a_server_refuses_it() {
+    let workflow = parse_workflow("w", &json!({"class": "c", "steps": [{"name": "a", "send": {"template": "t"}}]}));
+    let workflow = workflow.unwrap();
+    for event in [
+        json!({"trigger": {"to": {"recipients": ["ann"]}, "cancel_key": "k", "sequence": 1}}),
+        json!({"cancel": {"cancel_key": "k", "recipients": ["ann"], "sequence": 1}}),
+    ] {
+        let problem = play(&workflow, &Scenario::parse(&json!({"events": [event]})).unwrap()).unwrap_err();
+        assert!(problem.starts_with("event 1: `sequence`"), "{problem}");
+    }
+}
+
+#[test]
+fn only_triggers_with_the_same_scope_share_a_batch() {
+    let events = [("a", "one"), ("b", "two"), ("c", "one")].map(|(key, scope)| {
+        let mut event = trigger("0s", key);
+        event["trigger"]["scope"] = scope.into();
+        event["trigger"]["reference"] = key.into();
+        event
+    });
+    let mut batches = item_ids(&play_json(&steps_with_batch(&json!({"window": "1m"})), &json!({"events": events})).1);
+    batches.sort();
+    assert_eq!(batches, ["ac", "b"]);
+}

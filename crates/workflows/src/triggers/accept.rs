@@ -34,10 +34,10 @@ use belfry_templates::conditions::RunVariables;
 
 use super::attachments::TriggerAttachments;
 use super::cancellation::Cancellations;
+use super::copies::Copies;
 use super::lost_triggers::continue_lost_trigger;
 use super::people::{TriggerPeople, explain_nameless_actor};
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, as_test, content_key, with_classes};
-use super::replacement::Replacement;
 use super::request::TriggerRequest;
 use crate::WORK_LEASE;
 use crate::definitions::{Definitions, resolve_categories};
@@ -64,6 +64,9 @@ pub struct TriggerReceipt {
     pub version: Key,
     pub created_at: UnixMs,
     pub invalid_profiles: BTreeMap<String, String>,
+    pub sequence: Option<i64>,
+    /// Whether a higher sequence had arrived first, so that the trigger sends nothing.
+    pub is_superseded: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -151,12 +154,14 @@ impl Triggers {
             // This request holds the lease, so that it stores the profiles and replaces before it is answered.
             state.due_at = state.due_at.plus(WORK_LEASE);
         }
-        let receipt = TriggerReceipt {
+        let mut receipt = TriggerReceipt {
             id,
             workflow: state.workflow.clone(),
             version,
             created_at: state.created_at,
             invalid_profiles: state.skipped.invalid_profiles.clone(),
+            sequence: state.sequence(),
+            is_superseded: false,
         };
         let mut change = Change::default();
         let mut record = Tracked::new(id.0, state);
@@ -177,7 +182,7 @@ impl Triggers {
             self.records.remember(|| Fact::ProfilesWritten(id)).await?;
         }
         if let Some(replacement) = replacement {
-            Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
+            receipt.is_superseded = Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
         }
         Ok(Some(receipt))
     }
@@ -200,13 +205,14 @@ impl Triggers {
         {
             self.people.write_pending_profiles(record).await?;
         }
+        let mut receipt = stored.receipt();
         if let Some(replacement) = stored.state.pending_replacement().filter(|_| is_same_request) {
-            Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
+            receipt.is_superseded = Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
         }
         let result = if is_same_request { "duplicate" } else { "key_reused" };
         self.telemetry.record(&TelemetryEvent::Workflow(WorkflowEvent::Triggered { trigger: id, result }));
         Ok(Some(if is_same_request {
-            TriggerOutcome::Duplicate(stored.receipt())
+            TriggerOutcome::Duplicate(receipt)
         } else {
             TriggerOutcome::KeyReused { id, pointers: stored.content.fingerprint.differing_fields(request_fingerprint) }
         }))
@@ -242,6 +248,10 @@ impl Triggers {
             Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
         };
         self.people.identify_guests(&owner, &mut request).await?;
+        let copies = match self.plan_copies(&owner, &request, &workflow) {
+            Ok(copies) => copies,
+            Err(problem) => return Ok(Err(TriggerOutcome::Refused(vec![problem]))),
+        };
         let mut content = TriggerContent {
             target: arrival.target.path(),
             fingerprint: request_fingerprint.clone(),
@@ -256,6 +266,8 @@ impl Triggers {
             brand,
             data: std::mem::take(&mut request.data),
             attachments,
+            labels: std::mem::take(&mut request.labels),
+            copies,
             categories,
             named_runs: request.audience.named_runs(arrival.id, &workflow),
         };
@@ -281,9 +293,10 @@ impl Triggers {
         }
         let replaced_key = request.cancel_key.as_ref().filter(|_| request.replaces);
         let replaced_list = replaced_key.map(|key| List::triggers_with_cancel_key(&owner, &workflow.name, key));
+        let sequence = request.sequence;
         let mut state = self.initial_state(caller, &workflow, request, &content);
         if let Some(list) = replaced_list {
-            state.replacement = Some(Replacement::plan(&self.records, list, state.created_at).await?);
+            state.plan_replacement(&self.records, list, sequence).await?;
         }
         let class = default_class(&workflow);
         Ok(Ok(NewTrigger { state, content, has_inline_profiles, version: workflow.version, class }))
@@ -415,7 +428,7 @@ impl Triggers {
             created_at: now,
             window: window.unwrap_or(policy.record_retention),
             shorter_windows: classes.iter().map(|class| (class.name.clone(), class.dedup_window.as_secs())).collect(),
-            lists: lists.map(|list| list.key).collect(),
+            lists: lists.map(|list| list.key).chain(content.copies.iter().flat_map(Copies::lists)).collect(),
             is_bulk: content.attachments.as_ref().is_some_and(|attachments| attachments.need_pacing(&request.audience)),
             event_position: (awaits_events && may_index).then(|| cancel_list.map_or(0, position_of)),
             phase: Phase::FanOut(request.audience),
@@ -425,11 +438,16 @@ impl Triggers {
             skipped: request.skipped,
             cancelled_at: None,
             cancelled_runs: BTreeSet::new(),
-            is_reminder: request.replaces || workflow.sends().any(|(_, send)| send.expires_at.is_some()),
+            cancels_messages: !keeps_messages(workflow, request.replaces),
             replacement: None,
             replaced_in: None,
         }
     }
+}
+
+/// Whether a plain cancellation spares a trigger's unsent messages. Unless the workflow says, `replace` rules that out.
+pub(crate) fn keeps_messages(workflow: &Workflow, replaces: bool) -> bool {
+    workflow.definition.keep_messages.unwrap_or_else(|| !replaces && workflow.keeps_messages())
 }
 
 fn take_program(request: &mut TriggerRequest, target: TriggerTarget<'_>, workflow: &Workflow) -> Program {
@@ -446,6 +464,12 @@ fn newer_field(
     request: &TriggerRequest,
     content: &TriggerContent,
 ) -> Option<(StoreFormat, &'static str)> {
+    let in_request = (request.sequence.and(Some("sequence")))
+        .or_else(|| content.labels.members().next().map(|(name, _)| name))
+        .or_else(|| content.copies.as_ref()?.field_name());
+    if let Some(field) = in_request.or_else(|| workflow.definition.field_needing_0_5()) {
+        return Some((StoreFormat::V0_5, field));
+    }
     if let Some(field) = request.replaces.then_some("replace").or_else(|| workflow.definition.field_needing_0_4()) {
         return Some((StoreFormat::V0_4, field));
     }
@@ -494,6 +518,9 @@ fn problem_in_step(problem: FieldProblem, step: &str, follows_batch: bool) -> Fi
     let (pointer, detail) = match pointer.strip_prefix("/data/items/0/data").or_else(|| pointer.strip_prefix("/data")) {
         Some(rest) => (format!("/data{rest}"), format!("step `{step}`: {detail}{hint}")),
         None if pointer == "/actor" => (pointer.clone(), format!("step `{step}`: {detail}")),
+        None if pointer.starts_with("/content/cc") || pointer.starts_with("/content/bcc") => {
+            (pointer.replacen("/content", "", 1), format!("step `{step}`: {detail}"))
+        }
         None => (String::new(), format!("step `{step}`: `{}`: {detail}", pointer.trim_start_matches('/'))),
     };
     FieldProblem { pointer, detail, ..problem }

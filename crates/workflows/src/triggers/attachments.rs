@@ -9,13 +9,14 @@ use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
 use belfry_core::records::{Change, Index, Record, Records, Result, Tracked};
 use belfry_domain::workflow::{SendStep, TriggerId, Workflow};
-use belfry_domain::{ChannelKind, Key, KeyKind, derive_key, hex};
+use belfry_domain::{Key, KeyKind, derive_key, hex};
 use belfry_request::fields::FieldProblem;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OnceCell, Semaphore, SemaphorePermit};
 
 use super::MAX_SMALL_AUDIENCE;
 use super::audience::Audience;
+use super::email_steps::{email_classes, may_send_email};
 use super::record::{Trigger, TriggerContent};
 use crate::runs::record::ActiveRun;
 
@@ -51,8 +52,7 @@ impl Record for Chunk {
 
 impl Attachments {
     fn apply_to(&self, send: &SendStep, channels: &[impl AsRef<str>]) -> bool {
-        channels.iter().any(|channel| channel.as_ref() == ChannelKind::Email.name())
-            || (channels.is_empty() && self.email_classes.contains(&send.class))
+        may_send_email(&self.email_classes, send, channels)
     }
 
     /// Returns the JSON for a step's request on `channels`, after [`TriggerAttachments::load_attachments`].
@@ -95,15 +95,10 @@ impl TriggerAttachments {
         json: String,
         workflow: &Workflow,
     ) -> std::result::Result<Attachments, FieldProblem> {
-        let policy = (self.policy)();
-        let uses_email = |class: &String| match &policy.admission_rules(class).escalation {
-            Some(escalation) => escalation.channels().any(|channel| channel == ChannelKind::Email),
-            None => policy.classes.get(class).is_some_and(|class| class.channels.contains(&ChannelKind::Email)),
-        };
         let attachments = Attachments {
             digest: hex(&self.secret.hash(&[b"attachments", json.as_bytes()])[..16]),
             byte_count: json.len(),
-            email_classes: workflow.sends().map(|(_, send)| send.class.clone()).filter(uses_email).collect(),
+            email_classes: email_classes(&(self.policy)(), workflow),
             json: Arc::new(json.into()),
         };
         if !workflow.sends().any(|(_, send)| attachments.apply_to(send, &send.channels)) {

@@ -1,7 +1,8 @@
 //! Cancellation by `cancel_key`. It is stored on each trigger that has the key, so it affects exactly the triggers that
 //! were accepted before it. Workers read the trigger before they create, resume or batch a run, and that check is what
 //! stops the run. Waiting runs are also ended at once, but only so that their status shows the cancellation.
-//! Notifications that were already accepted are cancelled only by `replace` and `exit_on`, and for reminders.
+//! Notifications that were already accepted are cancelled too, unless the workflow has `keep_messages`. `replace`,
+//! `exit_on`, a withdrawal and a bulk cancellation cancel them regardless.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,9 +14,11 @@ use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::records::CommitResult;
 use belfry_core::records::{Change, MAX_WRITE_ATTEMPTS, Records, Result, Tracked, contention_error};
 use belfry_core::store_deadline;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::workflow::{RunEnd, RunId, RunStatus, TriggerId};
 use belfry_domain::{Key, UnixMs};
 use belfry_request::fields::FieldProblem;
+use belfry_service::deliveries::cancel::StopCounts;
 
 use super::people::TriggerPeople;
 use super::record::{Phase, TriggerRecords, TriggerState};
@@ -30,8 +33,6 @@ use crate::waits::wakes::RunWaker;
 pub const MAX_CANCELLED_RECIPIENTS: usize = 10_000;
 /// Number of pages of runs that are ended during the cancel request. The worker ends the rest.
 pub(super) const MAX_PAGES_PER_REQUEST: usize = 16;
-/// Number of triggers that one page of a bulk cancellation examines.
-const BULK_CANCEL_PAGE_SIZE: u16 = 64;
 
 /// What a cancellation did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,6 +52,27 @@ pub struct CancelCounts {
     pub runs_already_ended: u64,
     /// Unsent notifications of those runs that are cancelled.
     pub messages_cancelled: u64,
+    /// Notifications that the cancellation covers, and that a worker is sending at this moment.
+    pub messages_in_flight: u64,
+    /// Notifications that the cancellation covers, and that may have arrived.
+    pub messages_already_sent: u64,
+}
+
+impl CancelCounts {
+    #[must_use]
+    pub const fn messages(&self) -> StopCounts {
+        StopCounts {
+            cancelled: self.messages_cancelled,
+            in_flight: self.messages_in_flight,
+            already_sent: self.messages_already_sent,
+        }
+    }
+
+    const fn add_messages(&mut self, messages: StopCounts) {
+        self.messages_cancelled += messages.cancelled;
+        self.messages_in_flight += messages.in_flight;
+        self.messages_already_sent += messages.already_sent;
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,8 +84,10 @@ pub enum CancelOutcome {
 
 /// What a cancellation covers in one trigger.
 #[derive(Clone, Copy)]
-pub(super) enum Scope<'a> {
+pub(crate) enum Scope<'a> {
     AllRuns,
+    /// All runs and their unsent messages, whatever the workflow's `keep_messages` says. Needs store format 0.4.
+    AllRunsAndMessages,
     Runs(&'a [RunId]),
     /// All runs and their unsent messages. The key is the list of the triggers with the cancel key.
     Replaced(Key),
@@ -71,20 +95,26 @@ pub(super) enum Scope<'a> {
 
 impl<'a> Scope<'a> {
     pub fn of_fact(fact: &'a CancellationFact) -> Self {
-        fact.replaced_in.map(Self::Replaced).or(fact.runs.as_deref().map(Self::Runs)).unwrap_or(Self::AllRuns)
+        let whole = if fact.cancels_messages { Self::AllRunsAndMessages } else { Self::AllRuns };
+        fact.replaced_in.map(Self::Replaced).or(fact.runs.as_deref().map(Self::Runs)).unwrap_or(whole)
     }
 
     fn to_fact(self, trigger: TriggerId, created_at: UnixMs) -> Fact {
         let runs = if let Self::Runs(runs) = self { Some(runs.to_vec()) } else { None };
         let replaced_in = if let Self::Replaced(list) = self { Some(list) } else { None };
-        Fact::Cancellation(CancellationFact { trigger, created_at, runs, replaced_in })
+        let cancels_messages = matches!(self, Self::AllRunsAndMessages);
+        Fact::Cancellation(CancellationFact { trigger, created_at, runs, replaced_in, cancels_messages })
     }
 }
 
-pub(super) enum MarkCancelledResult {
+pub(crate) enum MarkCancelledResult {
     Done { was_fanning_out: bool },
     NotFound,
     TooManyRecipients,
+}
+
+pub(crate) fn too_many_recipients(pointer: &str) -> FieldProblem {
+    FieldProblem::new(pointer, format!("a trigger can have at most {MAX_CANCELLED_RECIPIENTS} cancelled recipients"))
 }
 
 /// Cancels triggers and ends their runs.
@@ -103,6 +133,7 @@ impl Cancellations {
     /// # Errors
     /// [`StoreError`]: the cancellation may apply to some of the triggers.
     pub async fn cancel(&self, owner: &Owner, workflow: &str, request: &CancelRequest) -> Result<CancelOutcome> {
+        self.store_sequence(owner, workflow, request).await?;
         let selection = self.select(owner, workflow, &request.cancel_key).await?;
         self.cancel_selected(owner, workflow, request, selection).await
     }
@@ -124,27 +155,80 @@ impl Cancellations {
         owner: &Owner,
         workflow: &str,
         request: &CancelRequest,
-        mut page: Page<Key>,
+        page: Page<Key>,
     ) -> Result<CancelOutcome> {
         let list = List::triggers_with_cancel_key(owner, workflow, &request.cancel_key);
+        self.cancel_listed(list, page, request, Scope::AllRuns).await
+    }
+
+    /// Like [`Self::cancel_selected`] for all recipients, and cancels the unsent messages of every workflow.
+    ///
+    /// # Errors
+    /// As [`Self::cancel`].
+    pub async fn withdraw_selected(
+        &self,
+        owner: &Owner,
+        workflow: &str,
+        cancel_key: String,
+        page: Page<Key>,
+    ) -> Result<StopCounts> {
+        let list = List::triggers_with_cancel_key(owner, workflow, &cancel_key);
+        let request = CancelRequest { cancel_key, recipients: None, sequence: None };
+        Ok(match self.cancel_listed(list, page, &request, self.scope_with_messages().await?).await? {
+            CancelOutcome::Cancelled(counts) => counts.messages(),
+            CancelOutcome::Refused(_) => StopCounts::default(),
+        })
+    }
+
+    /// Cancels all runs of a trigger and their unsent messages, if the owner has it.
+    ///
+    /// # Errors
+    /// [`StoreError`].
+    pub async fn withdraw_trigger(&self, owner: &Owner, id: TriggerId) -> Result<StopCounts> {
+        let mut counts = CancelCounts::default();
+        if self.trigger_records.load_trigger(owner, id).await?.is_some() {
+            let mut pages_left = MAX_PAGES_PER_REQUEST;
+            self.cancel_with_messages(id).await?;
+            store_deadline::renew();
+            self.end_runs_of_trigger(id, &mut pages_left, &mut counts).await?;
+        }
+        Ok(counts.messages())
+    }
+
+    /// Like [`Self::cancel_all_runs`], and has the worker cancel the unsent messages of every workflow.
+    pub(crate) async fn cancel_with_messages(&self, id: TriggerId) -> Result<()> {
+        self.mark_cancelled(id, self.scope_with_messages().await?).await.map(drop)
+    }
+
+    async fn scope_with_messages(&self) -> Result<Scope<'static>> {
+        let can_store = self.trigger_records.format.allows(StoreFormat::V0_4).await?;
+        Ok(if can_store { Scope::AllRunsAndMessages } else { Scope::AllRuns })
+    }
+
+    /// Cancels the triggers of `list` from `page` on: the runs of the request's recipients, or else what `whole` says.
+    async fn cancel_listed(
+        &self,
+        list: List,
+        mut page: Page<Key>,
+        request: &CancelRequest,
+        whole: Scope<'static>,
+    ) -> Result<CancelOutcome> {
         let mut counts = CancelCounts::default();
         let mut pages_left = MAX_PAGES_PER_REQUEST;
         loop {
-            for key in page.items {
+            for key in self.apply_order(request, page.items).await? {
                 let id = TriggerId(key);
                 let runs: Option<Vec<RunId>> = request
                     .recipients
                     .as_ref()
                     .map(|recipients| recipients.iter().map(|recipient| RunId::new(id, recipient)).collect());
-                match self.mark_cancelled(id, runs.as_deref().map_or(Scope::AllRuns, Scope::Runs)).await? {
+                match self.mark_cancelled(id, runs.as_deref().map_or(whole, Scope::Runs)).await? {
                     MarkCancelledResult::Done { was_fanning_out } => {
                         counts.unfinished_fan_outs += u64::from(was_fanning_out)
                     }
                     MarkCancelledResult::NotFound => continue,
                     MarkCancelledResult::TooManyRecipients => {
-                        let detail =
-                            format!("a trigger can have at most {MAX_CANCELLED_RECIPIENTS} cancelled recipients");
-                        return Ok(CancelOutcome::Refused(FieldProblem::new("/recipients", detail)));
+                        return Ok(CancelOutcome::Refused(too_many_recipients("/recipients")));
                     }
                 }
                 store_deadline::renew();
@@ -161,18 +245,6 @@ impl Cancellations {
         }
     }
 
-    /// Cancels all runs of a trigger, if the owner has it.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    pub async fn cancel_trigger(&self, owner: &Owner, id: TriggerId) -> Result<()> {
-        if self.trigger_records.load_trigger(owner, id).await?.is_some() {
-            self.cancel_all_runs(id).await
-        } else {
-            Ok(())
-        }
-    }
-
     /// Cancels all runs of a trigger whose owner is already checked.
     ///
     /// # Errors
@@ -181,33 +253,8 @@ impl Cancellations {
         self.mark_cancelled(id, Scope::AllRuns).await.map(drop)
     }
 
-    /// Returns the unfinished triggers in one page of a workflow's triggers.
-    ///
-    /// # Errors
-    /// [`StoreError`].
-    pub async fn find_unfinished(
-        &self,
-        owner: &Owner,
-        workflow: &str,
-        after: Option<Cursor>,
-    ) -> Result<Page<TriggerId>> {
-        let page =
-            list_keys(&self.records, List::triggers_of_workflow(owner, workflow), after, BULK_CANCEL_PAGE_SIZE).await?;
-        let mut checks = Vec::new();
-        for record in self.records.get_all::<TriggerState>(page.items).await? {
-            checks.push(async move {
-                let id = TriggerId(record.key);
-                let is_unfinished = matches!(record.value.phase, Phase::FanOut(_))
-                    || count_open_runs(&self.records.store.get_counters(id.0).await?) > 0;
-                Ok::<_, StoreError>(is_unfinished.then_some(id))
-            });
-        }
-        let items = futures::future::try_join_all(checks).await?.into_iter().flatten().collect();
-        Ok(Page { items, next_cursor: page.next_cursor })
-    }
-
     /// Stores a cancellation on a trigger.
-    pub(super) async fn mark_cancelled(&self, id: TriggerId, scope: Scope<'_>) -> Result<MarkCancelledResult> {
+    pub(crate) async fn mark_cancelled(&self, id: TriggerId, scope: Scope<'_>) -> Result<MarkCancelledResult> {
         for attempt in 0..MAX_WRITE_ATTEMPTS {
             let Some(mut record) = self.records.get::<TriggerState>(id.0).await? else {
                 return Ok(MarkCancelledResult::NotFound);
@@ -218,14 +265,22 @@ impl Cancellations {
                 return Ok(MarkCancelledResult::TooManyRecipients);
             }
             if attempt == 0 {
-                let created_at = record.value.created_at;
-                self.records.remember(|| scope.to_fact(id, created_at)).await?;
+                self.remember(id, record.value.created_at, scope).await?;
             }
             if self.trigger_records.save_trigger(record).await? {
                 return Ok(MarkCancelledResult::Done { was_fanning_out });
             }
         }
         Err(contention_error())
+    }
+
+    /// Stores the fact of a cancellation, in case the record store loses it.
+    pub(crate) async fn remember(&self, id: TriggerId, created_at: UnixMs, scope: Scope<'_>) -> Result<()> {
+        // Version 0.4 cannot read a fact that covers messages.
+        let is_storable = !matches!(scope, Scope::AllRunsAndMessages)
+            || self.trigger_records.format.is_known_to_allow(StoreFormat::V0_5);
+        let scope = if is_storable { scope } else { Scope::AllRuns };
+        self.records.remember(|| scope.to_fact(id, created_at)).await
     }
 
     /// Ends a cancelled trigger's runs page by page. Once `pages_left` is used up, counts the rest as pending.
@@ -248,6 +303,7 @@ impl Cancellations {
                 return Ok(());
             }
             *pages_left -= 1;
+            store_deadline::renew();
         }
     }
 
@@ -291,17 +347,17 @@ impl Cancellations {
         self.run_records.attach_triggers(records).await
     }
 
-    /// Ends individually cancelled runs. No sweep follows, so a reminder that a worker may be advancing is woken first.
+    /// Ends individually cancelled runs. No sweep follows, so a run that a worker may be advancing is woken first.
     /// That worker's write then conflicts, and the next worker finds its message and cancels it.
-    pub(super) async fn end_individual_runs(&self, runs: &[RunId], counts: &mut CancelCounts) -> Result<()> {
+    pub(crate) async fn end_individual_runs(&self, runs: &[RunId], counts: &mut CancelCounts) -> Result<()> {
         let keys = Vec::from_iter(runs.iter().map(|run| run.0));
-        let mut due_reminders = self.load_with_successors(keys.clone()).await?;
+        let mut due_runs = self.load_with_successors(keys.clone()).await?;
         let now = self.clock.now();
-        due_reminders.retain(|run| {
+        due_runs.retain(|run| {
             let is_asleep = matches!(run.state().status, RunStatus::Sleeping { until } if until > now);
-            run.trigger.state.is_reminder && !is_asleep
+            run.trigger.state.cancels_messages && !is_asleep
         });
-        self.waker.wake(&Vec::from_iter(due_reminders.iter().map(ActiveRun::id))).await?;
+        self.waker.wake(&Vec::from_iter(due_runs.iter().map(ActiveRun::id))).await?;
         self.end_cancelled_runs(keys, counts).await
     }
 
@@ -312,7 +368,35 @@ impl Cancellations {
         load_exits(&self.records, &mut runs).await?;
         // Messages come first, because nothing returns to a run that has ended.
         let cancellations = Vec::from_iter(runs.iter().map(|run| self.run_records.cancel_unsent_messages(run)));
-        counts.messages_cancelled += futures::future::try_join_all(cancellations).await?.iter().sum::<u64>();
+        for messages in futures::future::try_join_all(cancellations).await? {
+            counts.add_messages(messages);
+        }
+        self.write_run_ends(runs, counts).await
+    }
+
+    /// Ends the waiting runs of triggers that [`Self::cancel_with_messages`] has marked, as far as a request has time
+    /// for. Their messages are left to the caller, who gives them its own reason, and then to the worker's sweep.
+    pub(crate) async fn end_waiting_runs(&self, triggers: &[TriggerId]) -> Result<()> {
+        let mut pages_left = MAX_PAGES_PER_REQUEST;
+        for id in triggers {
+            let mut after = None;
+            loop {
+                store_deadline::renew();
+                let page = list_keys(&self.records, List::runs_of_trigger(*id), after, MAX_PAGE_SIZE).await?;
+                let mut runs = self.load_with_successors(page.items).await?;
+                load_exits(&self.records, &mut runs).await?;
+                self.write_run_ends(runs, &mut CancelCounts::default()).await?;
+                after = page.next_cursor;
+                if after.is_none() || pages_left == 0 {
+                    break;
+                }
+                pages_left -= 1;
+            }
+        }
+        Ok(())
+    }
+
+    async fn write_run_ends(&self, runs: Vec<ActiveRun>, counts: &mut CancelCounts) -> Result<()> {
         let (now, mut changes, mut batch_item_flags) = (self.clock.now(), Vec::new(), Vec::new());
         for mut run in runs {
             let Some(cancellation) = run.cancellation() else { continue };
@@ -355,6 +439,13 @@ impl TriggerState {
         match scope {
             Scope::Runs(runs) => self.cancelled_runs.extend(runs),
             Scope::AllRuns => self.cancel(now),
+            Scope::AllRunsAndMessages => {
+                // The worker's sweep starts over, because it also covers messages now.
+                if !std::mem::replace(&mut self.cancels_messages, true) {
+                    self.phase = Phase::Running;
+                }
+                self.cancel(now);
+            }
             Scope::Replaced(list) => self.mark_replaced(list, now),
         }
     }
@@ -363,7 +454,7 @@ impl TriggerState {
     /// cancel request can end them first.
     pub(crate) fn cancel(&mut self, now: UnixMs) {
         // Messages can still be unsent after every run has ended.
-        let has_messages_to_cancel = self.is_reminder && self.cancelled_at.is_none();
+        let has_messages_to_cancel = self.cancels_messages && self.cancelled_at.is_none();
         self.cancelled_at.get_or_insert(now);
         if has_messages_to_cancel || matches!(self.phase, Phase::FanOut(_) | Phase::Running) {
             self.phase = Phase::Cancelling { after: None, needs_another_pass: false };

@@ -4,6 +4,7 @@
 use belfry_core::ports::StoreError;
 use belfry_core::records::Result;
 use belfry_domain::UnixMs;
+use belfry_domain::notification::Fingerprint;
 use belfry_request::caller::Caller;
 use belfry_request::canonical::fingerprint;
 use belfry_request::fields::FieldProblem;
@@ -12,20 +13,28 @@ use belfry_service::workflows::{DerivedOutcome, DerivedTrigger};
 
 use super::accept::{NewTrigger, TriggerArrival, TriggerOutcome, Triggers};
 
-const TOO_OLD_MESSAGE: &str = "is older than the deduplication window and may be a duplicate";
+pub(super) const TOO_OLD_MESSAGE: &str = "is older than the deduplication window and may be a duplicate";
 
 fn refused(problem: FieldProblem) -> TriggerOutcome {
     TriggerOutcome::Refused(vec![problem])
 }
 
+pub(super) fn unknown_workflow() -> FieldProblem {
+    FieldProblem::new("/workflow", "is not a defined workflow")
+}
+
 impl Triggers {
+    pub(super) fn source_fingerprint(&self, json: &str) -> Result<Fingerprint> {
+        match parse(json.as_bytes()) {
+            Ok(node) => Ok(fingerprint(&self.secret, &node, None)),
+            Err(_) => Err(StoreError::Corrupt("invalid JSON in the source of a trigger".into())),
+        }
+    }
+
     pub(crate) async fn accept_derived(&self, caller: &Caller, derived: DerivedTrigger<'_>) -> Result<DerivedOutcome> {
         let DerivedTrigger { id, target, intent_at, .. } = derived;
         let arrival = TriggerArrival { id, target, traceparent: derived.traceparent.map(str::to_owned) };
-        let source_fingerprint = match parse(derived.fingerprint_json.as_bytes()) {
-            Ok(node) => fingerprint(&self.secret, &node, None),
-            Err(_) => return Err(StoreError::Corrupt("invalid JSON in the source of a trigger".into())),
-        };
+        let source_fingerprint = self.source_fingerprint(derived.fingerprint_json)?;
         let plan_result = match derived.body.map(|body| parse(body.as_bytes())) {
             Ok(Ok(body)) => self.plan_trigger(caller, &arrival, &body, &source_fingerprint, derived.written_at).await?,
             Ok(Err(_)) => Err(refused(FieldProblem::new("/data", "is nested too deeply"))),
@@ -57,9 +66,7 @@ impl Triggers {
             // Only the target differs: this is the same event, but its route now names another workflow.
             Some(TriggerOutcome::KeyReused { pointers, .. }) if pointers.is_empty() => Ok(DerivedOutcome::Duplicate),
             Some(TriggerOutcome::KeyReused { .. }) => Ok(DerivedOutcome::Mismatch),
-            Some(TriggerOutcome::UnknownWorkflow) => {
-                Ok(DerivedOutcome::Refused(vec![FieldProblem::new("/workflow", "is not a defined workflow")]))
-            }
+            Some(TriggerOutcome::UnknownWorkflow) => Ok(DerivedOutcome::Refused(vec![unknown_workflow()])),
             Some(TriggerOutcome::NeedsUpgrade(field, blocker)) => {
                 Err(StoreError::Unavailable(format!("a trigger uses `{field}`, but {}", blocker.message()).into()))
             }

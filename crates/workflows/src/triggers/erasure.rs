@@ -11,6 +11,7 @@ use belfry_domain::workflow::{MAX_STEPS, RunId, TriggerId};
 use belfry_service::workflows::ERASED_ACTOR;
 
 use super::attachments::TriggerAttachments;
+use super::labels::Labels;
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, content_key};
 use crate::lists::{List, MAX_PAGE_SIZE, first_page_to_erase, list_keys};
 use crate::runs::erasure::plan_tombstone_if_absent;
@@ -28,6 +29,8 @@ fn erasure_mark(id: TriggerId) -> RunId {
 impl TriggerContent {
     fn erase_data(&mut self) {
         self.only_recipient = None;
+        self.labels = Labels::default();
+        self.copies = None;
         "{}".clone_into(&mut self.data);
         if let Program::Notification(notification) = &mut self.program {
             notification.members.clear();

@@ -36,7 +36,7 @@ impl TriggerRetention {
         let (id, state) = (TriggerId(record.key), &record.value);
         if let Some(replacement) = state.pending_replacement() {
             // The trigger was cancelled first, which does not bring back those that it replaces.
-            return Box::pin(self.cancellations.complete_replacement(id, replacement)).await;
+            return Box::pin(self.cancellations.complete_replacement(id, replacement)).await.map(drop);
         }
         let (phase, due_at) = match state.phase {
             Phase::FanOut(_) => return Ok(()),

@@ -100,7 +100,9 @@ impl Cancellations {
             };
             let is_applied = match fact.replaced_in {
                 Some(_) => record.value.replaced_in.is_some(),
-                None => record.value.cancelled_at.is_some(),
+                None => {
+                    record.value.cancelled_at.is_some() && (record.value.cancels_messages || !fact.cancels_messages)
+                }
             };
             if record.value.created_at != fact.created_at || is_applied {
                 return Ok(());

@@ -1,6 +1,7 @@
 //! A trigger's inline people and its actor. Changes to profiles are stored with the trigger and applied afterwards, so
 //! a duplicate or refused request changes none, and a worker completes them after a crash.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use belfry_accept::content_check::ContentCheck;
@@ -100,6 +101,16 @@ impl TriggerPeople {
             // The recipients' indexes are still reported.
             request.skipped.invalid_profiles.clear();
         }
+        // A schedule's slot that was read before one of its people was deleted must not store them again.
+        let deleted = match written_at {
+            Some(at) => {
+                let new_people = merges.iter().filter(|merge| merge.write.is_new);
+                let new_ids = new_people.map(|merge| merge.write.id.clone()).collect();
+                self.recipients.find_deleted_since(owner, &new_ids, at).await?
+            }
+            None => BTreeSet::new(),
+        };
+        request.audience.recipients.retain(|id| !deleted.contains(id));
         let policy = (self.policy)();
         for PlannedMerge { write, is_change, renews_times, merged } in merges {
             if content.actor.as_ref() == Some(&write.id) {
@@ -115,7 +126,10 @@ impl TriggerPeople {
                 }
             }
             let needs_write = is_change || renews_times && self.format.allows(StoreFormat::V0_3).await?;
-            if needs_write && policy.regions.intent_home(&owner.tenant, Some(&write.id)).is_none() {
+            if needs_write
+                && !deleted.contains(&write.id)
+                && policy.regions.intent_home(&owner.tenant, Some(&write.id)).is_none()
+            {
                 request.audience.profiles.push(write);
             }
         }
@@ -123,7 +137,7 @@ impl TriggerPeople {
     }
 
     /// Writes a stored trigger's pending profiles, if it has any, and makes its fan-out due.
-    pub(super) async fn write_pending_profiles(&self, mut record: Tracked<TriggerState>) -> Result<()> {
+    pub(crate) async fn write_pending_profiles(&self, mut record: Tracked<TriggerState>) -> Result<()> {
         let writes = match &mut record.value.phase {
             Phase::FanOut(audience) if !audience.profiles.is_empty() => std::mem::take(&mut audience.profiles),
             _ => return Ok(()),

@@ -24,6 +24,8 @@ use serde::{Deserialize, Serialize};
 
 use super::attachments::Attachments;
 use super::audience::{Audience, SkippedRecipients};
+use super::copies::Copies;
+use super::labels::Labels;
 use super::replacement::Replacement;
 use crate::WORK_LEASE;
 use crate::definitions::compile;
@@ -58,7 +60,8 @@ pub(crate) struct TriggerState {
     /// The classes whose window was shorter, with that window in seconds. Kept only in a separate record store.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub shorter_windows: BTreeMap<String, u64>,
-    /// The lists that the trigger is in: those of its people, its cancel key, its workflow and an erased actor, in order.
+    /// The lists that the trigger is in: those of its people, its cancel key and its workflow, in this order, and
+    /// then any others.
     pub lists: Vec<Key>,
     /// Set if the runs are in [`List::runs_awaiting_events`]. Needs format 0.4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -79,10 +82,10 @@ pub(crate) struct TriggerState {
     /// The runs of individually cancelled recipients, whether or not they exist yet.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub cancelled_runs: BTreeSet<RunId>,
-    /// Whether a cancellation also covers unsent messages: if the trigger has `replace`, or a step has `expires_at`.
-    /// Other triggers keep their messages, as programs for earlier releases expect. Needs format 0.4.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_reminder: bool,
+    /// Whether a cancellation also covers unsent messages: the opposite of the workflow's `keep_messages`. Needs format
+    /// 0.4.
+    #[serde(rename = "is_reminder", default, skip_serializing_if = "std::ops::Not::not")]
+    pub cancels_messages: bool,
     /// Set if the trigger has `replace`. Needs format 0.4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replacement: Option<Replacement>,
@@ -202,6 +205,10 @@ pub(crate) struct TriggerContent {
     pub data: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attachments: Option<Attachments>,
+    #[serde(default, skip_serializing_if = "Labels::is_empty")]
+    pub labels: Labels,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copies: Option<Copies>,
     /// The class of each of the workflow's categories, which may be deleted while runs wait.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub categories: BTreeMap<String, String>,

@@ -2,8 +2,8 @@
 //! that is done, so a worker completes it after a crash and a repeat finds nothing left to do.
 //!
 //! Such triggers are ranked, each above all that it saw before it was stored. Each is stored first and compares ranks
-//! second, so of any two at least one sees the other, and both would cancel the same one. The design is in
-//! `docs/decisions/0095-reminders.md`.
+//! second, so of any two at least one sees the other, and both would cancel the same one. A higher
+//! [`sequence`](super::sequence) wins whatever the ranks. The design is in `docs/decisions/0095-reminders.md`.
 
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cancellation::{CancelCounts, Cancellations, MAX_PAGES_PER_REQUEST, Scope};
 use super::record::{Phase, TriggerState};
+use super::sequence::{SequenceMark, is_superseded};
 use crate::lists::{List, MAX_PAGE_SIZE, list_keys};
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -28,31 +29,81 @@ pub(crate) struct Replacement {
     pub plain_through: Option<UnixMs>,
     /// Whether the other triggers have yet to be cancelled.
     pub is_pending: bool,
+    /// The request's `sequence`. Needs format 0.5, as do the next two fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sequence: Option<i64>,
+    /// Without `sequence`: the highest among the earlier triggers. With it, all triggers have one order, so concurrent
+    /// ones agree on which stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    inherited_sequence: Option<i64>,
+    /// Whether a higher sequence had arrived first, so that the trigger never started. Final once `is_pending` is false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_superseded: bool,
 }
 
 impl Replacement {
     /// Ranks a trigger that is about to be stored.
-    pub(super) async fn plan(records: &Records, list: List, now: UnixMs) -> Result<Self> {
-        let mut planned = Self { list: list.key, rank: now, plain_through: None, is_pending: true };
+    async fn plan(records: &Records, list: List, sequence: Option<i64>, now: UnixMs) -> Result<Self> {
+        let mut rank = now;
+        let mut plain_through = None;
+        let mut highest_listed = None;
         let mut after = None;
         loop {
             let page = list_keys(records, list, after, MAX_PAGE_SIZE).await?;
             for Tracked { value: earlier, .. } in records.get_all::<TriggerState>(page.items).await? {
                 match earlier.replacement {
-                    Some(other) => planned.rank = planned.rank.max(other.rank.plus(Duration::from_millis(1))),
-                    None => planned.plain_through = planned.plain_through.max(Some(earlier.created_at)),
+                    Some(other) => {
+                        rank = rank.max(other.rank.plus(Duration::from_millis(1)));
+                        highest_listed = highest_listed.max(other.effective_sequence());
+                    }
+                    None => plain_through = plain_through.max(Some(earlier.created_at)),
                 }
             }
             after = page.next_cursor;
             if after.is_none() {
-                return Ok(planned);
+                break;
             }
             store_deadline::renew();
         }
+        let is_superseded = match sequence {
+            Some(own) => highest_listed > sequence || is_superseded(records, list.key, own).await?,
+            None => false,
+        };
+        let inherited_sequence = highest_listed.filter(|_| sequence.is_none());
+        Ok(Self { list: list.key, rank, plain_through, is_pending: true, sequence, inherited_sequence, is_superseded })
+    }
+
+    fn effective_sequence(self) -> Option<i64> {
+        self.sequence.or(self.inherited_sequence)
+    }
+
+    /// Of two triggers, the one with the greater value stays.
+    fn precedence(self, trigger: Key) -> impl Ord {
+        (self.effective_sequence(), self.rank, trigger)
     }
 }
 
 impl TriggerState {
+    /// Makes a trigger that is about to be stored replace the others in `list`. If a higher sequence is already stored,
+    /// the trigger is cancelled instead, which also drops its changes to profiles.
+    pub(super) async fn plan_replacement(
+        &mut self,
+        records: &Records,
+        list: List,
+        sequence: Option<i64>,
+    ) -> Result<()> {
+        let replacement = Replacement::plan(records, list, sequence, self.created_at).await?;
+        self.replacement = Some(replacement);
+        if replacement.is_superseded {
+            self.mark_replaced(list.key, self.created_at);
+        }
+        Ok(())
+    }
+
+    pub(super) fn sequence(&self) -> Option<i64> {
+        self.replacement?.sequence
+    }
+
     pub(super) fn pending_replacement(&self) -> Option<Replacement> {
         self.replacement.filter(|replacement| replacement.is_pending)
     }
@@ -67,9 +118,25 @@ impl TriggerState {
 }
 
 impl Cancellations {
-    /// Cancels what the stored trigger `id` replaces, and the trigger itself if one of a higher rank exists.
-    pub(super) async fn complete_replacement(&self, id: TriggerId, own: Replacement) -> Result<()> {
+    /// Cancels what the stored trigger `id` replaces, and the trigger itself if one takes precedence. Returns whether
+    /// the trigger is superseded.
+    pub(super) async fn complete_replacement(&self, id: TriggerId, own: Replacement) -> Result<bool> {
         self.records.remember(|| Fact::Replacement { trigger: id, rank: own.rank }).await?;
+        if let Some(sequence) = own.sequence {
+            let highest = self.raise_sequence(own.list, SequenceMark::of_trigger(sequence)).await?;
+            if own.is_superseded || highest.supersedes(sequence) {
+                self.mark_cancelled(id, Scope::Replaced(own.list)).await?;
+                return self.finish_replacement(id, true).await;
+            }
+        }
+        let lost_by_sequence = self.cancel_replaced(id, own).await?;
+        self.finish_replacement(id, lost_by_sequence).await
+    }
+
+    /// Compares the trigger `id` with each other one that has its cancel key, and cancels the loser. Returns whether it
+    /// lost to a higher sequence.
+    async fn cancel_replaced(&self, id: TriggerId, own: Replacement) -> Result<bool> {
+        let mut lost_by_sequence = false;
         let mut pages_left = MAX_PAGES_PER_REQUEST;
         let mut after = None;
         loop {
@@ -77,12 +144,21 @@ impl Cancellations {
             for other in self.records.get_all::<TriggerState>(page.items).await? {
                 let loser = match other.value.replacement {
                     _ if other.key == id.0 => continue,
-                    Some(Replacement { rank, .. }) if (rank, other.key) > (own.rank, id.0) => id,
+                    Some(rival) if rival.precedence(other.key) > own.precedence(id.0) => {
+                        // A rival that is about to find itself superseded replaces nothing.
+                        if let Some(sequence) = rival.sequence
+                            && is_superseded(&self.records, own.list, sequence).await?
+                        {
+                            continue;
+                        }
+                        lost_by_sequence |= own.sequence.is_some() && rival.effective_sequence() > own.sequence;
+                        id
+                    }
                     None if Some(other.value.created_at) > own.plain_through => continue,
                     _ => TriggerId(other.key),
                 };
                 if loser != id {
-                    // Its successor may name the recipient by id alone.
+                    // The new trigger may name a recipient whom only the replaced one creates.
                     self.people.write_pending_profiles(other).await?;
                 }
                 self.mark_cancelled(loser, Scope::Replaced(own.list)).await?;
@@ -91,21 +167,24 @@ impl Cancellations {
             }
             after = page.next_cursor;
             if after.is_none() {
-                return self.finish_replacement(id).await;
+                return Ok(lost_by_sequence);
             }
         }
     }
 
-    async fn finish_replacement(&self, id: TriggerId) -> Result<()> {
+    /// Lets the fan-out start. The first call stores `is_superseded`, and every call returns the stored value.
+    async fn finish_replacement(&self, id: TriggerId, is_superseded: bool) -> Result<bool> {
         for _ in 0..MAX_WRITE_ATTEMPTS {
-            let Some(mut record) = self.records.get::<TriggerState>(id.0).await? else { return Ok(()) };
-            let Some(pending) = record.value.pending_replacement() else { return Ok(()) };
-            record.value.replacement = Some(Replacement { is_pending: false, ..pending });
+            let Some(mut record) = self.records.get::<TriggerState>(id.0).await? else { return Ok(is_superseded) };
+            let Some(pending) = record.value.pending_replacement() else {
+                return Ok(record.value.replacement.is_some_and(|finished| finished.is_superseded));
+            };
+            record.value.replacement = Some(Replacement { is_pending: false, is_superseded, ..pending });
             if matches!(record.value.phase, Phase::FanOut(_)) {
                 record.value.due_at = self.clock.now();
             }
             if self.trigger_records.save_trigger(record).await? {
-                return Ok(());
+                return Ok(is_superseded);
             }
         }
         Err(contention_error())

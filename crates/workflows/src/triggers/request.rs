@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use belfry_accept::channels::channel_list;
 use belfry_accept::inline::attachment_list;
-use belfry_accept::request::{AppSelection, NewNotification};
-use belfry_accept::submission::MAX_NAME_CHARS;
+use belfry_accept::request::{AppSelection, NewNotification, label};
+use belfry_accept::submission::{MAX_METADATA_BYTES, MAX_NAME_CHARS};
 use belfry_core::crypto::secret::Secret;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_directory::recipients::guests::id_recipient_or_guest;
@@ -13,12 +13,14 @@ use belfry_directory::recipients::patch::ProfilePatch;
 use belfry_directory::recipients::request::{InlineRecipient, id_or_recipient};
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::{MAX_DEPTH, Node};
-use belfry_request::object::{Field, RequestObject as _, members, request, require_object};
+use belfry_request::object::{Field, RequestObject as _, members, members_with_nulls, request, require_object};
 use belfry_request::rules::{self, Reader, Rule};
 use belfry_request::schema::{Components, Kind, Object, named_schema, without};
 use belfry_templates::stored_attachments::InputAttachment;
 
 use super::audience::{Audience, SkippedRecipients};
+use super::copies::{CopyAddress, copy_list};
+use super::labels::Labels;
 use super::record::TopicNotification;
 
 /// Maximum number of ids in `to.recipients`, in `exclude` and in a cancellation's `recipients`.
@@ -38,6 +40,30 @@ const EXCLUSION_MEMBERS: [&str; 2] = ["actor", "exclude"];
 request! {
     /// A request to run a workflow once for each person in an audience.
     pub struct NewTrigger {
+        #[flatten]
+        base: BaseTrigger,
+        /// With `replace`: orders the triggers and cancellations of the `cancel_key`, such as a row's version or an
+        /// event's time. A trigger that arrives after a higher one, or after a cancellation with the same or a higher
+        /// one, is `superseded`: it sends nothing and changes no profile.
+        sequence: Field<i64> = integer(),
+        /// The `reference` of the trigger's notifications. A batch keeps it if all of its items have the same.
+        reference: Option<String> = label(),
+        /// The `group` of the trigger's notifications. A batch keeps it if all of its items have the same.
+        group: Option<String> = label(),
+        /// The `scope` of the trigger's notifications, which caps use. A batch merges only triggers with the same.
+        scope: Option<String> = label(),
+        /// The `metadata` of the trigger's notifications, at most 4 KiB. A batch keeps it if all of its items have the
+        /// same.
+        metadata: Option<String> = canonical_object(MAX_METADATA_BYTES),
+        /// With exactly one recipient: addresses that get a copy of each email. A batch merges only triggers with the
+        /// same copies.
+        cc: Vec<CopyAddress> = copy_list(),
+        /// Like `cc`, but the emails do not show these addresses.
+        bcc: Vec<CopyAddress> = copy_list(),
+    }
+
+    /// The fields of a trigger that a topic notification is also read into.
+    struct BaseTrigger {
         pub to: Field<TriggerAudience> = nested::<TriggerAudience>().required(),
         /// The recipient who caused the event. They get no run. An object is merged into their profile.
         pub actor: Field<InlineRecipient> = id_or_recipient(identifier(parse_id)),
@@ -72,7 +98,7 @@ request! {
     /// recipient's notification.
     struct TopicTrigger {
         #[flatten]
-        trigger: NewTrigger,
+        trigger: BaseTrigger,
         class: Field<String> = text(64),
         category: Option<String> = text(64),
         template: Field<String> = text(128),
@@ -85,6 +111,18 @@ request! {
         pub cancel_key: Option<String> = text(MAX_NAME_CHARS).required(),
         /// Cancels only these recipients' runs. Omit it to cancel all. A guest is `belfry:guest:ADDRESS`.
         pub recipients: Option<Vec<String>> = list(MAX_RECIPIENTS, identifier(parse_id)).doc_bounds(1..=MAX_RECIPIENTS),
+        /// Cancels the triggers with the same or a lower `sequence` and their unsent messages, even those that arrive
+        /// later, and spares those with a higher one. Not allowed with `recipients`.
+        pub sequence: Option<i64> = integer(),
+    }
+}
+
+impl NewTrigger {
+    /// Returns a member of a trigger's body that version 0.4 refuses, even if it is empty. A schedule stores the body.
+    #[must_use]
+    pub fn member_needing_0_5(body: &Node<'_>) -> Option<&'static str> {
+        let is_present = |name: &&str| members_with_nulls(body).iter().any(|(member, _)| member == name);
+        ["sequence", "reference", "group", "scope", "metadata", "cc", "bcc"].into_iter().find(is_present)
     }
 }
 
@@ -128,19 +166,30 @@ pub(super) struct TriggerRequest {
     pub brand: Option<String>,
     pub cancel_key: Option<String>,
     pub replaces: bool,
+    pub sequence: Option<i64>,
+    pub labels: Labels,
+    pub cc: Vec<CopyAddress>,
+    pub bcc: Vec<CopyAddress>,
     pub notification: Option<TopicNotification>,
 }
 
 impl TriggerRequest {
     pub fn parse(node: &Node<'_>, secret: &Secret, tenant: &str) -> Result<Self, Vec<FieldProblem>> {
-        NewTrigger::parse_with(node, |mut trigger, problems| {
+        NewTrigger::parse_with(node, |fields, problems| {
+            let NewTrigger { base: mut trigger, mut sequence, reference, group, scope, metadata, cc, bcc } = fields;
             let replaces = trigger.replace == Some(true);
             if replaces && !trigger.cancel_key.is_present() {
                 problems.add("/replace", "needs `cancel_key`, which names the triggers to replace");
             }
+            if sequence.is_present() && !replaces {
+                problems.add("/sequence", "needs `replace`, because it decides which trigger replaces the others");
+            }
+            let sequence = sequence.take(problems);
+            let labels = Labels { reference, group, scope, metadata };
             let cancel_key = trigger.cancel_key.take(problems);
             let to = trigger.to.take(problems);
-            let mut request = Self { cancel_key, replaces, ..Self::without_audience(trigger, problems) };
+            let mut request =
+                Self { cancel_key, replaces, sequence, labels, cc, bcc, ..Self::without_audience(trigger, problems) };
             request.set_audience(to?, |person| person.identify_guest(secret, tenant), problems);
             Some(request)
         })
@@ -180,8 +229,8 @@ impl TriggerRequest {
         })
     }
 
-    fn without_audience(trigger: NewTrigger, problems: &mut Problems) -> Self {
-        let NewTrigger { mut actor, exclude, data, attachments, brand, partial, .. } = trigger;
+    fn without_audience(trigger: BaseTrigger, problems: &mut Problems) -> Self {
+        let BaseTrigger { mut actor, exclude, data, attachments, brand, partial, .. } = trigger;
         let is_partial = partial == Some(true);
         let mut skipped = SkippedRecipients::default();
         let mut actor_problems = Problems::default();
@@ -206,6 +255,10 @@ impl TriggerRequest {
             brand,
             cancel_key: None,
             replaces: false,
+            sequence: None,
+            labels: Labels::default(),
+            cc: Vec::new(),
+            bcc: Vec::new(),
             notification: None,
         }
     }
@@ -278,19 +331,25 @@ pub struct CancelRequest {
     pub cancel_key: String,
     /// `None` cancels the runs of all recipients.
     pub recipients: Option<BTreeSet<String>>,
+    /// Needs format 0.5.
+    pub sequence: Option<i64>,
 }
 
 impl CancelRequest {
-    /// Parses `{"cancel_key": …, "recipients": […]}`.
+    /// Parses the body of a cancellation.
     ///
     /// # Errors
     /// Every invalid field.
     pub fn parse(node: &Node<'_>) -> Result<Self, Vec<FieldProblem>> {
-        NewWorkflowCancellation::parse_with(node, |NewWorkflowCancellation { cancel_key, recipients }, problems| {
+        NewWorkflowCancellation::parse_with(node, |fields, problems| {
+            let NewWorkflowCancellation { cancel_key, recipients, sequence } = fields;
             if problems.is_empty() && recipients.as_ref().is_some_and(Vec::is_empty) {
                 problems.add("/recipients", "must name at least one recipient, or be omitted to cancel for all");
             }
-            Some(Self { cancel_key: cancel_key?, recipients: recipients.map(BTreeSet::from_iter) })
+            if sequence.is_some() && recipients.is_some() {
+                problems.add("/sequence", "cannot be combined with `recipients`, because it orders whole triggers");
+            }
+            Some(Self { cancel_key: cancel_key?, recipients: recipients.map(BTreeSet::from_iter), sequence })
         })
     }
 }

@@ -45,6 +45,7 @@ impl Triggers {
         let collapse = send.collapse.as_ref().and(Some(&sample_collapse));
         let request = StepRequest {
             content,
+            labels: &content.labels,
             send,
             to: BASIC_SAMPLE_RECIPIENT.to_owned(),
             items: items.clone(),
@@ -67,6 +68,7 @@ impl Triggers {
         let context = RequestContext { recipients: &recipients, ..context };
         let request = StepRequest {
             content,
+            labels: &content.labels,
             send: &send,
             to: FULL_SAMPLE_RECIPIENT.to_owned(),
             items,

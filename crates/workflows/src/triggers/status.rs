@@ -39,6 +39,8 @@ impl Trigger {
             version: self.workflow.version,
             created_at: self.state.created_at,
             invalid_profiles: self.state.skipped.invalid_profiles.clone(),
+            sequence: self.state.sequence(),
+            is_superseded: self.state.replacement.is_some_and(|replacement| replacement.is_superseded),
         }
     }
 }
@@ -85,7 +87,7 @@ impl Triggers {
         Ok(self.trigger_records.load_trigger(owner, id).await?.map(|trigger| trigger.content.data.clone()))
     }
 
-    /// Lists a workflow's triggers, newest first.
+    /// Lists a workflow's triggers, newest first. With `cancel_key`, lists those that have it and were not replaced.
     ///
     /// # Errors
     /// A store error.
@@ -93,10 +95,15 @@ impl Triggers {
         &self,
         owner: &Owner,
         workflow: &str,
+        cancel_key: Option<&str>,
         after: Option<Cursor>,
         limit: u16,
     ) -> Result<Page<TriggerReceipt>> {
-        let page = list_keys(&self.records, List::triggers_of_workflow(owner, workflow), after, limit).await?;
+        let list = match cancel_key {
+            Some(key) => List::triggers_with_cancel_key(owner, workflow, key),
+            None => List::triggers_of_workflow(owner, workflow),
+        };
+        let page = list_keys(&self.records, list, after, limit).await?;
         let ids: BTreeSet<TriggerId> = page.items.iter().copied().map(TriggerId).collect();
         let mut triggers = self.trigger_records.load_triggers(ids).await;
         let mut items = Vec::with_capacity(page.items.len());

@@ -413,9 +413,14 @@ impl Waits {
             Position::At(step) => Ok(trigger.workflow.awaits_event_from(*step, &request.event)),
             Position::Ended(..) if !trigger.workflow.exits_on(&request.event) => Ok(false),
             Position::Ended(id, run) => {
+                // A redrive can send a dead letter, or an unknown outcome that is resolved as failed.
+                let may_be_sent = |delivery: &belfry_domain::Delivery| {
+                    let may_be_redriven = delivery.is_dead_letter() || delivery.state == belfry_domain::State::Unknown;
+                    !delivery.has_ended() || may_be_redriven && delivery.stop_request.is_none()
+                };
                 for notification in run.notification_ids(*id, &trigger.workflow) {
                     let record = self.deliveries.read(&trigger.state.owner(), notification).await?;
-                    if record.iter().flat_map(|record| &record.deliveries).any(|delivery| !delivery.has_ended()) {
+                    if record.iter().flat_map(|record| &record.deliveries).any(may_be_sent) {
                         return Ok(true);
                     }
                 }

@@ -1,20 +1,15 @@
 //! Keeps a wait from timing out when its event was sent, but a separate record store could not apply it. The live store
 //! remembers the time of such an event under a hash, without its data.
 
-use std::time::Duration;
-
 use belfry_core::crypto::vault::Document;
 use belfry_core::history_mark::REPEAT_PERIOD;
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::records::{Records, Result};
-use belfry_domain::workflow::{RunError, StepOutcome};
+use belfry_domain::workflow::{EVENT_RETRY_PERIOD, RunError, StepOutcome};
 use belfry_domain::{Key, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::runs::record::ActiveRun;
-
-/// How long a wait that would time out gives the caller to repeat a refused event.
-const RETRY_PERIOD: Duration = Duration::from_secs(600);
 
 /// When the event was last missed.
 #[derive(Serialize, Deserialize)]
@@ -78,9 +73,9 @@ pub(crate) async fn guard_timeout(records: &Records, run: &mut ActiveRun) -> Res
     let now = run.read_at;
     let state = &mut run.record.value.state;
     if missed_at >= created_at && wait.until.is_some() {
-        state.extend_wait(missed_at.plus(RETRY_PERIOD));
+        state.extend_wait(missed_at.plus(EVENT_RETRY_PERIOD));
     } else if missed_at >= created_at {
-        state.count_wait_from(&trigger.workflow, now.plus(RETRY_PERIOD).minus(wait.timeout));
+        state.count_wait_from(&trigger.workflow, now.plus(EVENT_RETRY_PERIOD).minus(wait.timeout));
     } else if records.loss_affecting(created_at).is_some_and(|loss| loss.is_certain && loss.since <= missed_at) {
         state.fail(RunError::Restored, now);
     }

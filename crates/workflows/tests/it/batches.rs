@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use belfry_core::ports::deliveries::DeliveryStore as _;
 use belfry_domain::workflow::RunId;
 use serde_json::{Value, json};
 
@@ -108,4 +109,27 @@ async fn a_large_batch_closes_in_turns_that_keep_their_decisions() {
     };
     harness.records.stall.interrupt(harness.advance_time(10 * MINUTE), 1, between_turns).await.unwrap();
     assert_eq!(harness.batch_titles().await, [&titles[2..128]]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_has_the_highest_version_among_its_items_with_the_same_collapse_key() {
+    for (collapse, version) in [
+        ("doc-{{ data.document }}", "{{ data.version }}"),
+        ("doc-{{ items[0].data.document }}", "{{ (items | last).data.version }}"),
+    ] {
+        let mut mail = send("mail", "email", "digest");
+        mail["send"]["collapse"] = collapse.into();
+        mail["send"]["version"] = version.into();
+        let harness = Harness::new(&[json!({"name": "all", "batch": {"window": "10m"}}), mail]).await;
+        for (document, version) in [("7", 11), ("7", 12), ("8", 99), ("7", 10)] {
+            let key = version.to_string();
+            let mut body = comment(&key, document);
+            body["data"]["version"] = version.into();
+            harness.start(&key, &body).await;
+        }
+        harness.advance_time(10 * MINUTE).await;
+        let record = harness.store.read(&owner(), harness.accepted_ids()[0]).await.unwrap().unwrap();
+        let collapse = record.notification.collapse.unwrap();
+        assert_eq!((collapse.key.as_str(), collapse.version), ("doc-7", Some(12)), "{version}");
+    }
 }

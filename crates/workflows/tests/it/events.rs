@@ -42,16 +42,27 @@ async fn receive_event(harness: &Harness, workflow: &str, event: &Value) -> Even
 }
 
 async fn receive_events(harness: &Harness, route: EventRoute, events: &[Value]) -> Vec<EventOutcome> {
-    let rules = SourceRules {
+    receive_by_routes(harness, vec![("comments", route)], events).await
+}
+
+fn source_rules(routes: Vec<(&str, EventRoute)>) -> SourceRules {
+    SourceRules {
         owner: owner(),
         start_at: None,
         max_attempts: 5,
         accepts_expired: false,
         id_pointer: None,
         plain_json: None,
-        routes: [("comments".to_owned(), route)].into(),
-    };
-    let to_message = |event: &Value| ReceivedMessage { body: event.to_string().into(), ..ReceivedMessage::default() };
+        routes: routes.into_iter().map(|(name, route)| (name.to_owned(), route)).collect(),
+    }
+}
+
+fn to_message(event: &Value) -> ReceivedMessage {
+    ReceivedMessage { body: event.to_string().into(), ..ReceivedMessage::default() }
+}
+
+async fn receive_by_routes(harness: &Harness, routes: Vec<(&str, EventRoute)>, events: &[Value]) -> Vec<EventOutcome> {
+    let rules = source_rules(routes);
     let messages = Vec::from_iter(events.iter().map(to_message));
     let outcomes = harness.services.events().accept("main", &rules, &messages).await.unwrap();
     harness.advance_time(Duration::ZERO).await;
@@ -158,4 +169,92 @@ async fn a_route_replaces_earlier_triggers_and_a_redelivery_does_not() {
         receive_events(&harness, route.clone(), &[comment_event(&harness, id)]).await;
     }
     assert_eq!(harness.delivery_states().await, [Cancelled, Queued]);
+}
+
+/// Returns routes by which `failed` triggers the workflow for an invoice, and `paid` cancels it.
+fn invoice_routes(sequence: Option<&str>) -> Vec<(&'static str, EventRoute)> {
+    let common = EventRoute {
+        workflow: Some(WORKFLOW.into()),
+        cancel_key: Some("invoice-{{ data.invoice }}".into()),
+        sequence: sequence.map(str::to_owned),
+        ..EventRoute::default()
+    };
+    let to = [("recipients".into(), "ann".into())].into();
+    vec![
+        ("failed", EventRoute { kind: "failed".into(), to, replace: true, ..common.clone() }),
+        ("paid", EventRoute { kind: "paid".into(), cancel: true, ..common }),
+    ]
+}
+
+/// Returns an event about an invoice that happened this many seconds ago.
+fn invoice_event(harness: &Harness, kind: &str, invoice: u32, age_seconds: u64) -> Value {
+    let time = rfc3339(harness.clock.now().minus(Duration::from_secs(age_seconds)));
+    json!({"specversion": "1.0", "type": kind, "source": "app", "id": format!("{kind}-{invoice}-{age_seconds}"),
+        "time": time, "data": {"title": "Plan", "invoice": invoice, "version": 1_000 - age_seconds}})
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelling_event_stops_an_older_event_that_it_overtook_but_not_a_newer_one() {
+    for sequence in ["/time", "/data/version"] {
+        let harness = new_harness().await;
+        for (kind, age_seconds, message_count) in
+            [("paid", 20, 0), ("failed", 30, 0), ("failed", 10, 1), ("paid", 15, 1)]
+        {
+            let event = invoice_event(&harness, kind, 7, age_seconds);
+            let outcomes = receive_by_routes(&harness, invoice_routes(Some(sequence)), &[event]).await;
+            assert_eq!(outcomes, [EventOutcome::Accepted]);
+            assert_eq!(harness.delivery_states().await, vec![Queued; message_count], "{sequence}: {kind}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_redelivered_cancelling_event_spares_later_triggers_even_after_a_crash() {
+    for crashes in [false, true] {
+        let harness = new_harness().await;
+        let [first, paid, second] =
+            [("failed", 3), ("paid", 2), ("failed", 1)].map(|(kind, age)| [invoice_event(&harness, kind, 7, age)]);
+        receive_by_routes(&harness, invoice_routes(None), &first).await;
+        if crashes {
+            harness.fail_commit(1, false);
+        }
+        let rules = source_rules(invoice_routes(None));
+        let result = harness.services.events().accept("main", &rules, &[to_message(&paid[0])]).await;
+        assert_eq!(result.is_err(), crashes);
+        receive_by_routes(&harness, invoice_routes(None), &second).await;
+        let expected = if crashes { EventOutcome::Accepted } else { EventOutcome::Duplicate };
+        assert_eq!(receive_by_routes(&harness, invoice_routes(None), &paid).await, [expected]);
+        assert_eq!(harness.delivery_states().await, [Cancelled, Queued]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_events_of_one_batch_keep_their_order_for_each_cancel_key() {
+    let harness = new_harness().await;
+    harness.records.is_slow.store(true, std::sync::atomic::Ordering::SeqCst);
+    let events = [("failed", 7), ("paid", 8), ("paid", 7), ("failed", 8)];
+    let events = events.map(|(kind, invoice)| invoice_event(&harness, kind, invoice, 0));
+    receive_by_routes(&harness, invoice_routes(None), &events).await;
+    for (invoice, expected) in [(7, "cancelled"), (8, "done")] {
+        let id = TriggerId::from_event("acme", "live", "app", &format!("failed-{invoice}-0"), "failed");
+        assert_eq!(harness.status(id).await.state_name, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancelling_event_that_cannot_be_applied_is_a_dead_letter() {
+    let harness = new_harness().await;
+    let event = invoice_event(&harness, "paid", 7, 0);
+    let assert_refused = async |route: EventRoute, cause: &str| {
+        let outcome = receive_events(&harness, route, std::slice::from_ref(&event)).await.remove(0);
+        assert!(matches!(&outcome, EventOutcome::DeadLetter(reason) if reason.contains(cause)), "{outcome:?}");
+    };
+    let route = |sequence| invoice_routes(sequence).remove(1).1;
+    assert_refused(route(Some("/data/title")), "must be an integer").await;
+    assert_refused(route(Some("/data/absent")), "is missing from the event").await;
+    assert_refused(EventRoute { workflow: Some("typo".into()), ..route(None) }, "not a defined workflow").await;
+    let to = [("recipients".into(), "/data/absent".into())].into();
+    assert_refused(EventRoute { to, ..route(None) }, "at least one recipient").await;
+    harness.advance_time(16 * DAY).await;
+    assert_refused(route(None), "older than").await;
 }

@@ -19,7 +19,7 @@ async fn a_trigger_is_deleted_completely_one_dedup_window_after_its_last_run() {
     assert_eq!(harness.service.triggers.trigger_status(&owner(), id).await.unwrap(), None);
     assert!(harness.store.get_counters(id.0).await.unwrap().is_empty());
     assert!(harness.service.runs.step_counts(&owner(), WORKFLOW).await.unwrap().is_empty());
-    assert!(harness.service.triggers.list_triggers(&owner(), WORKFLOW, None, 10).await.unwrap().items.is_empty());
+    assert!(harness.service.triggers.list_triggers(&owner(), WORKFLOW, None, None, 10).await.unwrap().items.is_empty());
     assert!(harness.service.runs.list_recipient_runs(&owner(), "ann", None, 10).await.unwrap().items.is_empty());
 }
 

@@ -11,6 +11,7 @@ use belfry_domain::quiet_hours::QuietHours;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::instant::rfc3339;
 use belfry_workflows::definitions::parse_workflow;
+use belfry_workflows::scenario::{Scenario, play};
 use belfry_workflows::triggers::{TriggerOutcome, TriggerTarget};
 use belfry_workflows::{WORK_LEASE, step_warnings};
 use serde_json::{Value, json};
@@ -20,15 +21,15 @@ use crate::waits::{paid, stored};
 
 const STARTS_AT: &str = "{{ data.starts_at }}";
 
-fn before(name: &str, duration: &str) -> Value {
+pub fn before(name: &str, duration: &str) -> Value {
     json!({"name": name, "delay": {"until": STARTS_AT, "before": duration, "if_past": "skip"}})
 }
 
-fn reminder(name: &str) -> Value {
+pub fn reminder(name: &str) -> Value {
     json!({"name": name, "send": {"channels": ["email"], "template": "welcome", "expires_at": STARTS_AT}})
 }
 
-fn booking(starts_at: UnixMs) -> Value {
+pub fn booking(starts_at: UnixMs) -> Value {
     json!({"to": {"recipients": ["ann"]}, "data": {"starts_at": rfc3339(starts_at)}, "cancel_key": "all"})
 }
 
@@ -115,6 +116,36 @@ async fn the_first_message_goes_at_once_and_the_rest_are_batched() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_message_that_the_throttle_would_pass_joins_the_open_batch_instead_of_overtaking_it() {
+    // A batch that lasts longer than the throttle's window is a summary, and does not hold later messages.
+    for (window, expected) in
+        [("10m", json!([["1"], ["2", "3", "4"], ["5"]])), ("1h", json!([["1"], ["4"], ["2", "3", "5"]]))]
+    {
+        let steps = [
+            json!({"name": "first", "throttle": {"window": "10m", "key": "{{ data.chat }}", "on_limit": "continue"}}),
+            json!({"name": "rest", "if": "steps.first.throttled", "batch": {"window": window, "key": "{{ data.chat }}"}}),
+            send("mail", "email", "welcome"),
+        ];
+        let harness = Harness::new(&steps).await;
+        let mut events = Vec::new();
+        for (title, minutes_to_next) in [("1", 5), ("2", 1), ("3", 6), ("4", 4), ("5", 60)] {
+            let body = json!({"to": {"recipients": ["ann"]}, "data": {"title": title, "chat": 7}});
+            harness.start(title, &body).await;
+            events.push(json!({"at": rfc3339(harness.clock.now()), "trigger": body}));
+            harness.advance_time(minutes_to_next * MINUTE).await;
+        }
+        assert_eq!(json!(harness.batch_titles().await), expected, "{window}");
+
+        let workflow = parse_workflow("w", &json!({"class": "c", "steps": steps})).unwrap();
+        let report = play(&workflow, &Scenario::parse(&json!({"events": events})).unwrap()).unwrap();
+        let titles =
+            |items: &Value| Vec::from_iter(items.as_array().unwrap().iter().map(|item| item["data"]["title"].clone()));
+        let played = Vec::from_iter(report.messages.iter().map(|message| titles(&message.data["items"])));
+        assert_eq!(json!(played), expected, "{window}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn data_without_a_valid_time_is_refused() {
     let harness = Harness::new(&[reminder("mail")]).await;
     let body = json!({"to": {"recipients": ["ann"]}, "data": {"starts_at": "soon"}});
@@ -183,6 +214,18 @@ async fn a_misspelt_app_and_an_expiry_under_a_classs_quiet_hours_get_a_warning()
     assert!(harness.sentence(id, 0).await.contains("no device of the app `com.shop.curier`"));
 }
 
+#[tokio::test(start_paused = true)]
+async fn an_if_past_that_skips_only_a_delay_gets_a_warning() {
+    let nine = json!({"name": "nine", "delay": {"local_time": "09:00"}});
+    let harness = Harness::new(&[before("wait", "3d"), nine, reminder("mail")]).await;
+    let current = harness.service.definitions.get(&owner(), WORKFLOW).await.unwrap().unwrap();
+    let catalog = harness.services.directory.catalog(&owner()).await.unwrap();
+    let warnings = step_warnings(&harness.service.fetches, &owner(), &catalog, &current.workflow).await.unwrap();
+    assert_eq!(Vec::from_iter(warnings.iter().map(|warning| warning.pointer.as_str())), ["/steps/0/delay/if_past"]);
+    let report = play(&current.workflow, &Scenario::parse(&json!({"events": []})).unwrap()).unwrap();
+    assert_eq!(report.notes, [warnings[0].detail.clone()]);
+}
+
 #[test]
 fn an_invalid_field_is_named() {
     let step = |field: &str, value: Value| json!({"steps": [{"name": "s", field: value}, reminder("mail")]});
@@ -193,6 +236,9 @@ fn an_invalid_field_is_named() {
         (step("delay", json!({"until": STARTS_AT, "if_past": "stop"})), "/steps/0/delay/if_past"),
         (json!({"steps": [reminder("mail"), before("s", "1h")]}), "/steps/1/delay/if_past"),
         (json!({"steps": [in_arm, reminder("mail")]}), "/steps/0/branch/0/steps/0/delay/if_past"),
+        (step("delay", json!({"until": STARTS_AT, "before": "2h", "local_time": "09:00"})), "/steps/0/delay/before"),
+        (step("delay", json!({"until": STARTS_AT, "local_time": "9 am"})), "/steps/0/delay/local_time"),
+        (json!({"keep_messages": "no", "steps": [reminder("mail")]}), "/keep_messages"),
         (step("send", json!({"template": "t", "expires_at": "1h"})), "/steps/0/send/expires_at"),
         (step("wait_for", json!({"event": "paid"})), "/steps/0/wait_for"),
         (step("wait_for", json!({"event": "paid", "until": "{{ dta.at }}"})), "/steps/0/wait_for/until"),

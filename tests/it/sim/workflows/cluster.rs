@@ -149,7 +149,12 @@ impl WorkflowCluster {
             Some(stores) => stores.clone(),
             None => run.store.clone(),
         };
-        let time_limit = if two_stores.is_some() { 2 * TIME_LIMIT } else { TIME_LIMIT };
+        let time_limit = match &plan.two_stores {
+            // These plans have a wait whose event never comes, and a node's restart can extend it.
+            Some(stores) if stores.has_standby => 2 * TIME_LIMIT + belfry_domain::workflow::EVENT_RETRY_PERIOD,
+            Some(_) => 2 * TIME_LIMIT,
+            None => TIME_LIMIT,
+        };
         let cluster = Arc::new(Self {
             faults: Arc::new(WorkflowFaults::new(run.world.clone(), plan.interruption, two_stores)),
             reader: new_service(run.node_accept_path(WORLD), run.store.clone(), records, &run.store, None).main,

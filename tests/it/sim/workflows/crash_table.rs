@@ -91,7 +91,7 @@ pub fn render_section() -> String {
     section.push_str(include_str!("guarantees_bugs.md"));
     section.push_str("\n| Injected bug | What the simulation finds |\n|---|---|\n");
     let recovery_bugs = super::went_back::BUGS.into_iter().chain(super::went_back::backup::BUGS);
-    for bug in BUGS.into_iter().chain(super::waits::BUGS).chain(recovery_bugs) {
+    for bug in BUGS.into_iter().chain(super::sequences::BUGS).chain(super::waits::BUGS).chain(recovery_bugs) {
         writeln!(section, "| {} | {} |", bug.description, bug.symptom).unwrap();
     }
     section + "\n"

@@ -12,6 +12,7 @@ mod oracle;
 mod plan;
 mod rebatching;
 mod reminders;
+pub mod sequences;
 pub mod two_stores;
 mod waits;
 mod went_back;

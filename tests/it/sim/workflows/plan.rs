@@ -60,6 +60,7 @@ pub struct PlannedTrigger {
     pub document: u64,
     pub is_urgent: bool,
     pub replaces: bool,
+    pub sequence: Option<i64>,
     /// When each caller starts to send this request. All but one are duplicates.
     pub request_times: Vec<Duration>,
 }
@@ -116,6 +117,7 @@ impl PlannedTrigger {
             document: 0,
             is_urgent: true,
             replaces: false,
+            sequence: None,
             request_times: vec![at],
         }
     }
@@ -148,6 +150,7 @@ impl PlannedTrigger {
             "data": {"title": self.key, "document": self.document, "urgent": self.is_urgent},
             "cancel_key": format!("document-{}", self.document),
             "replace": self.replaces,
+            "sequence": self.sequence,
         })
     }
 }

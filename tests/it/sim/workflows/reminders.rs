@@ -55,7 +55,7 @@ fn triggers(times: &[u64]) -> Vec<PlannedTrigger> {
     times.iter().enumerate().map(booking).chain([trial]).collect()
 }
 
-async fn send_event(cluster: &WorkflowCluster, event: &str, recipient: &str) {
+pub(super) async fn send_event(cluster: &WorkflowCluster, event: &str, recipient: &str) {
     let send = |services: NodeServices, body: String| async move {
         let caller =
             Caller { tenant: "acme".into(), environment: "live".into(), namespace: "main".into(), key_id: "k".into() };

@@ -125,7 +125,8 @@ async fn a_later_change_survives_the_repeat_of_every_write() {
             let repeat = operation["x-repeat"].as_str().unwrap();
             if !sections.contains_key(id) {
                 let listed = sections.get(repeat).filter(|_| matches!(repeat, "last_write_wins" | "no_effect"));
-                if !listed.into_iter().flatten().any(|line| line.split(' ').any(|name| name == id)) {
+                let listed = listed.into_iter().chain([&sections["with a mock provider"]]);
+                if !listed.flatten().any(|line| line.split(' ').any(|name| name == id)) {
                     failures.push(format!("{id} is not in scenarios.txt"));
                 }
             }

@@ -24,7 +24,7 @@ use belfry_store_sqlite::SqliteStore;
 use belfry_test_support::clock::ShiftedClock;
 use belfry_workflows::triggers::cancel_key_source;
 use belfry_workflows::worker::run_until_idle;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::documents::WatchedDocuments;
 use super::provider::ReportingProvider;
@@ -99,6 +99,14 @@ impl Player {
             .await
     }
 
+    /// Sends a request that must succeed, with a new key, and returns its response's body.
+    pub async fn request(&self, line: &str) -> Value {
+        self.app.clock.advance(Duration::from_millis(1));
+        let response = self.call(line, &self.app.clock.now().0.to_string()).await;
+        assert!(response.status.is_success(), "{line}: {}", response.text);
+        serde_json::from_str(&response.text).unwrap_or_default()
+    }
+
     /// Runs one line, a second after the previous one.
     pub async fn step(&mut self, line: &str) {
         self.app.clock.advance(Duration::from_secs(1));
@@ -108,14 +116,14 @@ impl Player {
             ("use", environment) => {
                 self.app.api_key = self.app.create_api_key("acme", environment, "main", &KeyPermission::ALL).await
             }
-            ("do", action) => self.act_as_worker(action).await,
+            ("do", action) => Box::pin(self.act_as_worker(action)).await,
             _ => {
                 let (request, capture) = line.split_once(" -> ").unwrap_or((line, ""));
-                let response = self.call(request, &self.app.clock.now().0.to_string()).await;
-                assert!(response.status.is_success(), "{line}: {}", response.text);
+                let body = self.request(request).await;
                 if let Some((name, pointer)) = capture.split_once('=') {
-                    let value = response.json().pointer(pointer).expect(&response.text).as_str().unwrap().to_owned();
-                    self.variables.insert(name.into(), value);
+                    let value =
+                        body.pointer(pointer).and_then(Value::as_str).unwrap_or_else(|| panic!("{line}: {body}"));
+                    self.variables.insert(name.into(), value.to_owned());
                 }
             }
         }
@@ -125,7 +133,12 @@ impl Player {
         let app = &self.app;
         let unknown = || Outcome::Unknown { reason: Reason::new(ReasonCode::TimedOutAfter), retry_after: None };
         match action {
-            "run workflows" => run_until_idle(&app.workflows.worker).await.unwrap(),
+            "run workflows" => {
+                // In a task of its own, because the worker needs most of a thread's stack in a debug build.
+                let workflows = app.workflows.clone();
+                let work = Box::pin(async move { run_until_idle(&workflows.worker).await });
+                tokio::spawn(work).await.unwrap().unwrap();
+            }
             "fail a delivery" => drop(app.claim_and_settle(provider_call_event(refused_outcome)).await),
             "time out a delivery" => drop(app.claim_and_settle(provider_call_event(unknown)).await),
             "send a delivery" => drop(app.claim_and_settle(provider_call_event(accepted_outcome)).await),

@@ -77,6 +77,16 @@ async fn an_interrupted_request_succeeds_when_nothing_has_changed_since() {
 }
 
 #[tokio::test]
+async fn the_repeat_of_a_suppression_does_not_bring_it_back() {
+    const SUPPRESS: &str = r#"POST suppressions {"channel":"email","address":"z@example.com","kind":"unsubscribe"}"#;
+    let player = Player::new().await;
+    let id = player.call(SUPPRESS, "k").await.json()["id"].take();
+    player.request(&format!("DELETE suppressions/{}", id.as_str().unwrap())).await;
+    assert_eq!(player.call(SUPPRESS, "k").await.status, 404);
+    assert_eq!(player.request("GET suppressions").await["data"], serde_json::json!([]));
+}
+
+#[tokio::test]
 async fn a_key_that_a_client_generated_lasts_an_hour() {
     let player = Player::new().await;
     for (minutes, is_repeat) in [(0, false), (59, true), (1, false)] {

@@ -1,4 +1,4 @@
-use belfry_domain::workflow::check_trigger;
+use belfry_domain::workflow::{Definition, check_trigger};
 
 use super::*;
 
@@ -74,4 +74,23 @@ fn trigger_data_is_validated_only_against_steps_that_can_run() {
             .unwrap_err()
             .starts_with("step `wait`: `delay.until`: expected a time")
     );
+}
+
+#[test]
+fn keep_messages_defaults_as_released_and_needs_format_0_5_only_if_given() {
+    let reminder = json!({"name": "mail", "send": {"template": "t", "expires_at": "{{x}}"}});
+    for (step, default) in [(send("mail"), true), (reminder, false)] {
+        let implicit = workflow(&[step]);
+        assert_eq!((implicit.keeps_messages(), implicit.definition.field_needing_0_5()), (default, None));
+        assert!(json!(implicit.definition).get("keep_messages").is_none());
+        for keeps in [true, false] {
+            let definition = Definition { keep_messages: Some(keeps), ..implicit.definition.clone() };
+            let explicit = Workflow::new("w", definition).unwrap();
+            assert_eq!(explicit.keeps_messages(), keeps);
+            assert_eq!(explicit.definition.field_needing_0_5(), Some("keep_messages"));
+            assert_ne!(explicit.version, implicit.version);
+        }
+    }
+    let at_nine = json!({"name": "wait", "delay": {"until": "{{x}}", "local_time": "09:00"}});
+    assert_eq!(workflow(&[at_nine, send("mail")]).definition.field_needing_0_5(), Some("delay.local_time"));
 }

@@ -59,10 +59,12 @@ fn facts() -> RunFacts<'static> {
         brand: None,
         zone: None,
         frequencies: const { &BTreeMap::new() },
-        attachments: None,
+        batch_identity: None,
         has_several_items: false,
         step_data: const { &StepData { events: BTreeMap::new(), responses: BTreeMap::new() } },
         read_at: START,
+        triggered_at: UnixMs(i64::MAX),
+        downtime_ended_at: None,
         evaluator: &FakeEvaluator,
     }
 }

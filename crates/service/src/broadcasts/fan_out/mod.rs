@@ -24,6 +24,7 @@ use belfry_core::ports::broadcasts::{BroadcastStore, MAX_ACTIVE_PAGE_SIZE};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::holds::HoldStore;
+use belfry_core::store_format::StoreFormat;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::broadcast::{Broadcast, BroadcastState, HaltReason};
@@ -165,8 +166,8 @@ impl FanOutLoop<'_> {
         }
     }
 
-    /// Aborts an abandoned broadcast, pauses one that predates a restore, or cleans up one that is not due. Otherwise
-    /// claims its fan-out or renews this node's ownership, if there is capacity.
+    /// Aborts an abandoned broadcast, pauses one that predates a restore or is too late, or cleans up one that is not
+    /// due. Otherwise claims its fan-out or renews this node's ownership, if there is capacity.
     async fn maintain_broadcast(
         &mut self,
         broadcast: Broadcast,
@@ -186,6 +187,9 @@ impl FanOutLoop<'_> {
         if !broadcast.is_due(now) {
             return cleanup::delete_leftover_rows(self.deps, broadcast).await.map(drop);
         }
+        if self.must_pause_as_late(&broadcast, now).await? {
+            return self.write_broadcast(&broadcast.pause_as_late(now)).await.map(drop);
+        }
         if self.fan_outs.len() >= MAX_FAN_OUTS
             || self.fan_outs.values().filter(|active_fan_out| active_fan_out.belongs_to(&broadcast.tenant)).count()
                 >= MAX_FAN_OUTS_PER_TENANT
@@ -203,6 +207,16 @@ impl FanOutLoop<'_> {
         }
         self.fan_outs.insert(fan_out.id(), fan_out);
         Ok(())
+    }
+
+    /// Version 0.4 cannot read this reason for a pause, so it waits for format 0.5.
+    async fn must_pause_as_late(&self, broadcast: &Broadcast, now: UnixMs) -> Result<bool, StoreError> {
+        let expiry = (self.deps.policy)().classes.get(&broadcast.class).map(|class| class.expiry);
+        if !expiry.is_some_and(|expiry| broadcast.is_too_late_to_begin(expiry, now)) {
+            return Ok(false);
+        }
+        let raise = self.deps.rows.platform.format.raise(StoreFormat::V0_5);
+        Ok(with_store_timeout(&*self.deps.clock, STORE_TIMEOUT, raise).await?.is_ok())
     }
 
     /// Writes the broadcast. Returns `false` if another writer changed it first.

@@ -81,6 +81,9 @@ impl FanOut {
         if broadcast.rev != self.broadcast.rev {
             self.revision_seen_at = now;
         }
+        if broadcast.audience_brand != self.broadcast.audience_brand {
+            self.content = None;
+        }
         self.broadcast = broadcast;
     }
 
@@ -283,7 +286,7 @@ impl FanOut {
         )
         .await?;
         let json = stored_json.ok_or_else(|| StoreError::Corrupt("the broadcast's content is missing".into()))?;
-        let content = BroadcastContent::from_stored(&json, &self.broadcast.id.to_string())?;
+        let content = BroadcastContent::of_broadcast(&self.broadcast, &json)?;
         Ok(self.content.insert(Arc::new(content)).clone())
     }
 }

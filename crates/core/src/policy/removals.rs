@@ -1,0 +1,91 @@
+//! When a recipient was last deleted, and when addresses left their profile. A message keeps the address that it was
+//! accepted with, so one that has waited is checked against this. Needs store format 0.5.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use belfry_domain::{Key, ReasonCode, UnixMs, hex};
+use serde::{Deserialize, Serialize};
+
+use crate::crypto::secret::Secret;
+use crate::crypto::vault::Document;
+use crate::ports::deliveries::Owner;
+
+/// Twice as long as a message or a broadcast can be scheduled ahead.
+const RETENTION: Duration = Duration::from_secs(180 * 24 * 3_600);
+/// Maximum number of addresses per recipient. The oldest makes room.
+const MAX_ADDRESSES: usize = 16;
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct Removals {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleted_at: Option<UnixMs>,
+    /// By the address's keyed hash.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    addresses: BTreeMap<String, UnixMs>,
+}
+
+impl Document for Removals {
+    fn retain_until(&self) -> Option<UnixMs> {
+        let latest = self.addresses.values().copied().chain(self.deleted_at).max();
+        Some(latest.unwrap_or(UnixMs(0)).plus(RETENTION))
+    }
+}
+
+impl Removals {
+    /// Returns the key of a recipient's document. It derives from a keyed hash, because the document outlasts them.
+    #[must_use]
+    pub fn key(secret: &Secret, owner: &Owner, recipient: &str) -> Key {
+        owner.document_key("removals", &[&hex(&secret.hash(&[b"removals", recipient.as_bytes()]))])
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.deleted_at.is_none() && self.addresses.is_empty()
+    }
+
+    pub fn add_address(&mut self, hash: String, now: UnixMs) {
+        self.addresses.insert(hash, now);
+        if self.addresses.len() > MAX_ADDRESSES
+            && let Some(oldest) = self.addresses.iter().min_by_key(|(_, at)| **at).map(|(hash, _)| hash.clone())
+        {
+            self.addresses.remove(&oldest);
+        }
+    }
+
+    /// Forgets an address that the profile has again.
+    pub fn restore_address(&mut self, hash: &str) {
+        self.addresses.remove(hash);
+    }
+
+    #[must_use]
+    pub fn is_deleted_since(&self, at: UnixMs) -> bool {
+        self.deleted_at > Some(at)
+    }
+
+    /// Returns why a message that was accepted for this address at `accepted_at` may now reach someone else.
+    #[must_use]
+    pub fn block_reason(&self, address_hash: &str, accepted_at: UnixMs) -> Option<ReasonCode> {
+        if self.is_deleted_since(accepted_at) {
+            return Some(ReasonCode::RecipientRemoved);
+        }
+        self.addresses.get(address_hash).filter(|at| **at > accepted_at).map(|_| ReasonCode::AddressRemoved)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_latest_addresses_are_kept() {
+        let mut removals = Removals::default();
+        for time in 1..=17 {
+            removals.add_address(format!("hash{time}"), UnixMs(time));
+        }
+        assert_eq!(removals.block_reason("hash1", UnixMs(0)), None);
+        assert_eq!(removals.block_reason("hash2", UnixMs(0)), Some(ReasonCode::AddressRemoved));
+        assert_eq!(removals.block_reason("hash2", UnixMs(3)), None, "accepted after the change");
+        assert_eq!(removals.retain_until(), Some(UnixMs(17).plus(RETENTION)));
+    }
+}

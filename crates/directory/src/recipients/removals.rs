@@ -1,0 +1,94 @@
+//! Reads and writes recipients' [`Removals`]. Each is stored before the change that it describes, so a crash loses none.
+
+use std::collections::BTreeSet;
+
+use belfry_core::policy::removals::Removals;
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
+use belfry_core::ports::recipients::{Profile, ProfileSwap};
+use belfry_core::records::Result;
+use belfry_core::store_format::StoreFormat;
+use belfry_domain::{ChannelKind, UnixMs};
+use belfry_request::{address, phone};
+use futures::future::try_join_all;
+
+use super::RecipientService;
+
+impl RecipientService {
+    /// Call this before deleting the profile.
+    pub async fn note_deletion(&self, owner: &Owner, id: &str) -> Result<()> {
+        if !self.platform.format.allows(StoreFormat::V0_5).await? {
+            return Ok(());
+        }
+        // The deletion covers every address.
+        let mark = |stored: &mut Option<Removals>| {
+            stored.insert(Removals::default()).deleted_at = Some(self.platform.clock.now());
+        };
+        self.platform.vault.replace(Removals::key(&self.platform.secret, owner, id).into(), mark).await
+    }
+
+    /// Returns those of `ids` that were deleted after `at`, even if they are in use again.
+    pub async fn find_deleted_since(
+        &self,
+        owner: &Owner,
+        ids: &BTreeSet<String>,
+        at: UnixMs,
+    ) -> Result<BTreeSet<String>> {
+        let mut deleted = BTreeSet::new();
+        for batch in Vec::from_iter(ids).chunks(MAX_BATCH_ITEMS) {
+            let keys = batch.iter().map(|id| Removals::key(&self.platform.secret, owner, id)).collect();
+            for (id, read) in batch.iter().zip(self.platform.vault.get_each::<Removals>(keys).await) {
+                if read.or_else(StoreError::absent_if_missing_key)?.is_some_and(|stored| stored.is_deleted_since(at)) {
+                    deleted.insert(String::clone(id));
+                }
+            }
+        }
+        Ok(deleted)
+    }
+
+    /// For an erasure, which leaves no message or broadcast row that could need them.
+    pub async fn erase_removals(&self, owner: &Owner, id: &str) -> Result<()> {
+        let key = Removals::key(&self.platform.secret, owner, id);
+        self.platform.vault.replace(key.into(), |stored: &mut Option<Removals>| *stored = None).await
+    }
+
+    /// Does what must precede these writes of profiles. It reads nothing if no stored profile gains or loses an address.
+    pub(super) async fn prepare_address_changes(&self, owner: &Owner, changes: &[ProfileSwap]) -> Result<()> {
+        self.preferences.carry_over_unsubscribes(owner, changes).await?;
+        let changes_address = |ProfileSwap { expected, new, .. }: &&ProfileSwap| {
+            (expected.email != new.email || expected.phone != new.phone) && *expected != Profile::default()
+        };
+        let changes = Vec::from_iter(changes.iter().filter(changes_address));
+        if changes.is_empty() || !self.platform.format.allows(StoreFormat::V0_5).await? {
+            return Ok(());
+        }
+        for batch in changes.chunks(MAX_BATCH_ITEMS) {
+            let writes = Vec::from_iter(batch.iter().map(|change| self.note_address_change(owner, change)));
+            try_join_all(writes).await?;
+        }
+        Ok(())
+    }
+
+    async fn note_address_change(&self, owner: &Owner, change: &ProfileSwap) -> Result<()> {
+        let old_hashes = self.address_hashes(&change.expected);
+        let new_hashes = self.address_hashes(&change.new);
+        let note = |stored: &mut Option<Removals>| {
+            let removals = stored.get_or_insert_default();
+            for hash in old_hashes.difference(&new_hashes) {
+                removals.add_address(hash.clone(), self.platform.clock.now());
+            }
+            new_hashes.iter().for_each(|hash| removals.restore_address(hash));
+            stored.take_if(|removals| removals.is_empty());
+        };
+        self.platform.vault.replace(Removals::key(&self.platform.secret, owner, &change.recipient).into(), note).await
+    }
+
+    /// Returns the hashes that deliveries to the profile's email address and phone number have.
+    fn address_hashes(&self, profile: &Profile) -> BTreeSet<String> {
+        let secret = &self.platform.secret;
+        let email = profile.email.as_ref().map(|mailbox| address::hash(secret, ChannelKind::Email, &mailbox.email.0));
+        let number =
+            profile.phone.as_ref().map(|number| address::hash(secret, ChannelKind::Sms, &phone::normalize(&number.0)));
+        email.into_iter().chain(number).collect()
+    }
+}
