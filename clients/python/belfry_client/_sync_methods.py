@@ -40,6 +40,7 @@ class SyncMethods(ABC):
     cancel_workflow = method(operations.cancel_workflow)
     withdraw = method(operations.withdraw)
     read_trigger = method(operations.read_trigger)
+    triggers = iterator(operations.triggers)
     runs = iterator(operations.runs)
     read_run = method(operations.read_run)
     subscribe = method(operations.subscribe)

@@ -84,6 +84,7 @@ class AsyncBelfry:
     cancel_workflow = async_method(operations.cancel_workflow)
     withdraw = async_method(operations.withdraw)
     read_trigger = async_method(operations.read_trigger)
+    triggers = async_iterator(operations.triggers)
     runs = async_iterator(operations.runs)
     read_run = async_method(operations.read_run)
     subscribe = async_method(operations.subscribe)

@@ -166,6 +166,15 @@ class NewTrigger(TypedDict, total=False):
     cancel_key: str | None
     #: Cancels the earlier triggers with this cancel key, and their unsent messages.
     replace: bool | None
+    #: With `replace`: the highest number for this cancel key wins, in whatever order the requests arrive.
+    sequence: int | None
+    reference: str | None
+    group: str | None
+    scope: str | None
+    metadata: Json | None
+    #: Copies need an audience of one recipient.
+    cc: Sequence[str] | None
+    bcc: Sequence[str] | None
     partial: bool | None
     attachments: Sequence[Attachment] | None
     brand: str | None

@@ -34,10 +34,12 @@ class Triggered:
     version: str
     replayed: bool
     home: str
+    #: A request with a higher `sequence`, or a cancellation with the same one, came first. The trigger sends nothing.
+    superseded: bool = False
 
     @classmethod
     def parse(cls, body: dict[str, Any], replayed: bool, home: str) -> Self:
-        return cls(body["id"], body["workflow"], body["version"], replayed, home)
+        return cls(body["id"], body["workflow"], body["version"], replayed, home, body.get("superseded", False))
 
 
 @dataclass(frozen=True)

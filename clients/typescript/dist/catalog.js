@@ -3,12 +3,12 @@ import { inPath, unwrap, withKey } from "./calls.js";
 import { RecipientMethods } from "./recipients.js";
 export class CatalogMethods extends RecipientMethods {
     /** Creates or replaces a brand. `workspace` and `defaults` stay as they are if omitted. */
-    async putBrand(id, brand, { signal } = {}) {
-        return unwrap(await this.api.PUT("/v1/brands/{id}", { params: inPath({ id }), body: brand, signal }));
+    async putBrand(id, brand, options = {}) {
+        return unwrap(await this.api.PUT("/v1/brands/{id}", { params: inPath({ id }), body: brand, ...withKey(options) }));
     }
     /** Creates or replaces a category. Its class cannot change. */
-    async putCategory(name, category, { signal } = {}) {
-        return unwrap(await this.api.PUT("/v1/categories/{name}", { params: inPath({ name }), body: category, signal }));
+    async putCategory(name, category, options = {}) {
+        return unwrap(await this.api.PUT("/v1/categories/{name}", { params: inPath({ name }), body: category, ...withKey(options) }));
     }
     async readCategory(name, { signal } = {}) {
         return unwrap(await this.api.GET("/v1/categories/{name}", { params: inPath({ name }), signal }));
@@ -22,8 +22,8 @@ export class CatalogMethods extends RecipientMethods {
         yield* unwrap(await this.api.GET("/v1/categories", { signal })).data;
     }
     /** Replaces a topic's title and brand. Its subscribers are kept. */
-    async putTopic(topic, details, { signal } = {}) {
-        return unwrap(await this.api.PUT("/v1/topics/{topic}", { params: inPath({ topic }), body: details, signal }));
+    async putTopic(topic, details, options = {}) {
+        return unwrap(await this.api.PUT("/v1/topics/{topic}", { params: inPath({ topic }), body: details, ...withKey(options) }));
     }
     async readTopic(topic, { signal } = {}) {
         return unwrap(await this.api.GET("/v1/topics/{topic}", { params: inPath({ topic }), signal }));

@@ -73,14 +73,22 @@ export declare class Belfry extends CatalogMethods {
     trigger(workflow: string, key: string, trigger: NewTrigger, { signal }?: CallOptions): Promise<Triggered>;
     /** Ends the `wait_for` steps that name the event, in the recipient's runs. `key` must be the same on every retry. */
     sendWorkflowEvent(workflow: string, key: string, event: NewWorkflowEvent, { signal }?: CallOptions): Promise<WorkflowEventSent>;
-    /** Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. */
-    cancelWorkflow(workflow: string, cancelKey: string, { recipients, ...options }?: ActionOptions & {
+    /**
+     * Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. With `sequence`, it
+     * covers the triggers with the same or a lower one, also those that arrive later.
+     */
+    cancelWorkflow(workflow: string, cancelKey: string, { recipients, sequence, ...options }?: ActionOptions & {
         recipients?: string[];
+        sequence?: number;
     }): Promise<Schemas["WorkflowCancellation"]>;
-    /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
+    /** Removes one request's messages from every inbox, and cancels its runs and unsent messages. */
     withdraw(body: Schemas["NewWithdrawal"], options?: ActionOptions): Promise<Schemas["Withdrawal"]>;
     /** Also throws `not_found` if the trigger is in another region: see `at`. */
     readTrigger(id: string, { signal }?: CallOptions): Promise<Trigger>;
+    /** A workflow's triggers, newest first. With `cancelKey`, only those that have it and were not replaced. */
+    triggers(workflow: string, { cancelKey, signal }?: CallOptions & {
+        cancelKey?: string;
+    }): AsyncGenerator<Schemas["TriggerList"]["data"][number]>;
     /** A trigger's runs. */
     runs(id: string, { signal }?: CallOptions): AsyncGenerator<WorkflowRun>;
     readRun(id: string, { signal }?: CallOptions): Promise<WorkflowRun>;

@@ -138,18 +138,28 @@ export class Belfry extends CatalogMethods {
         const replayed = answer.response.headers.get("idempotency-replayed") === "true";
         return { ...unwrap(answer), replayed, home: this.#transport.answeredBy.get(answer.response) };
     }
-    /** Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. */
-    async cancelWorkflow(workflow, cancelKey, { recipients, ...options } = {}) {
-        const body = { cancel_key: cancelKey, recipients };
+    /**
+     * Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. With `sequence`, it
+     * covers the triggers with the same or a lower one, also those that arrive later.
+     */
+    async cancelWorkflow(workflow, cancelKey, { recipients, sequence, ...options } = {}) {
+        const body = { cancel_key: cancelKey, recipients, sequence };
         return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, ...withKey(options) }));
     }
-    /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
+    /** Removes one request's messages from every inbox, and cancels its runs and unsent messages. */
     async withdraw(body, options = {}) {
         return unwrap(await this.api.POST("/v1/withdrawals", { body, ...withKey(options) }));
     }
     /** Also throws `not_found` if the trigger is in another region: see `at`. */
     async readTrigger(id, { signal } = {}) {
         return unwrap(await this.api.GET("/v1/triggers/{id}", { params: { path: { id } }, signal }));
+    }
+    /** A workflow's triggers, newest first. With `cancelKey`, only those that have it and were not replaced. */
+    triggers(workflow, { cancelKey, signal } = {}) {
+        return paginate(async (cursor) => {
+            const params = { ...inPath({ name: workflow }), query: { cancel_key: cancelKey, cursor } };
+            return unwrap(await this.api.GET("/v1/workflows/{name}/triggers", { params, signal }));
+        });
     }
     /** A trigger's runs. */
     runs(id, { signal } = {}) {

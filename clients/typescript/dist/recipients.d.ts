@@ -33,11 +33,11 @@ export declare abstract class RecipientMethods {
     /** The URL of the region that sent `response`. */
     protected abstract homeOf(response: Response): string;
     /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
-    putRecipient(id: string, profile: Profile, { signal }?: CallOptions): Promise<StoredRecipient>;
+    putRecipient(id: string, profile: Profile, options?: ActionOptions): Promise<StoredRecipient>;
     /** Changes the given fields and attributes, and creates the recipient if needed. `null` removes a value. */
-    updateRecipient(id: string, changes: ProfilePatch, { signal }?: CallOptions): Promise<StoredRecipient>;
+    updateRecipient(id: string, changes: ProfilePatch, options?: ActionOptions): Promise<StoredRecipient>;
     /** As `updateRecipient`, for up to 1,000 recipients. Also imports their `devices` and `preferences`. */
-    updateRecipients(recipients: ImportedRecipient[], { signal }?: CallOptions): Promise<Schemas["MergedRecipients"]>;
+    updateRecipients(recipients: ImportedRecipient[], options?: ActionOptions): Promise<Schemas["MergedRecipients"]>;
     /** All stored recipients, with addresses masked. */
     recipients({ signal }?: CallOptions): AsyncGenerator<StoredRecipient>;
     /** Returns the profile and the devices, with addresses masked. Throws `not_found` for an unknown recipient. */
@@ -48,7 +48,7 @@ export declare abstract class RecipientMethods {
     registerDevice(recipient: string, deviceId: string, device: Device, options?: ActionOptions): Promise<StoredDevice>;
     removeDevice(recipient: string, deviceId: string, options?: ActionOptions): Promise<void>;
     /** Stores a chat or webhook destination, or replaces the one that has `id`. */
-    putDestination(recipient: string, id: string, destination: NewDestination, { signal }?: CallOptions): Promise<Destination>;
+    putDestination(recipient: string, id: string, destination: NewDestination, options?: ActionOptions): Promise<Destination>;
     removeDestination(recipient: string, id: string, options?: ActionOptions): Promise<void>;
     /** The recipient's destinations, with URLs masked. */
     destinations(recipient: string, { signal }?: CallOptions): AsyncGenerator<Destination>;

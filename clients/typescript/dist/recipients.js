@@ -6,16 +6,16 @@ const inWorkspace = (id, { brand, ...options }) => ({
 });
 export class RecipientMethods {
     /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
-    async putRecipient(id, profile, { signal } = {}) {
-        return unwrap(await this.api.PUT("/v1/recipients/{id}", { params: inPath({ id }), body: profile, signal }));
+    async putRecipient(id, profile, options = {}) {
+        return unwrap(await this.api.PUT("/v1/recipients/{id}", { params: inPath({ id }), body: profile, ...withKey(options) }));
     }
     /** Changes the given fields and attributes, and creates the recipient if needed. `null` removes a value. */
-    async updateRecipient(id, changes, { signal } = {}) {
-        return unwrap(await this.api.PATCH("/v1/recipients/{id}", { params: inPath({ id }), body: changes, signal }));
+    async updateRecipient(id, changes, options = {}) {
+        return unwrap(await this.api.PATCH("/v1/recipients/{id}", { params: inPath({ id }), body: changes, ...withKey(options) }));
     }
     /** As `updateRecipient`, for up to 1,000 recipients. Also imports their `devices` and `preferences`. */
-    async updateRecipients(recipients, { signal } = {}) {
-        return unwrap(await this.api.POST("/v1/recipients", { body: { recipients }, signal }));
+    async updateRecipients(recipients, options = {}) {
+        return unwrap(await this.api.POST("/v1/recipients", { body: { recipients }, ...withKey(options) }));
     }
     /** All stored recipients, with addresses masked. */
     recipients({ signal } = {}) {
@@ -39,9 +39,9 @@ export class RecipientMethods {
         unwrap(await this.api.DELETE("/v1/recipients/{id}/devices/{device}", { params, ...withKey(options) }));
     }
     /** Stores a chat or webhook destination, or replaces the one that has `id`. */
-    async putDestination(recipient, id, destination, { signal } = {}) {
+    async putDestination(recipient, id, destination, options = {}) {
         const params = inPath({ id: recipient, destination: id });
-        return unwrap(await this.api.PUT("/v1/recipients/{id}/destinations/{destination}", { params, body: destination, signal }));
+        return unwrap(await this.api.PUT("/v1/recipients/{id}/destinations/{destination}", { params, body: destination, ...withKey(options) }));
     }
     async removeDestination(recipient, id, options = {}) {
         const params = inPath({ id: recipient, destination: id });

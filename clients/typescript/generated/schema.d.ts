@@ -723,9 +723,9 @@ export interface paths {
         put?: never;
         /**
          * Redrive a delivery
-         * @description Requeues a failed or parked delivery as the same send, because the provider accepted nothing. Repeating the request
-         *     with the same key does nothing and returns the delivery's current state. A different request with the same key is
-         *     rejected.
+         * @description Requeues a failed or parked delivery as the same send, because the provider accepted nothing. One that was cancelled
+         *     gets 409. Repeating the request with the same key does nothing and returns the delivery's current state. A different
+         *     request with the same key is rejected.
          */
         post: operations["redrive"];
         delete?: never;
@@ -1390,7 +1390,8 @@ export interface paths {
         put?: never;
         /**
          * Cancel one notification
-         * @description Stops all further attempts, including for deliveries that are being sent right now. Safe to repeat.
+         * @description Stops all further attempts, including for deliveries that are being sent right now, and redrives of dead letters. Safe
+         *     to repeat.
          */
         post: operations["cancel"];
         delete?: never;
@@ -1696,8 +1697,9 @@ export interface paths {
         post?: never;
         /**
          * Delete a recipient
-         * @description Also deletes the recipient's devices, destinations and topic subscriptions. Notifications that were already accepted
-         *     still go to other addresses. Idempotent.
+         * @description Also deletes the recipient's devices, destinations, topic subscriptions and inbox, ends their workflow runs, and takes
+         *     them out of schedules and broadcasts. Of their preferences, only opt-outs remain. Messages and workflow steps that were
+         *     due at once still go to their email address and phone number. Idempotent.
          */
         delete: operations["remove_recipient"];
         options?: never;
@@ -1782,8 +1784,8 @@ export interface paths {
         post?: never;
         /**
          * Remove a device
-         * @description Nothing more is sent to the device or its Live Activities. Idempotent.
-         *     Also accepts the recipient's token with `devices`.
+         * @description Nothing more is sent to the device or its Live Activities, except an activity's `end` that was already accepted.
+         *     Idempotent. Also accepts the recipient's token with `devices`.
          */
         delete: operations["remove_device"];
         options?: never;
@@ -2899,9 +2901,9 @@ export interface paths {
         /**
          * Withdraw messages
          * @description For API keys only. Removes a request's messages from every inbox, and keeps out those that have not arrived. Also
-         *     cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed only if the
-         *     withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is accepted within
-         *     the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+         *     cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if the withdrawal
+         *     covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a request that is
+         *     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
          */
         post: operations["withdraw_messages"];
         delete?: never;
@@ -2954,8 +2956,10 @@ export interface paths {
         post?: never;
         /**
          * Delete a workflow
-         * @description Runs that have started go on. New triggers use the workflow of the same name in the server's folder, if there is
-         *     one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a key with `templates`.
+         * @description Runs that have started go on, and `Runs-Remaining` says how many there are. To end them, send `POST /v1/cancellations`
+         *     with the filter `workflow` and `runs: true`. New triggers use the workflow of the same name in the server's folder, if
+         *     there is one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a key with
+         *     `templates`.
          */
         delete: operations["remove_workflow"];
         options?: never;
@@ -2976,8 +2980,11 @@ export interface paths {
          * Cancel a workflow's runs
          * @description Cancels the runs of every trigger of this workflow that was accepted with the `cancel_key` before this request: runs
          *     that wait, items of open batches, and runs that do not exist yet. Their unsent messages are cancelled too if the
-         *     trigger has `replace` or a step has `expires_at`, and are otherwise not affected.
+         *     workflow has `keep_messages: false`, which is the default if the trigger has `replace` or a step has `expires_at`.
          *     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later triggers.
+         *
+         *     With `sequence`, triggers that have one are selected by it instead of by their arrival, and always lose their unsent
+         *     messages.
          */
         post: operations["cancel_workflow"];
         delete?: never;
@@ -3463,7 +3470,7 @@ export interface components {
             why?: components["schemas"]["BroadcastHalt"];
         };
         /** @enum {string} */
-        BroadcastHalt: "asked" | "canary" | "cancelled" | "rows_lost" | "restored" | "left_alone";
+        BroadcastHalt: "asked" | "canary" | "cancelled" | "rows_lost" | "restored" | "left_alone" | "late";
         /** @description A local time, with a default time zone for recipients whose zone is unknown. */
         BroadcastLocalTime: {
             /**
@@ -3598,6 +3605,8 @@ export interface components {
         Cancellation: {
             /** @description Deliveries that were cancelled and will not be sent. */
             cancelled: string[];
+            /** @description Of `ended`, the failed, parked and expired deliveries. No redrive will send them. */
+            dead_letters?: string[];
             /** @description Deliveries that had already ended. */
             ended: string[];
             /** @description Deliveries that are being sent at this moment; no further attempt follows. */
@@ -3616,10 +3625,15 @@ export interface components {
              * @description Of `cancelled`, the deliveries that were already cancelled before this call.
              */
             cancelled_before: number;
-            /** @description Triggers whose unfinished runs were cancelled, if the only filter is `workflow`. */
+            /** @description Triggers whose unfinished runs were cancelled; see `runs`. With `recipient`, only that person's runs were. */
             cancelled_triggers?: string[];
             /** @description Guidance on sending a corrected version. */
             corrected_run: components["schemas"]["CorrectedRun"];
+            /**
+             * Format: int32
+             * @description Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
+             */
+            dead_letters?: number;
             /** @description Echoes the request. If true, nothing was changed. */
             dry_run: boolean;
             /**
@@ -3650,6 +3664,18 @@ export interface components {
             out: number;
             /** @description Broadcasts that were paused because they would have created more matching notifications. Only on the first page. */
             paused_broadcasts?: string[];
+            /**
+             * Format: int64
+             * @description The runs of `cancelled_triggers` that this call ends.
+             */
+            runs_cancelled?: number;
+            /**
+             * Format: int64
+             * @description Without `runs`, the matching runs that go on and may send more. Only on the first page.
+             */
+            runs_remaining?: number;
+            /** @description Whether more runs may remain than were counted. */
+            runs_remaining_partial?: boolean;
         };
         /** @description A stored category. */
         Category: {
@@ -3697,7 +3723,10 @@ export interface components {
              * @example recipient.attributes.orders >= 3
              */
             if?: string;
-            /** @description Selects this topic's subscribers, except those who have muted it. Cannot be combined with the other fields. */
+            /**
+             * @description Selects this topic's subscribers, except those who have muted it. Cannot be combined with the other fields.
+             *     The broadcast takes the topic's brand.
+             */
             topic?: string;
         };
         /** @description The number of deleted messages. */
@@ -3785,7 +3814,7 @@ export interface components {
             /** @description At most 10 MiB in total after decoding. */
             attachments?: components["schemas"]["Attachment"][];
             bcc?: string[];
-            /** @description Each copy is a separate delivery. */
+            /** @description Each copy is a separate delivery. One to the recipient's own address is dropped. */
             cc?: string[];
             /** @description The sender. Defaults to the provider's configured sender. */
             from?: string;
@@ -4269,6 +4298,11 @@ export interface components {
              */
             in_flight: number;
             /**
+             * @description True if the request had no `addresses` and the recipient had no stored ones. Data that is stored under an address
+             *     alone was then not found. Erase again with `addresses`.
+             */
+            knew_no_address?: boolean;
+            /**
              * @description Items that remain because they belong, or may belong, to someone else: `ntf_…`, `evt_…`, `schedule NAME`,
              *     `recipient NAME`.
              */
@@ -4395,6 +4429,8 @@ export interface components {
             id: string;
             /** @description Whether the person is the trigger's actor. */
             is_actor: boolean;
+            /** @description The trigger's `reference`, `group`, `scope` and `metadata`, if it has any. */
+            labels?: Record<string, any>;
             workflow: string;
         };
         FieldProblem: {
@@ -4460,10 +4496,7 @@ export interface components {
             trace_id?: string;
             /** @description Business keys; requires `class`. Results are in this order. Cannot be combined with `keys`. */
             unique?: string[];
-            /**
-             * @description The name of the workflow that sent the notification, or `@topic` for topic notifications. If this is the only
-             *     filter, the workflow's unfinished runs are cancelled too.
-             */
+            /** @description The name of the workflow that sent the notification, or `@topic` for topic notifications. */
             workflow?: string;
         };
         /** @enum {string} */
@@ -5041,6 +5074,12 @@ export interface components {
             /** @description Only count what would be cancelled. */
             dry_run?: boolean;
             filter: components["schemas"]["Filter"];
+            /**
+             * @description Also ends the unfinished runs of the matching triggers. The filter may then have only `workflow`, `recipient`,
+             *     `reference`, `group` and the times, which are those of the triggers. Defaults to true if `workflow` is the only
+             *     filter, and otherwise to false.
+             */
+            runs?: boolean;
             /** @description The reason, recorded in the timelines. Required unless `dry_run` is set. */
             why?: string;
         };
@@ -5576,24 +5615,49 @@ export interface components {
              *     with the same attachments.
              */
             attachments?: components["schemas"]["Attachment"][];
+            /** @description Like `cc`, but the emails do not show these addresses. */
+            bcc?: string[];
             /** @description The id of a stored brand. Every message of the trigger uses the brand as it is now. */
             brand?: string;
             /** @description Your name for cancelling the trigger's runs later. Several triggers can share one. */
             cancel_key?: string;
+            /**
+             * @description With exactly one recipient: addresses that get a copy of each email. A batch merges only triggers with the
+             *     same copies.
+             */
+            cc?: string[];
             /** @description The data for the workflow's templates, conditions and keys. At most 128 KiB. */
             data?: Record<string, any>;
             /** @description Other recipients who get no run. */
             exclude?: string[];
+            /** @description The `group` of the trigger's notifications. A batch keeps it if all of its items have the same. */
+            group?: string;
+            /**
+             * @description The `metadata` of the trigger's notifications, at most 4 KiB. A batch keeps it if all of its items have the
+             *     same.
+             */
+            metadata?: Record<string, any>;
             /**
              * @description Skips the recipients whose inline profile is invalid, and ignores an actor's invalid profile, instead of
              *     refusing the trigger. The response lists them in `invalid_profiles`.
              */
             partial?: boolean;
+            /** @description The `reference` of the trigger's notifications. A batch keeps it if all of its items have the same. */
+            reference?: string;
             /**
              * @description Cancels the earlier triggers with this `cancel_key`, and their unsent messages. Of concurrent ones exactly
              *     one stays, and a repeat changes nothing.
              */
             replace?: boolean;
+            /** @description The `scope` of the trigger's notifications, which caps use. A batch merges only triggers with the same. */
+            scope?: string;
+            /**
+             * Format: int64
+             * @description With `replace`: orders the triggers and cancellations of the `cancel_key`, such as a row's version or an
+             *     event's time. A trigger that arrives after a higher one, or after a cancellation with the same or a higher
+             *     one, is `superseded`: it sends nothing and changes no profile.
+             */
+            sequence?: number;
             to: components["schemas"]["TriggerAudience"];
         };
         /** @description Needs exactly one of `notification`, `trigger`, `idempotency_key`, and `workflow` with `cancel_key`. */
@@ -5612,6 +5676,12 @@ export interface components {
             cancel_key: string;
             /** @description Cancels only these recipients' runs. Omit it to cancel all. A guest is `belfry:guest:ADDRESS`. */
             recipients?: string[];
+            /**
+             * Format: int64
+             * @description Cancels the triggers with the same or a lower `sequence` and their unsent messages, even those that arrive
+             *     later, and spares those with a higher one. Not allowed with `recipients`.
+             */
+            sequence?: number;
         };
         /** @description A draft to save. */
         NewWorkflowDraft: {
@@ -5655,10 +5725,22 @@ export interface components {
         NewWorkflowTest: {
             /** @description As in a trigger. A dashboard user omits it. */
             actor?: unknown;
+            /** @description As in a trigger. A dashboard user omits it. */
+            bcc?: string[];
             brand?: string;
+            /** @description As in a trigger. A dashboard user omits it. */
+            cc?: string[];
             data?: Record<string, any>;
             /** @description Defaults to the draft, or else to the live version. */
             definition?: Record<string, any>;
+            /** @description As in a trigger. */
+            group?: string;
+            /** @description As in a trigger. */
+            metadata?: Record<string, any>;
+            /** @description As in a trigger. */
+            reference?: string;
+            /** @description As in a trigger. */
+            scope?: string;
             /** @description A recipient's id, or an object with `id` as in a trigger. A dashboard user omits it and gets the test. */
             to?: unknown;
         };
@@ -7188,12 +7270,22 @@ export interface components {
              * @description The number of runs whose recipient had no address for one of the `send` steps.
              */
             runs_without_address: number;
+            /**
+             * Format: int64
+             * @description The request's `sequence`.
+             */
+            sequence?: number;
             skipped: components["schemas"]["SkippedRecipients"];
             /**
              * @description `fanning_out` while runs are being created, `running` while a run can still send or be redriven, `done`, or
              *     `cancelled`.
              */
             state: string;
+            /**
+             * @description Present if a higher `sequence`, or a cancellation with the same, had arrived first. The trigger is then
+             *     `cancelled` and has no runs.
+             */
+            superseded?: boolean;
             topics: string[];
             version: string;
             /** @description The workflow's name, or `@topic` for a topic notification. */
@@ -7226,6 +7318,13 @@ export interface components {
             invalid_profiles?: {
                 [key: string]: string;
             };
+            /**
+             * Format: int64
+             * @description The request's `sequence`.
+             */
+            sequence?: number;
+            /** @description Present if a higher `sequence`, or a cancellation with the same, had arrived first. The trigger sends nothing. */
+            superseded?: boolean;
             /** @description The version of the workflow that all the trigger's runs use. */
             version: string;
             /** @description The workflow's name, or `@topic` for a topic notification. */
@@ -7235,10 +7334,26 @@ export interface components {
             unread: number;
         };
         /** @enum {string} */
-        Why: "ok" | "content_refused" | "policy_refused" | "no_such_recipient" | "recipient_refused" | "not_supported" | "render_failed" | "bad_number" | "not_allowed" | "phone_unreachable" | "too_large" | "try_later" | "rate_limited" | "unreachable" | "tls_failed" | "timed_out_before" | "credential_refused" | "timed_out_after" | "cut_after" | "shut_down" | "panicked" | "worker_died" | "provider_failed" | "unrecognised" | "lease_lost" | "looked_up_absent" | "bad_token" | "token_malformed" | "internal_endpoint" | "wrong_app" | "token_newer" | "setup_refused" | "third_party_refused" | "clock_skew" | "device_removed" | "device_dead" | "device_quarantined" | "device_moved" | "bounced_before" | "sender_stopped" | "blocked_by_hand" | "complained" | "unsubscribed" | "turned_off" | "not_asked_for" | "cap_reached" | "blocked_by_policy" | "endpoint_refused" | "endpoint_gone" | "endpoint_removed" | "quota_exceeded" | "account_refused" | "sender_refused" | "record_lost" | "destination_removed" | "edited" | "possible_duplicate";
+        Why: "ok" | "content_refused" | "policy_refused" | "no_such_recipient" | "recipient_refused" | "not_supported" | "render_failed" | "bad_number" | "not_allowed" | "phone_unreachable" | "too_large" | "try_later" | "rate_limited" | "unreachable" | "tls_failed" | "timed_out_before" | "credential_refused" | "timed_out_after" | "cut_after" | "shut_down" | "panicked" | "worker_died" | "provider_failed" | "unrecognised" | "lease_lost" | "looked_up_absent" | "bad_token" | "token_malformed" | "internal_endpoint" | "wrong_app" | "token_newer" | "setup_refused" | "third_party_refused" | "clock_skew" | "device_removed" | "device_dead" | "device_quarantined" | "device_moved" | "bounced_before" | "sender_stopped" | "blocked_by_hand" | "complained" | "unsubscribed" | "turned_off" | "not_asked_for" | "cap_reached" | "blocked_by_policy" | "endpoint_refused" | "endpoint_gone" | "endpoint_removed" | "quota_exceeded" | "account_refused" | "sender_refused" | "record_lost" | "destination_removed" | "edited" | "possible_duplicate" | "recipient_removed" | "address_removed";
         Withdrawal: {
             /** @description `false` if messages remain, which Belfry removes in the background. */
             done: boolean;
+            /**
+             * Format: int64
+             * @description Notifications that may already have arrived on some channel.
+             */
+            messages_already_sent?: number;
+            /**
+             * Format: int64
+             * @description Notifications with a delivery that was stopped, dead letters included. Those of a large audience are stopped in
+             *     the background, and not all counted.
+             */
+            messages_cancelled?: number;
+            /**
+             * Format: int64
+             * @description Notifications that are being sent at this moment. No further attempt follows.
+             */
+            messages_in_flight?: number;
         };
         /** @description One arm of a branch. */
         WorkflowArm: {
@@ -7288,9 +7403,19 @@ export interface components {
             batch_items_removed: number;
             /**
              * Format: int64
-             * @description Unsent notifications that are cancelled too, for triggers with `replace` or a step with `expires_at`. Absent if none.
+             * @description Notifications that it covers and that may already have arrived. Absent if none.
+             */
+            messages_already_sent?: number;
+            /**
+             * Format: int64
+             * @description Unsent notifications that are cancelled too, dead letters included; see `keep_messages`. Absent if none.
              */
             messages_cancelled?: number;
+            /**
+             * Format: int64
+             * @description Notifications that it covers and that are being sent at this moment. No further attempt follows. Absent if none.
+             */
+            messages_in_flight?: number;
             /**
              * Format: int64
              * @description Runs that had ended before the request, among those that it examined.
@@ -7308,7 +7433,7 @@ export interface components {
             runs_pending: number;
             /**
              * Format: int64
-             * @description Triggers that have the key.
+             * @description Triggers that have the key, except those with a higher `sequence`.
              */
             triggers: number;
             /**
@@ -7329,20 +7454,34 @@ export interface components {
             description?: string;
             /** @description Events that end the recipient's run at any step, and cancel its unsent messages. */
             exit_on?: string[];
+            /**
+             * @description Whether cancelling a run spares the messages that it has accepted and that have not left yet, such as a receipt.
+             *     Defaults to true, unless a step has `expires_at`. `replace` and `exit_on` always stop them.
+             */
+            keep_messages?: boolean;
             steps: components["schemas"]["WorkflowStep"][];
             /** @description The IANA time zone of recipients whose own is unknown. Defaults to UTC. */
             zone?: string;
         };
         /** @description A duration such as `10m`, or an object. */
         WorkflowDelay: string | components["schemas"]["WorkflowDelayFields"];
-        /** @description Has `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`. */
+        /**
+         * @description Has `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`, and
+         *     `local_time`.
+         */
         WorkflowDelayFields: {
             after?: string;
             before?: string;
             duration?: string;
-            /** @description With `until`: `skip` skips the next step if the delay's end has already passed, and sets `steps.NAME.past`. */
+            /**
+             * @description With `until`: `skip` skips the next step if the delay's end has already passed, and sets `steps.NAME.past`.
+             *     After an outage, it also skips that step if the next delay with `until` has ended too.
+             */
             if_past?: string;
-            /** @description A time of day such as `09:00`, or a cron expression, in the recipient's time zone. */
+            /**
+             * @description A time of day such as `09:00`, or a cron expression, in the recipient's time zone. With `until`, it replaces
+             *     the time of day, and `before` and `after` are whole days.
+             */
             local_time?: string;
             /** @description A template that gives a time, such as `{{ data.starts_at }}`. */
             until?: string;
@@ -7500,7 +7639,10 @@ export interface components {
             class?: string;
             /** @description A template for the notification's collapse key, such as `build-{{ data.build }}`. */
             collapse?: string;
-            /** @description A template that gives the time from which the message is no longer sent, such as `{{ data.starts_at }}`. */
+            /**
+             * @description A template that gives the time from which the message is no longer sent, such as `{{ data.starts_at }}`.
+             *     A date lasts to its end.
+             */
             expires_at?: string;
             template: string;
             /** @description With `collapse`: a template for the notification's version, which must give an integer. */
@@ -8754,6 +8896,8 @@ export interface operations {
                 "If-Match"?: string;
                 /** @description With `*`, nothing is written if the resource exists. */
                 "If-None-Match"?: string;
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
             };
             path: {
                 id: string;
@@ -8769,6 +8913,8 @@ export interface operations {
             /** @description The brand was replaced. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8780,6 +8926,8 @@ export interface operations {
             /** @description The brand was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -8880,7 +9028,10 @@ export interface operations {
     put_slack_connection: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: string;
             };
@@ -8895,6 +9046,8 @@ export interface operations {
             /** @description The connection. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9560,6 +9713,8 @@ export interface operations {
                 "If-Match"?: string;
                 /** @description With `*`, nothing is written if the resource exists. */
                 "If-None-Match"?: string;
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
             };
             path: {
                 name: string;
@@ -9575,6 +9730,8 @@ export interface operations {
             /** @description The category was replaced. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -9586,6 +9743,8 @@ export interface operations {
             /** @description The category was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10288,7 +10447,10 @@ export interface operations {
     put_endpoint: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
             };
@@ -10303,6 +10465,8 @@ export interface operations {
             /** @description The endpoint was updated. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10314,6 +10478,8 @@ export interface operations {
             /** @description The endpoint was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -10328,6 +10494,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             421: components["responses"]["misdirected.metered"];
@@ -11097,7 +11264,10 @@ export interface operations {
     mark_inbox: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 recipient: string;
@@ -11113,6 +11283,8 @@ export interface operations {
             /** @description The messages now have the requested state. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11781,7 +11953,10 @@ export interface operations {
     misbehave: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -11794,6 +11969,8 @@ export interface operations {
             /** @description The number of upcoming calls that each simulated failure will affect. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -11808,6 +11985,7 @@ export interface operations {
             405: components["responses"]["method_not_allowed"];
             406: components["responses"]["not_acceptable"];
             408: components["responses"]["request_timeout.metered"];
+            409: components["responses"]["version_conflict.metered"];
             413: components["responses"]["body_too_large.metered"];
             415: components["responses"]["unsupported_media_type-unsupported_encoding.metered"];
             422: components["responses"]["invalid.metered"];
@@ -12502,7 +12680,10 @@ export interface operations {
     put_recipient: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /**
                  * @description Your ID for the recipient.
@@ -12528,6 +12709,8 @@ export interface operations {
             /** @description The recipient was updated. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12539,6 +12722,8 @@ export interface operations {
             /** @description The recipient was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12605,7 +12790,10 @@ export interface operations {
     patch_recipient: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your ID for the recipient. */
                 id: components["schemas"]["Identifier"];
@@ -12621,6 +12809,8 @@ export interface operations {
             /** @description The recipient was updated. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12632,6 +12822,8 @@ export interface operations {
             /** @description The recipient was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12731,7 +12923,10 @@ export interface operations {
     put_destination: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 id: components["schemas"]["Identifier"];
                 destination: components["schemas"]["Identifier"];
@@ -12752,6 +12947,8 @@ export interface operations {
             /** @description The destination was replaced. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -12763,6 +12960,8 @@ export interface operations {
             /** @description The destination was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13912,7 +14111,10 @@ export interface operations {
                 /** @description If true, validates the schedule and returns its next runs without storing it. */
                 dry_run?: boolean;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @description Your name for the schedule. It appears in logs. */
                 name: string;
@@ -13928,6 +14130,8 @@ export interface operations {
             /** @description The existing schedule was replaced or is unchanged. For a dry run, the schedule that would be stored. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -13939,6 +14143,8 @@ export interface operations {
             /** @description The schedule was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14286,6 +14492,8 @@ export interface operations {
                 "If-Match"?: string;
                 /** @description With `*`, nothing is written if the resource exists. */
                 "If-None-Match"?: string;
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
             };
             path: {
                 /**
@@ -14310,6 +14518,8 @@ export interface operations {
             /** @description The stored entry was replaced. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14321,6 +14531,8 @@ export interface operations {
             /** @description The entry was stored. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14613,7 +14825,10 @@ export interface operations {
     suppress: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path?: never;
             cookie?: never;
         };
@@ -14626,6 +14841,8 @@ export interface operations {
             /** @description The suppression already existed and was updated. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14637,6 +14854,8 @@ export interface operations {
             /** @description The suppression was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -14816,7 +15035,10 @@ export interface operations {
     put_template: {
         parameters: {
             query?: never;
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -14831,6 +15053,8 @@ export interface operations {
             /** @description The version is stored. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -15185,6 +15409,8 @@ export interface operations {
                 "If-Match"?: string;
                 /** @description With `*`, nothing is written if the resource exists. */
                 "If-None-Match"?: string;
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
             };
             path: {
                 /** @description The topic's name. */
@@ -15201,6 +15427,8 @@ export interface operations {
             /** @description The topic. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -15666,7 +15894,10 @@ export interface operations {
                 /** @description If true, validates the definition without storing it. */
                 dry_run?: boolean;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the first response. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 /** @example comment */
                 name: string;
@@ -15714,6 +15945,8 @@ export interface operations {
             /** @description Replaced or unchanged, or a dry run. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -15725,6 +15958,8 @@ export interface operations {
             /** @description The workflow was created. */
             201: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -15769,6 +16004,8 @@ export interface operations {
                     "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    /** @description The number of its runs that are waiting or have failed. Absent from the response to a repeat. */
+                    "Runs-Remaining"?: string | null;
                     [name: string]: unknown;
                 };
                 content?: never;
@@ -15874,7 +16111,10 @@ export interface operations {
                 /** @description If true, lists the problems without storing anything. */
                 dry_run?: boolean;
             };
-            header?: never;
+            header?: {
+                /** @description A repeat with the same key changes nothing, and gets the current state. */
+                "Idempotency-Key"?: string;
+            };
             path: {
                 name: string;
             };
@@ -15889,6 +16129,8 @@ export interface operations {
             /** @description The draft. */
             200: {
                 headers: {
+                    /** @description `true` for a repeat. */
+                    "Idempotency-Replayed"?: string;
                     RateLimit: components["headers"]["RateLimit"];
                     "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
                     [name: string]: unknown;
@@ -16261,6 +16503,8 @@ export interface operations {
                 cursor?: string;
                 /** @description Page size. Defaults to 50. */
                 limit?: number;
+                /** @description Lists only the triggers with this `cancel_key`, without those that were replaced or superseded. */
+                cancel_key?: string;
             };
             header?: never;
             path: {

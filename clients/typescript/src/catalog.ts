@@ -11,13 +11,13 @@ export type Category = Schemas["Category"];
 
 export abstract class CatalogMethods extends RecipientMethods {
   /** Creates or replaces a brand. `workspace` and `defaults` stay as they are if omitted. */
-  async putBrand(id: string, brand: NewBrand, { signal }: CallOptions = {}): Promise<Schemas["Brand"]> {
-    return unwrap(await this.api.PUT("/v1/brands/{id}", { params: inPath({ id }), body: brand, signal }));
+  async putBrand(id: string, brand: NewBrand, options: ActionOptions = {}): Promise<Schemas["Brand"]> {
+    return unwrap(await this.api.PUT("/v1/brands/{id}", { params: inPath({ id }), body: brand, ...withKey(options) }));
   }
 
   /** Creates or replaces a category. Its class cannot change. */
-  async putCategory(name: string, category: NewCategory, { signal }: CallOptions = {}): Promise<Category> {
-    return unwrap(await this.api.PUT("/v1/categories/{name}", { params: inPath({ name }), body: category, signal }));
+  async putCategory(name: string, category: NewCategory, options: ActionOptions = {}): Promise<Category> {
+    return unwrap(await this.api.PUT("/v1/categories/{name}", { params: inPath({ name }), body: category, ...withKey(options) }));
   }
 
   async readCategory(name: string, { signal }: CallOptions = {}): Promise<Category> {
@@ -35,8 +35,8 @@ export abstract class CatalogMethods extends RecipientMethods {
   }
 
   /** Replaces a topic's title and brand. Its subscribers are kept. */
-  async putTopic(topic: string, details: Schemas["NewTopicDetails"], { signal }: CallOptions = {}): Promise<Schemas["Topic"]> {
-    return unwrap(await this.api.PUT("/v1/topics/{topic}", { params: inPath({ topic }), body: details, signal }));
+  async putTopic(topic: string, details: Schemas["NewTopicDetails"], options: ActionOptions = {}): Promise<Schemas["Topic"]> {
+    return unwrap(await this.api.PUT("/v1/topics/{topic}", { params: inPath({ topic }), body: details, ...withKey(options) }));
   }
 
   async readTopic(topic: string, { signal }: CallOptions = {}): Promise<Schemas["Topic"]> {

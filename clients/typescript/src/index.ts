@@ -199,17 +199,20 @@ export class Belfry extends CatalogMethods {
     return { ...unwrap(answer), replayed, home: this.#transport.answeredBy.get(answer.response)! };
   }
 
-  /** Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. */
+  /**
+   * Cancels the runs of the triggers that have `cancelKey`: all of them, or those of `recipients`. With `sequence`, it
+   * covers the triggers with the same or a lower one, also those that arrive later.
+   */
   async cancelWorkflow(
     workflow: string,
     cancelKey: string,
-    { recipients, ...options }: ActionOptions & { recipients?: string[] } = {},
+    { recipients, sequence, ...options }: ActionOptions & { recipients?: string[]; sequence?: number } = {},
   ): Promise<Schemas["WorkflowCancellation"]> {
-    const body = { cancel_key: cancelKey, recipients };
+    const body = { cancel_key: cancelKey, recipients, sequence };
     return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, ...withKey(options) }));
   }
 
-  /** Removes one request's messages from every inbox, and cancels its waiting deliveries or runs. */
+  /** Removes one request's messages from every inbox, and cancels its runs and unsent messages. */
   async withdraw(body: Schemas["NewWithdrawal"], options: ActionOptions = {}): Promise<Schemas["Withdrawal"]> {
     return unwrap(await this.api.POST("/v1/withdrawals", { body, ...withKey(options) }));
   }
@@ -217,6 +220,17 @@ export class Belfry extends CatalogMethods {
   /** Also throws `not_found` if the trigger is in another region: see `at`. */
   async readTrigger(id: string, { signal }: CallOptions = {}): Promise<Trigger> {
     return unwrap(await this.api.GET("/v1/triggers/{id}", { params: { path: { id } }, signal }));
+  }
+
+  /** A workflow's triggers, newest first. With `cancelKey`, only those that have it and were not replaced. */
+  triggers(
+    workflow: string,
+    { cancelKey, signal }: CallOptions & { cancelKey?: string } = {},
+  ): AsyncGenerator<Schemas["TriggerList"]["data"][number]> {
+    return paginate(async (cursor) => {
+      const params = { ...inPath({ name: workflow }), query: { cancel_key: cancelKey, cursor } };
+      return unwrap(await this.api.GET("/v1/workflows/{name}/triggers", { params, signal }));
+    });
   }
 
   /** A trigger's runs. */

@@ -44,18 +44,18 @@ export abstract class RecipientMethods {
   protected abstract homeOf(response: Response): string;
 
   /** Creates a recipient or replaces the whole profile. Registered devices are kept. */
-  async putRecipient(id: string, profile: Profile, { signal }: CallOptions = {}): Promise<StoredRecipient> {
-    return unwrap(await this.api.PUT("/v1/recipients/{id}", { params: inPath({ id }), body: profile, signal }));
+  async putRecipient(id: string, profile: Profile, options: ActionOptions = {}): Promise<StoredRecipient> {
+    return unwrap(await this.api.PUT("/v1/recipients/{id}", { params: inPath({ id }), body: profile, ...withKey(options) }));
   }
 
   /** Changes the given fields and attributes, and creates the recipient if needed. `null` removes a value. */
-  async updateRecipient(id: string, changes: ProfilePatch, { signal }: CallOptions = {}): Promise<StoredRecipient> {
-    return unwrap(await this.api.PATCH("/v1/recipients/{id}", { params: inPath({ id }), body: changes, signal }));
+  async updateRecipient(id: string, changes: ProfilePatch, options: ActionOptions = {}): Promise<StoredRecipient> {
+    return unwrap(await this.api.PATCH("/v1/recipients/{id}", { params: inPath({ id }), body: changes, ...withKey(options) }));
   }
 
   /** As `updateRecipient`, for up to 1,000 recipients. Also imports their `devices` and `preferences`. */
-  async updateRecipients(recipients: ImportedRecipient[], { signal }: CallOptions = {}): Promise<Schemas["MergedRecipients"]> {
-    return unwrap(await this.api.POST("/v1/recipients", { body: { recipients }, signal }));
+  async updateRecipients(recipients: ImportedRecipient[], options: ActionOptions = {}): Promise<Schemas["MergedRecipients"]> {
+    return unwrap(await this.api.POST("/v1/recipients", { body: { recipients }, ...withKey(options) }));
   }
 
   /** All stored recipients, with addresses masked. */
@@ -85,9 +85,9 @@ export abstract class RecipientMethods {
   }
 
   /** Stores a chat or webhook destination, or replaces the one that has `id`. */
-  async putDestination(recipient: string, id: string, destination: NewDestination, { signal }: CallOptions = {}): Promise<Destination> {
+  async putDestination(recipient: string, id: string, destination: NewDestination, options: ActionOptions = {}): Promise<Destination> {
     const params = inPath({ id: recipient, destination: id });
-    return unwrap(await this.api.PUT("/v1/recipients/{id}/destinations/{destination}", { params, body: destination, signal }));
+    return unwrap(await this.api.PUT("/v1/recipients/{id}/destinations/{destination}", { params, body: destination, ...withKey(options) }));
   }
 
   async removeDestination(recipient: string, id: string, options: ActionOptions = {}): Promise<void> {

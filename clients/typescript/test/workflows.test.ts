@@ -76,3 +76,24 @@ test("a trigger replaces the earlier one", async () => {
   assert.equal((await belfry.readTrigger(booked.id)).state, "cancelled");
   assert.notEqual((await belfry.readTrigger(moved.id)).state, "cancelled");
 });
+
+test("the highest sequence wins, in whatever order the calls arrive", async () => {
+  const belfry = new Belfry({ url, apiKey: await newKey("sequence"), timeoutMs: 60_000 });
+  unwrap(await belfry.api.PUT("/v1/workflows/{name}", { params, body: definition }));
+  const trigger = { to: { recipients: ["mia"] }, cancel_key: "invoice-7", replace: true, reference: "invoice-7" };
+  await belfry.cancelWorkflow("activation", "invoice-7", { sequence: 2 });
+  const stale = await belfry.trigger("activation", "failed", { ...trigger, sequence: 1 });
+  const current = await belfry.trigger("activation", "failed-again", { ...trigger, sequence: 3 });
+  assert.deepEqual([stale.superseded, current.superseded], [true, undefined]);
+  const listed = [];
+  for await (const { id } of belfry.triggers("activation", { cancelKey: "invoice-7" })) listed.push(id);
+  assert.deepEqual(listed, [current.id]);
+});
+
+test("a repeated write with its key does not undo a later one", async () => {
+  const belfry = new Belfry({ url, apiKey: await newKey("keyed"), timeoutMs: 60_000 });
+  await belfry.putRecipient("mia", { locale: "de" }, { key: "signup" });
+  await belfry.updateRecipient("mia", { locale: "sv" });
+  await belfry.putRecipient("mia", { locale: "de" }, { key: "signup" });
+  assert.equal((await belfry.readRecipient("mia")).locale, "sv");
+});

@@ -99,6 +99,7 @@ from .exported_workflow_step_data_events import ExportedWorkflowStepDataEvents
 from .exported_workflow_step_data_responses import ExportedWorkflowStepDataResponses
 from .exported_workflow_trigger import ExportedWorkflowTrigger
 from .exported_workflow_trigger_data import ExportedWorkflowTriggerData
+from .exported_workflow_trigger_labels import ExportedWorkflowTriggerLabels
 from .field_problem import FieldProblem
 from .filter_ import Filter
 from .grafana_body import GrafanaBody
@@ -199,6 +200,7 @@ from .new_topic_notification_data import NewTopicNotificationData
 from .new_topic_notification_metadata import NewTopicNotificationMetadata
 from .new_trigger import NewTrigger
 from .new_trigger_data import NewTriggerData
+from .new_trigger_metadata import NewTriggerMetadata
 from .new_withdrawal import NewWithdrawal
 from .new_workflow_cancellation import NewWorkflowCancellation
 from .new_workflow_draft import NewWorkflowDraft
@@ -212,6 +214,7 @@ from .new_workflow_publication import NewWorkflowPublication
 from .new_workflow_test import NewWorkflowTest
 from .new_workflow_test_data import NewWorkflowTestData
 from .new_workflow_test_definition import NewWorkflowTestDefinition
+from .new_workflow_test_metadata import NewWorkflowTestMetadata
 from .next_run import NextRun
 from .notification import Notification
 from .notification_list import NotificationList
@@ -490,6 +493,7 @@ __all__ = (
     "ExportedWorkflowStepDataResponses",
     "ExportedWorkflowTrigger",
     "ExportedWorkflowTriggerData",
+    "ExportedWorkflowTriggerLabels",
     "ExportPage",
     "ExportPagePreferences",
     "FieldProblem",
@@ -592,6 +596,7 @@ __all__ = (
     "NewTopicNotificationMetadata",
     "NewTrigger",
     "NewTriggerData",
+    "NewTriggerMetadata",
     "NewWithdrawal",
     "NewWorkflowCancellation",
     "NewWorkflowDraft",
@@ -605,6 +610,7 @@ __all__ = (
     "NewWorkflowTest",
     "NewWorkflowTestData",
     "NewWorkflowTestDefinition",
+    "NewWorkflowTestMetadata",
     "NextRun",
     "Notification",
     "NotificationList",

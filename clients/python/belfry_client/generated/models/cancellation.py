@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 if TYPE_CHECKING:
     from ..models.notification import Notification
 
@@ -22,12 +24,15 @@ class Cancellation:
         ended (list[str]): Deliveries that had already ended.
         in_flight (list[str]): Deliveries that are being sent at this moment; no further attempt follows.
         notification (Notification): A notification and its current state.
+        dead_letters (list[str] | Unset): Of `ended`, the failed, parked and expired deliveries. No redrive will send
+            them.
     """
 
     cancelled: list[str]
     ended: list[str]
     in_flight: list[str]
     notification: Notification
+    dead_letters: list[str] | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -39,6 +44,10 @@ class Cancellation:
 
         notification = self.notification.to_dict()
 
+        dead_letters: list[str] | Unset = UNSET
+        if not isinstance(self.dead_letters, Unset):
+            dead_letters = self.dead_letters
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -49,6 +58,8 @@ class Cancellation:
                 "notification": notification,
             }
         )
+        if dead_letters is not UNSET:
+            field_dict["dead_letters"] = dead_letters
 
         return field_dict
 
@@ -65,11 +76,14 @@ class Cancellation:
 
         notification = Notification.from_dict(d.pop("notification"))
 
+        dead_letters = cast(list[str], d.pop("dead_letters", UNSET))
+
         cancellation = cls(
             cancelled=cancelled,
             ended=ended,
             in_flight=in_flight,
             notification=notification,
+            dead_letters=dead_letters,
         )
 
         cancellation.additional_properties = d

@@ -32,13 +32,18 @@ class CancellationPage:
         out (int): Of `cancelled` and `ended`, the deliveries that may have reached someone: a provider accepted an
             attempt, an
             attempt's outcome is unknown, or the delivery is part of a digest that was or is being sent.
-        cancelled_triggers (list[str] | Unset): Triggers whose unfinished runs were cancelled, if the only filter is
-            `workflow`.
+        cancelled_triggers (list[str] | Unset): Triggers whose unfinished runs were cancelled; see `runs`. With
+            `recipient`, only that person's runs were.
+        dead_letters (int | Unset): Of `ended`, the failed, parked and expired deliveries. No redrive will send them.
         next_cursor (str | Unset): Send this as `cursor` to continue. Present if `has_more` is true. A page can be empty
             and still be followed by
             more.
         paused_broadcasts (list[str] | Unset): Broadcasts that were paused because they would have created more matching
             notifications. Only on the first page.
+        runs_cancelled (int | Unset): The runs of `cancelled_triggers` that this call ends.
+        runs_remaining (int | Unset): Without `runs`, the matching runs that go on and may send more. Only on the first
+            page.
+        runs_remaining_partial (bool | Unset): Whether more runs may remain than were counted.
     """
 
     cancelled: int
@@ -54,6 +59,10 @@ class CancellationPage:
     next_cursor: str | Unset = UNSET
     paused_broadcasts: list[str] | Unset = UNSET
     cancelled_triggers: list[str] | Unset = UNSET
+    dead_letters: int | Unset = UNSET
+    runs_cancelled: int | Unset = UNSET
+    runs_remaining: int | Unset = UNSET
+    runs_remaining_partial: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -81,11 +90,19 @@ class CancellationPage:
         if not isinstance(self.cancelled_triggers, Unset):
             cancelled_triggers = self.cancelled_triggers
 
+        dead_letters = self.dead_letters
+
         next_cursor = self.next_cursor
 
         paused_broadcasts: list[str] | Unset = UNSET
         if not isinstance(self.paused_broadcasts, Unset):
             paused_broadcasts = self.paused_broadcasts
+
+        runs_cancelled = self.runs_cancelled
+
+        runs_remaining = self.runs_remaining
+
+        runs_remaining_partial = self.runs_remaining_partial
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -105,10 +122,18 @@ class CancellationPage:
         )
         if cancelled_triggers is not UNSET:
             field_dict["cancelled_triggers"] = cancelled_triggers
+        if dead_letters is not UNSET:
+            field_dict["dead_letters"] = dead_letters
         if next_cursor is not UNSET:
             field_dict["next_cursor"] = next_cursor
         if paused_broadcasts is not UNSET:
             field_dict["paused_broadcasts"] = paused_broadcasts
+        if runs_cancelled is not UNSET:
+            field_dict["runs_cancelled"] = runs_cancelled
+        if runs_remaining is not UNSET:
+            field_dict["runs_remaining"] = runs_remaining
+        if runs_remaining_partial is not UNSET:
+            field_dict["runs_remaining_partial"] = runs_remaining_partial
 
         return field_dict
 
@@ -139,9 +164,17 @@ class CancellationPage:
 
         cancelled_triggers = cast(list[str], d.pop("cancelled_triggers", UNSET))
 
+        dead_letters = d.pop("dead_letters", UNSET)
+
         next_cursor = d.pop("next_cursor", UNSET)
 
         paused_broadcasts = cast(list[str], d.pop("paused_broadcasts", UNSET))
+
+        runs_cancelled = d.pop("runs_cancelled", UNSET)
+
+        runs_remaining = d.pop("runs_remaining", UNSET)
+
+        runs_remaining_partial = d.pop("runs_remaining_partial", UNSET)
 
         cancellation_page = cls(
             cancelled=cancelled,
@@ -155,8 +188,12 @@ class CancellationPage:
             notifications=notifications,
             out=out,
             cancelled_triggers=cancelled_triggers,
+            dead_letters=dead_letters,
             next_cursor=next_cursor,
             paused_broadcasts=paused_broadcasts,
+            runs_cancelled=runs_cancelled,
+            runs_remaining=runs_remaining,
+            runs_remaining_partial=runs_remaining_partial,
         )
 
         cancellation_page.additional_properties = d

@@ -26,6 +26,7 @@ class ChosenRecipients:
                 `recipient`.
             topic (str | Unset): Selects this topic's subscribers, except those who have muted it. Cannot be combined with
                 the other fields.
+                The broadcast takes the topic's brand.
     """
 
     attributes: ChosenRecipientsAttributes | Unset = UNSET

@@ -29,7 +29,7 @@ class Content:
                 calendar invitation or AMP.
             attachments (list[Attachment] | Unset): At most 10 MiB in total after decoding.
             bcc (list[str] | Unset):
-            cc (list[str] | Unset): Each copy is a separate delivery.
+            cc (list[str] | Unset): Each copy is a separate delivery. One to the recipient's own address is dropped.
             from_ (str | Unset): The sender. Defaults to the provider's configured sender.
             headers (ContentHeaders | Unset): At most 50 headers, by name. Headers that Belfry sets itself (From, To,
                 Subject, Date, Message-ID, Content-* and

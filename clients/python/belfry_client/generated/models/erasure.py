@@ -31,6 +31,9 @@ class Erasure:
         profiles (int): Profiles that were deleted or had an address removed.
         schedules (int):
         suppressions_kept (int): Suppressions that remain in effect but no longer show a masked address or a note.
+        knew_no_address (bool | Unset): True if the request had no `addresses` and the recipient had no stored ones.
+            Data that is stored under an address
+            alone was then not found. Erase again with `addresses`.
         replies (int | Unset): Replies that a sink had yet to confirm.
     """
 
@@ -47,6 +50,7 @@ class Erasure:
     schedules: int
     suppressions_kept: int
     replies: int | Unset = UNSET
+    knew_no_address: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -74,6 +78,8 @@ class Erasure:
 
         suppressions_kept = self.suppressions_kept
 
+        knew_no_address = self.knew_no_address
+
         replies = self.replies
 
         field_dict: dict[str, Any] = {}
@@ -94,6 +100,8 @@ class Erasure:
                 "suppressions_kept": suppressions_kept,
             }
         )
+        if knew_no_address is not UNSET:
+            field_dict["knew_no_address"] = knew_no_address
         if replies is not UNSET:
             field_dict["replies"] = replies
 
@@ -126,6 +134,8 @@ class Erasure:
 
         suppressions_kept = d.pop("suppressions_kept")
 
+        knew_no_address = d.pop("knew_no_address", UNSET)
+
         replies = d.pop("replies", UNSET)
 
         erasure = cls(
@@ -141,6 +151,7 @@ class Erasure:
             profiles=profiles,
             schedules=schedules,
             suppressions_kept=suppressions_kept,
+            knew_no_address=knew_no_address,
             replies=replies,
         )
 

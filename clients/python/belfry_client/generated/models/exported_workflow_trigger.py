@@ -7,8 +7,11 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from attrs import define as _attrs_define
 from attrs import field as _attrs_field
 
+from ..types import UNSET, Unset
+
 if TYPE_CHECKING:
     from ..models.exported_workflow_trigger_data import ExportedWorkflowTriggerData
+    from ..models.exported_workflow_trigger_labels import ExportedWorkflowTriggerLabels
 
 
 T = TypeVar("T", bound="ExportedWorkflowTrigger")
@@ -24,6 +27,8 @@ class ExportedWorkflowTrigger:
         id (str):
         is_actor (bool): Whether the person is the trigger's actor.
         workflow (str):
+        labels (ExportedWorkflowTriggerLabels | Unset): The trigger's `reference`, `group`, `scope` and `metadata`, if
+            it has any.
     """
 
     created_at: datetime.datetime
@@ -31,6 +36,7 @@ class ExportedWorkflowTrigger:
     id: str
     is_actor: bool
     workflow: str
+    labels: ExportedWorkflowTriggerLabels | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -44,6 +50,10 @@ class ExportedWorkflowTrigger:
 
         workflow = self.workflow
 
+        labels: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.labels, Unset):
+            labels = self.labels.to_dict()
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -55,12 +65,15 @@ class ExportedWorkflowTrigger:
                 "workflow": workflow,
             }
         )
+        if labels is not UNSET:
+            field_dict["labels"] = labels
 
         return field_dict
 
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.exported_workflow_trigger_data import ExportedWorkflowTriggerData  # noqa: PLC0415
+        from ..models.exported_workflow_trigger_labels import ExportedWorkflowTriggerLabels  # noqa: PLC0415
 
         d = dict(src_dict)
         created_at = datetime.datetime.fromisoformat(d.pop("created_at"))
@@ -73,12 +86,20 @@ class ExportedWorkflowTrigger:
 
         workflow = d.pop("workflow")
 
+        _labels = d.pop("labels", UNSET)
+        labels: ExportedWorkflowTriggerLabels | Unset
+        if isinstance(_labels, Unset):
+            labels = UNSET
+        else:
+            labels = ExportedWorkflowTriggerLabels.from_dict(_labels)
+
         exported_workflow_trigger = cls(
             created_at=created_at,
             data=data,
             id=id,
             is_actor=is_actor,
             workflow=workflow,
+            labels=labels,
         )
 
         exported_workflow_trigger.additional_properties = d

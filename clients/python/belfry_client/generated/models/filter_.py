@@ -40,8 +40,7 @@ class Filter:
         unique (list[str] | Unset): Business keys; requires `class`. Results are in this order. Cannot be combined with
             `keys`.
         workflow (str | Unset): The name of the workflow that sent the notification, or `@topic` for topic
-            notifications. If this is the only
-            filter, the workflow's unfinished runs are cancelled too.
+            notifications.
     """
 
     accepted_from: datetime.datetime | Unset = UNSET

@@ -21,6 +21,10 @@ class NewCancellation:
         filter_ (Filter): Selects the notifications to cancel. At least one filter is required, and all must match.
         cursor (str | Unset): The `next_cursor` of a previous response for the same filter.
         dry_run (bool | Unset): Only count what would be cancelled.
+        runs (bool | Unset): Also ends the unfinished runs of the matching triggers. The filter may then have only
+            `workflow`, `recipient`,
+            `reference`, `group` and the times, which are those of the triggers. Defaults to true if `workflow` is the only
+            filter, and otherwise to false.
         why (str | Unset): The reason, recorded in the timelines. Required unless `dry_run` is set.
     """
 
@@ -28,6 +32,7 @@ class NewCancellation:
     cursor: str | Unset = UNSET
     dry_run: bool | Unset = UNSET
     why: str | Unset = UNSET
+    runs: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         filter_ = self.filter_.to_dict()
@@ -35,6 +40,8 @@ class NewCancellation:
         cursor = self.cursor
 
         dry_run = self.dry_run
+
+        runs = self.runs
 
         why = self.why
 
@@ -49,6 +56,8 @@ class NewCancellation:
             field_dict["cursor"] = cursor
         if dry_run is not UNSET:
             field_dict["dry_run"] = dry_run
+        if runs is not UNSET:
+            field_dict["runs"] = runs
         if why is not UNSET:
             field_dict["why"] = why
 
@@ -65,12 +74,15 @@ class NewCancellation:
 
         dry_run = d.pop("dry_run", UNSET)
 
+        runs = d.pop("runs", UNSET)
+
         why = d.pop("why", UNSET)
 
         new_cancellation = cls(
             filter_=filter_,
             cursor=cursor,
             dry_run=dry_run,
+            runs=runs,
             why=why,
         )
 

@@ -17,10 +17,14 @@ class NewWorkflowCancellation:
         cancel_key (str): The `cancel_key` of the triggers.
         recipients (list[str] | Unset): Cancels only these recipients' runs. Omit it to cancel all. A guest is
             `belfry:guest:ADDRESS`.
+        sequence (int | Unset): Cancels the triggers with the same or a lower `sequence` and their unsent messages, even
+            those that arrive
+            later, and spares those with a higher one. Not allowed with `recipients`.
     """
 
     cancel_key: str
     recipients: list[str] | Unset = UNSET
+    sequence: int | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         cancel_key = self.cancel_key
@@ -28,6 +32,8 @@ class NewWorkflowCancellation:
         recipients: list[str] | Unset = UNSET
         if not isinstance(self.recipients, Unset):
             recipients = self.recipients
+
+        sequence = self.sequence
 
         field_dict: dict[str, Any] = {}
 
@@ -38,6 +44,8 @@ class NewWorkflowCancellation:
         )
         if recipients is not UNSET:
             field_dict["recipients"] = recipients
+        if sequence is not UNSET:
+            field_dict["sequence"] = sequence
 
         return field_dict
 
@@ -48,9 +56,12 @@ class NewWorkflowCancellation:
 
         recipients = cast(list[str], d.pop("recipients", UNSET))
 
+        sequence = d.pop("sequence", UNSET)
+
         new_workflow_cancellation = cls(
             cancel_key=cancel_key,
             recipients=recipients,
+            sequence=sequence,
         )
 
         return new_workflow_cancellation

@@ -42,6 +42,10 @@ class Trigger:
         cancelled_at (datetime.datetime | Unset): When all its runs were cancelled.
         invalid_profiles (TriggerInvalidProfiles | Unset): With `partial`: the first 20 problems of the inline profiles
             that were left out, by JSON pointer.
+        sequence (int | Unset): The request's `sequence`.
+        superseded (bool | Unset): Present if a higher `sequence`, or a cancellation with the same, had arrived first.
+            The trigger is then
+            `cancelled` and has no runs.
     """
 
     created_at: datetime.datetime
@@ -59,6 +63,8 @@ class Trigger:
     brand: str | Unset = UNSET
     cancelled_at: datetime.datetime | Unset = UNSET
     invalid_profiles: TriggerInvalidProfiles | Unset = UNSET
+    sequence: int | Unset = UNSET
+    superseded: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -96,6 +102,10 @@ class Trigger:
         if not isinstance(self.invalid_profiles, Unset):
             invalid_profiles = self.invalid_profiles.to_dict()
 
+        sequence = self.sequence
+
+        superseded = self.superseded
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -121,6 +131,10 @@ class Trigger:
             field_dict["cancelled_at"] = cancelled_at
         if invalid_profiles is not UNSET:
             field_dict["invalid_profiles"] = invalid_profiles
+        if sequence is not UNSET:
+            field_dict["sequence"] = sequence
+        if superseded is not UNSET:
+            field_dict["superseded"] = superseded
 
         return field_dict
 
@@ -171,6 +185,10 @@ class Trigger:
         else:
             invalid_profiles = TriggerInvalidProfiles.from_dict(_invalid_profiles)
 
+        sequence = d.pop("sequence", UNSET)
+
+        superseded = d.pop("superseded", UNSET)
+
         trigger = cls(
             created_at=created_at,
             id=id,
@@ -187,6 +205,8 @@ class Trigger:
             brand=brand,
             cancelled_at=cancelled_at,
             invalid_profiles=invalid_profiles,
+            sequence=sequence,
+            superseded=superseded,
         )
 
         trigger.additional_properties = d

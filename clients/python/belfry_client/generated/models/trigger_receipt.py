@@ -27,6 +27,9 @@ class TriggerReceipt:
         workflow (str): The workflow's name, or `@topic` for a topic notification.
         invalid_profiles (TriggerReceiptInvalidProfiles | Unset): With `partial`: the first 20 problems of the inline
             profiles that were left out, by JSON pointer.
+        sequence (int | Unset): The request's `sequence`.
+        superseded (bool | Unset): Present if a higher `sequence`, or a cancellation with the same, had arrived first.
+            The trigger sends nothing.
     """
 
     created_at: datetime.datetime
@@ -34,6 +37,8 @@ class TriggerReceipt:
     version: str
     workflow: str
     invalid_profiles: TriggerReceiptInvalidProfiles | Unset = UNSET
+    sequence: int | Unset = UNSET
+    superseded: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -49,6 +54,10 @@ class TriggerReceipt:
         if not isinstance(self.invalid_profiles, Unset):
             invalid_profiles = self.invalid_profiles.to_dict()
 
+        sequence = self.sequence
+
+        superseded = self.superseded
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -61,6 +70,10 @@ class TriggerReceipt:
         )
         if invalid_profiles is not UNSET:
             field_dict["invalid_profiles"] = invalid_profiles
+        if sequence is not UNSET:
+            field_dict["sequence"] = sequence
+        if superseded is not UNSET:
+            field_dict["superseded"] = superseded
 
         return field_dict
 
@@ -84,12 +97,18 @@ class TriggerReceipt:
         else:
             invalid_profiles = TriggerReceiptInvalidProfiles.from_dict(_invalid_profiles)
 
+        sequence = d.pop("sequence", UNSET)
+
+        superseded = d.pop("superseded", UNSET)
+
         trigger_receipt = cls(
             created_at=created_at,
             id=id,
             version=version,
             workflow=workflow,
             invalid_profiles=invalid_profiles,
+            sequence=sequence,
+            superseded=superseded,
         )
 
         trigger_receipt.additional_properties = d

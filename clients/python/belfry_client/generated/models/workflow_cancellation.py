@@ -21,11 +21,15 @@ class WorkflowCancellation:
         runs_cancelled (int): Runs that were waiting or had failed.
         runs_pending (int): Runs that will be ended in the background. One that is in the middle of a `send` step may
             still send.
-        triggers (int): Triggers that have the key.
+        triggers (int): Triggers that have the key, except those with a higher `sequence`.
         unfinished_fan_outs (int): Those of them that were still creating runs. The cancellation also covers the runs
             that did not exist yet.
-        messages_cancelled (int | Unset): Unsent notifications that are cancelled too, for triggers with `replace` or a
-            step with `expires_at`. Absent if none.
+        messages_already_sent (int | Unset): Notifications that it covers and that may already have arrived. Absent if
+            none.
+        messages_cancelled (int | Unset): Unsent notifications that are cancelled too, dead letters included; see
+            `keep_messages`. Absent if none.
+        messages_in_flight (int | Unset): Notifications that it covers and that are being sent at this moment. No
+            further attempt follows. Absent if none.
     """
 
     batch_items_removed: int
@@ -35,6 +39,8 @@ class WorkflowCancellation:
     triggers: int
     unfinished_fan_outs: int
     messages_cancelled: int | Unset = UNSET
+    messages_already_sent: int | Unset = UNSET
+    messages_in_flight: int | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -50,7 +56,11 @@ class WorkflowCancellation:
 
         unfinished_fan_outs = self.unfinished_fan_outs
 
+        messages_already_sent = self.messages_already_sent
+
         messages_cancelled = self.messages_cancelled
+
+        messages_in_flight = self.messages_in_flight
 
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
@@ -64,8 +74,12 @@ class WorkflowCancellation:
                 "unfinished_fan_outs": unfinished_fan_outs,
             }
         )
+        if messages_already_sent is not UNSET:
+            field_dict["messages_already_sent"] = messages_already_sent
         if messages_cancelled is not UNSET:
             field_dict["messages_cancelled"] = messages_cancelled
+        if messages_in_flight is not UNSET:
+            field_dict["messages_in_flight"] = messages_in_flight
 
         return field_dict
 
@@ -84,7 +98,11 @@ class WorkflowCancellation:
 
         unfinished_fan_outs = d.pop("unfinished_fan_outs")
 
+        messages_already_sent = d.pop("messages_already_sent", UNSET)
+
         messages_cancelled = d.pop("messages_cancelled", UNSET)
+
+        messages_in_flight = d.pop("messages_in_flight", UNSET)
 
         workflow_cancellation = cls(
             batch_items_removed=batch_items_removed,
@@ -93,7 +111,9 @@ class WorkflowCancellation:
             runs_pending=runs_pending,
             triggers=triggers,
             unfinished_fan_outs=unfinished_fan_outs,
+            messages_already_sent=messages_already_sent,
             messages_cancelled=messages_cancelled,
+            messages_in_flight=messages_in_flight,
         )
 
         workflow_cancellation.additional_properties = d

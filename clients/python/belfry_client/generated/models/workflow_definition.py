@@ -25,6 +25,9 @@ class WorkflowDefinition:
         category (str | Unset): The category of every `send` step that names none. It implies its class.
         description (str | Unset):
         exit_on (list[str] | Unset): Events that end the recipient's run at any step, and cancel its unsent messages.
+        keep_messages (bool | Unset): Whether cancelling a run spares the messages that it has accepted and that have
+            not left yet, such as a receipt.
+            Defaults to true, unless a step has `expires_at`. `replace` and `exit_on` always stop them.
         zone (str | Unset): The IANA time zone of recipients whose own is unknown. Defaults to UTC.
     """
 
@@ -34,6 +37,7 @@ class WorkflowDefinition:
     zone: str | Unset = UNSET
     category: str | Unset = UNSET
     exit_on: list[str] | Unset = UNSET
+    keep_messages: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         class_ = self.class_
@@ -51,6 +55,8 @@ class WorkflowDefinition:
         if not isinstance(self.exit_on, Unset):
             exit_on = self.exit_on
 
+        keep_messages = self.keep_messages
+
         zone = self.zone
 
         field_dict: dict[str, Any] = {}
@@ -67,6 +73,8 @@ class WorkflowDefinition:
             field_dict["description"] = description
         if exit_on is not UNSET:
             field_dict["exit_on"] = exit_on
+        if keep_messages is not UNSET:
+            field_dict["keep_messages"] = keep_messages
         if zone is not UNSET:
             field_dict["zone"] = zone
 
@@ -92,6 +100,8 @@ class WorkflowDefinition:
 
         exit_on = cast(list[str], d.pop("exit_on", UNSET))
 
+        keep_messages = d.pop("keep_messages", UNSET)
+
         zone = d.pop("zone", UNSET)
 
         workflow_definition = cls(
@@ -100,6 +110,7 @@ class WorkflowDefinition:
             category=category,
             description=description,
             exit_on=exit_on,
+            keep_messages=keep_messages,
             zone=zone,
         )
 

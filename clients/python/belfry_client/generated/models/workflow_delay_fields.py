@@ -12,16 +12,20 @@ T = TypeVar("T", bound="WorkflowDelayFields")
 
 @_attrs_define
 class WorkflowDelayFields:
-    """Has `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`.
+    """Has `duration`, `local_time` or both; or else `until`, optionally with `before` or `after`, and
+    `local_time`.
 
-    Attributes:
-        after (str | Unset):
-        before (str | Unset):
-        duration (str | Unset):
-        if_past (str | Unset): With `until`: `skip` skips the next step if the delay's end has already passed, and sets
-            `steps.NAME.past`.
-        local_time (str | Unset): A time of day such as `09:00`, or a cron expression, in the recipient's time zone.
-        until (str | Unset): A template that gives a time, such as `{{ data.starts_at }}`.
+        Attributes:
+            after (str | Unset):
+            before (str | Unset):
+            duration (str | Unset):
+            if_past (str | Unset): With `until`: `skip` skips the next step if the delay's end has already passed, and sets
+                `steps.NAME.past`.
+                After an outage, it also skips that step if the next delay with `until` has ended too.
+            local_time (str | Unset): A time of day such as `09:00`, or a cron expression, in the recipient's time zone.
+                With `until`, it replaces
+                the time of day, and `before` and `after` are whole days.
+            until (str | Unset): A template that gives a time, such as `{{ data.starts_at }}`.
     """
 
     after: str | Unset = UNSET

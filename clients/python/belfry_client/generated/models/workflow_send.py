@@ -24,6 +24,7 @@ class WorkflowSend:
         collapse (str | Unset): A template for the notification's collapse key, such as `build-{{ data.build }}`.
         expires_at (str | Unset): A template that gives the time from which the message is no longer sent, such as `{{
             data.starts_at }}`.
+            A date lasts to its end.
         version (str | Unset): With `collapse`: a template for the notification's version, which must give an integer.
     """
 

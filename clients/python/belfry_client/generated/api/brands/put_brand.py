@@ -18,6 +18,7 @@ def _get_kwargs(
     body: NewBrand,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
     if not isinstance(if_match, Unset):
@@ -25,6 +26,9 @@ def _get_kwargs(
 
     if not isinstance(if_none_match, Unset):
         headers["If-None-Match"] = if_none_match
+
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -144,6 +148,7 @@ def sync_detailed(
     body: NewBrand,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Brand | Problem]:
     """Create or replace a brand
 
@@ -157,6 +162,7 @@ def sync_detailed(
         id (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewBrand): The values of a brand. All of them are plain text.
 
     Raises:
@@ -172,6 +178,7 @@ def sync_detailed(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -188,6 +195,7 @@ def sync(
     body: NewBrand,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Brand | Problem | None:
     """Create or replace a brand
 
@@ -201,6 +209,7 @@ def sync(
         id (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewBrand): The values of a brand. All of them are plain text.
 
     Raises:
@@ -217,6 +226,7 @@ def sync(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -227,6 +237,7 @@ async def asyncio_detailed(
     body: NewBrand,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Brand | Problem]:
     """Create or replace a brand
 
@@ -240,6 +251,7 @@ async def asyncio_detailed(
         id (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewBrand): The values of a brand. All of them are plain text.
 
     Raises:
@@ -255,6 +267,7 @@ async def asyncio_detailed(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -269,6 +282,7 @@ async def asyncio(
     body: NewBrand,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Brand | Problem | None:
     """Create or replace a brand
 
@@ -282,6 +296,7 @@ async def asyncio(
         id (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewBrand): The values of a brand. All of them are plain text.
 
     Raises:
@@ -299,5 +314,6 @@ async def asyncio(
             body=body,
             if_match=if_match,
             if_none_match=if_none_match,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -18,6 +18,7 @@ def _get_kwargs(
     body: NewCategory,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
     if not isinstance(if_match, Unset):
@@ -25,6 +26,9 @@ def _get_kwargs(
 
     if not isinstance(if_none_match, Unset):
         headers["If-None-Match"] = if_none_match
+
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -144,6 +148,7 @@ def sync_detailed(
     body: NewCategory,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Category | Problem]:
     """Create or replace a category
 
@@ -155,6 +160,7 @@ def sync_detailed(
         name (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewCategory): Something that recipients can opt out of, such as "Mentions".
 
     Raises:
@@ -170,6 +176,7 @@ def sync_detailed(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -186,6 +193,7 @@ def sync(
     body: NewCategory,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Category | Problem | None:
     """Create or replace a category
 
@@ -197,6 +205,7 @@ def sync(
         name (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewCategory): Something that recipients can opt out of, such as "Mentions".
 
     Raises:
@@ -213,6 +222,7 @@ def sync(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -223,6 +233,7 @@ async def asyncio_detailed(
     body: NewCategory,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Category | Problem]:
     """Create or replace a category
 
@@ -234,6 +245,7 @@ async def asyncio_detailed(
         name (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewCategory): Something that recipients can opt out of, such as "Mentions".
 
     Raises:
@@ -249,6 +261,7 @@ async def asyncio_detailed(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -263,6 +276,7 @@ async def asyncio(
     body: NewCategory,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Category | Problem | None:
     """Create or replace a category
 
@@ -274,6 +288,7 @@ async def asyncio(
         name (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewCategory): Something that recipients can opt out of, such as "Mentions".
 
     Raises:
@@ -291,5 +306,6 @@ async def asyncio(
             body=body,
             if_match=if_match,
             if_none_match=if_none_match,
+            idempotency_key=idempotency_key,
         )
     ).parsed

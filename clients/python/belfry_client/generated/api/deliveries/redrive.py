@@ -141,11 +141,11 @@ def sync_detailed(
 ) -> Response[Delivery | Problem]:
     """Redrive a delivery
 
-     Requeues a failed or parked delivery as the same send, because the provider accepted nothing.
-    Repeating the request
-    with the same key does nothing and returns the delivery's current state. A different request with
-    the same key is
-    rejected.
+     Requeues a failed or parked delivery as the same send, because the provider accepted nothing. One
+    that was cancelled
+    gets 409. Repeating the request with the same key does nothing and returns the delivery's current
+    state. A different
+    request with the same key is rejected.
 
     Args:
         id (str):
@@ -182,11 +182,11 @@ def sync(
 ) -> Delivery | Problem | None:
     """Redrive a delivery
 
-     Requeues a failed or parked delivery as the same send, because the provider accepted nothing.
-    Repeating the request
-    with the same key does nothing and returns the delivery's current state. A different request with
-    the same key is
-    rejected.
+     Requeues a failed or parked delivery as the same send, because the provider accepted nothing. One
+    that was cancelled
+    gets 409. Repeating the request with the same key does nothing and returns the delivery's current
+    state. A different
+    request with the same key is rejected.
 
     Args:
         id (str):
@@ -218,11 +218,11 @@ async def asyncio_detailed(
 ) -> Response[Delivery | Problem]:
     """Redrive a delivery
 
-     Requeues a failed or parked delivery as the same send, because the provider accepted nothing.
-    Repeating the request
-    with the same key does nothing and returns the delivery's current state. A different request with
-    the same key is
-    rejected.
+     Requeues a failed or parked delivery as the same send, because the provider accepted nothing. One
+    that was cancelled
+    gets 409. Repeating the request with the same key does nothing and returns the delivery's current
+    state. A different
+    request with the same key is rejected.
 
     Args:
         id (str):
@@ -257,11 +257,11 @@ async def asyncio(
 ) -> Delivery | Problem | None:
     """Redrive a delivery
 
-     Requeues a failed or parked delivery as the same send, because the provider accepted nothing.
-    Repeating the request
-    with the same key does nothing and returns the delivery's current state. A different request with
-    the same key is
-    rejected.
+     Requeues a failed or parked delivery as the same send, because the provider accepted nothing. One
+    that was cancelled
+    gets 409. Repeating the request with the same key does nothing and returns the delivery's current
+    state. A different
+    request with the same key is rejected.
 
     Args:
         id (str):

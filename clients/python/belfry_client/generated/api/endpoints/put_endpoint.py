@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.endpoint_secret import EndpointSecret
 from ...models.new_endpoint import NewEndpoint
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     id: str,
     *,
     body: NewEndpoint,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -77,6 +80,11 @@ def _parse_response(
 
         return response_408
 
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
+
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
 
@@ -134,6 +142,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewEndpoint,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[EndpointSecret | Problem]:
     """Register an endpoint
 
@@ -145,6 +154,7 @@ def sync_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (NewEndpoint):
 
     Raises:
@@ -158,6 +168,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -172,6 +183,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewEndpoint,
+    idempotency_key: str | Unset = UNSET,
 ) -> EndpointSecret | Problem | None:
     """Register an endpoint
 
@@ -183,6 +195,7 @@ def sync(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (NewEndpoint):
 
     Raises:
@@ -197,6 +210,7 @@ def sync(
         id=id,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -205,6 +219,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewEndpoint,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[EndpointSecret | Problem]:
     """Register an endpoint
 
@@ -216,6 +231,7 @@ async def asyncio_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (NewEndpoint):
 
     Raises:
@@ -229,6 +245,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -241,6 +258,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewEndpoint,
+    idempotency_key: str | Unset = UNSET,
 ) -> EndpointSecret | Problem | None:
     """Register an endpoint
 
@@ -252,6 +270,7 @@ async def asyncio(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (NewEndpoint):
 
     Raises:
@@ -267,5 +286,6 @@ async def asyncio(
             id=id,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.inbox_mark import InboxMark
 from ...models.problem import Problem
 from ...models.unread import Unread
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     recipient: str,
     *,
     body: InboxMark,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -135,6 +138,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: InboxMark,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Unread]:
     """Mark messages
 
@@ -144,6 +148,7 @@ def sync_detailed(
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxMark):
 
     Raises:
@@ -157,6 +162,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         recipient=recipient,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -171,6 +177,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: InboxMark,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Unread | None:
     """Mark messages
 
@@ -180,6 +187,7 @@ def sync(
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxMark):
 
     Raises:
@@ -194,6 +202,7 @@ def sync(
         recipient=recipient,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -202,6 +211,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: InboxMark,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Unread]:
     """Mark messages
 
@@ -211,6 +221,7 @@ async def asyncio_detailed(
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxMark):
 
     Raises:
@@ -224,6 +235,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         recipient=recipient,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -236,6 +248,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: InboxMark,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Unread | None:
     """Mark messages
 
@@ -245,6 +258,7 @@ async def asyncio(
 
     Args:
         recipient (str):
+        idempotency_key (str | Unset):
         body (InboxMark):
 
     Raises:
@@ -260,5 +274,6 @@ async def asyncio(
             recipient=recipient,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -141,11 +141,12 @@ def sync_detailed(
 
      For API keys only. Removes a request's messages from every inbox, and keeps out those that have not
     arrived. Also
-    cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed
-    only if the
-    withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is
-    accepted within
-    the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+    cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if
+    the withdrawal
+    covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a
+    request that is
+    accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
+    later triggers.
 
     Args:
         idempotency_key (str | Unset):
@@ -182,11 +183,12 @@ def sync(
 
      For API keys only. Removes a request's messages from every inbox, and keeps out those that have not
     arrived. Also
-    cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed
-    only if the
-    withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is
-    accepted within
-    the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+    cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if
+    the withdrawal
+    covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a
+    request that is
+    accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
+    later triggers.
 
     Args:
         idempotency_key (str | Unset):
@@ -218,11 +220,12 @@ async def asyncio_detailed(
 
      For API keys only. Removes a request's messages from every inbox, and keeps out those that have not
     arrived. Also
-    cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed
-    only if the
-    withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is
-    accepted within
-    the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+    cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if
+    the withdrawal
+    covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a
+    request that is
+    accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
+    later triggers.
 
     Args:
         idempotency_key (str | Unset):
@@ -257,11 +260,12 @@ async def asyncio(
 
      For API keys only. Removes a request's messages from every inbox, and keeps out those that have not
     arrived. Also
-    cancels the notification's waiting deliveries, or the trigger's runs. A batch's message is removed
-    only if the
-    withdrawal covers all of its items. An unknown id is not an error, and also covers a request that is
-    accepted within
-    the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+    cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if
+    the withdrawal
+    covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a
+    request that is
+    accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
+    later triggers.
 
     Args:
         idempotency_key (str | Unset):

@@ -147,7 +147,9 @@ def sync_detailed(
 ) -> Response[Cancellation | Problem]:
     """Cancel one notification
 
-     Stops all further attempts, including for deliveries that are being sent right now. Safe to repeat.
+     Stops all further attempts, including for deliveries that are being sent right now, and redrives of
+    dead letters. Safe
+    to repeat.
 
     Args:
         id (str):
@@ -184,7 +186,9 @@ def sync(
 ) -> Cancellation | Problem | None:
     """Cancel one notification
 
-     Stops all further attempts, including for deliveries that are being sent right now. Safe to repeat.
+     Stops all further attempts, including for deliveries that are being sent right now, and redrives of
+    dead letters. Safe
+    to repeat.
 
     Args:
         id (str):
@@ -216,7 +220,9 @@ async def asyncio_detailed(
 ) -> Response[Cancellation | Problem]:
     """Cancel one notification
 
-     Stops all further attempts, including for deliveries that are being sent right now. Safe to repeat.
+     Stops all further attempts, including for deliveries that are being sent right now, and redrives of
+    dead letters. Safe
+    to repeat.
 
     Args:
         id (str):
@@ -251,7 +257,9 @@ async def asyncio(
 ) -> Cancellation | Problem | None:
     """Cancel one notification
 
-     Stops all further attempts, including for deliveries that are being sent right now. Safe to repeat.
+     Stops all further attempts, including for deliveries that are being sent right now, and redrives of
+    dead letters. Safe
+    to repeat.
 
     Args:
         id (str):

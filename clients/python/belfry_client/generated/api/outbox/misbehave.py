@@ -8,14 +8,17 @@ from ...client import AuthenticatedClient, Client
 from ...models.misbehave import Misbehave
 from ...models.misbehaving import Misbehaving
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: Misbehave,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -65,6 +68,11 @@ def _parse_response(*, client: AuthenticatedClient | Client, response: httpx.Res
         response_408 = Problem.from_dict(response.json())
 
         return response_408
+
+    if response.status_code == 409:
+        response_409 = Problem.from_dict(response.json())
+
+        return response_409
 
     if response.status_code == 413:
         response_413 = Problem.from_dict(response.json())
@@ -117,12 +125,14 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: Misbehave,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Misbehaving | Problem]:
     """Simulate failures in the outbox
 
      Use this to see how failures are handled. Omitted fields stay unchanged.
 
     Args:
+        idempotency_key (str | Unset):
         body (Misbehave): Fault injection: how many of the outbox's next calls fail in each way. 0
             turns a fault off.
 
@@ -136,6 +146,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -149,12 +160,14 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: Misbehave,
+    idempotency_key: str | Unset = UNSET,
 ) -> Misbehaving | Problem | None:
     """Simulate failures in the outbox
 
      Use this to see how failures are handled. Omitted fields stay unchanged.
 
     Args:
+        idempotency_key (str | Unset):
         body (Misbehave): Fault injection: how many of the outbox's next calls fail in each way. 0
             turns a fault off.
 
@@ -169,6 +182,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -176,12 +190,14 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: Misbehave,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Misbehaving | Problem]:
     """Simulate failures in the outbox
 
      Use this to see how failures are handled. Omitted fields stay unchanged.
 
     Args:
+        idempotency_key (str | Unset):
         body (Misbehave): Fault injection: how many of the outbox's next calls fail in each way. 0
             turns a fault off.
 
@@ -195,6 +211,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -206,12 +223,14 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: Misbehave,
+    idempotency_key: str | Unset = UNSET,
 ) -> Misbehaving | Problem | None:
     """Simulate failures in the outbox
 
      Use this to see how failures are handled. Omitted fields stay unchanged.
 
     Args:
+        idempotency_key (str | Unset):
         body (Misbehave): Fault injection: how many of the outbox's next calls fail in each way. 0
             turns a fault off.
 
@@ -227,5 +246,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

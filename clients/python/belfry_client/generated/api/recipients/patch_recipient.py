@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.problem import Problem
 from ...models.profile_patch import ProfilePatch
 from ...models.stored_recipient import StoredRecipient
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     id: str,
     *,
     body: ProfilePatch,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "patch",
@@ -139,6 +142,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: ProfilePatch,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredRecipient]:
     """Change part of a recipient
 
@@ -146,6 +150,7 @@ def sync_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (ProfilePatch): Changes to a profile. Omitted fields and attributes stay, and `null`
             removes one.
 
@@ -160,6 +165,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -174,6 +180,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: ProfilePatch,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredRecipient | None:
     """Change part of a recipient
 
@@ -181,6 +188,7 @@ def sync(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (ProfilePatch): Changes to a profile. Omitted fields and attributes stay, and `null`
             removes one.
 
@@ -196,6 +204,7 @@ def sync(
         id=id,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -204,6 +213,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: ProfilePatch,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredRecipient]:
     """Change part of a recipient
 
@@ -211,6 +221,7 @@ async def asyncio_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (ProfilePatch): Changes to a profile. Omitted fields and attributes stay, and `null`
             removes one.
 
@@ -225,6 +236,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -237,6 +249,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: ProfilePatch,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredRecipient | None:
     """Change part of a recipient
 
@@ -244,6 +257,7 @@ async def asyncio(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (ProfilePatch): Changes to a profile. Omitted fields and attributes stay, and `null`
             removes one.
 
@@ -260,5 +274,6 @@ async def asyncio(
             id=id,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -9,7 +9,7 @@ from ...client import AuthenticatedClient, Client
 from ...models.destination import Destination
 from ...models.new_destination import NewDestination
 from ...models.problem import Problem
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
@@ -17,8 +17,11 @@ def _get_kwargs(
     destination: str,
     *,
     body: NewDestination,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -140,6 +143,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewDestination,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Destination | Problem]:
     """Create or replace a destination
 
@@ -150,6 +154,7 @@ def sync_detailed(
     Args:
         id (str):
         destination (str):
+        idempotency_key (str | Unset):
         body (NewDestination): Where a recipient gets chat messages or webhooks: exactly one of
             `chat`, `webhook`, `endpoint` and `slack`.
 
@@ -165,6 +170,7 @@ def sync_detailed(
         id=id,
         destination=destination,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -180,6 +186,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewDestination,
+    idempotency_key: str | Unset = UNSET,
 ) -> Destination | Problem | None:
     """Create or replace a destination
 
@@ -190,6 +197,7 @@ def sync(
     Args:
         id (str):
         destination (str):
+        idempotency_key (str | Unset):
         body (NewDestination): Where a recipient gets chat messages or webhooks: exactly one of
             `chat`, `webhook`, `endpoint` and `slack`.
 
@@ -206,6 +214,7 @@ def sync(
         destination=destination,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -215,6 +224,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewDestination,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Destination | Problem]:
     """Create or replace a destination
 
@@ -225,6 +235,7 @@ async def asyncio_detailed(
     Args:
         id (str):
         destination (str):
+        idempotency_key (str | Unset):
         body (NewDestination): Where a recipient gets chat messages or webhooks: exactly one of
             `chat`, `webhook`, `endpoint` and `slack`.
 
@@ -240,6 +251,7 @@ async def asyncio_detailed(
         id=id,
         destination=destination,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -253,6 +265,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewDestination,
+    idempotency_key: str | Unset = UNSET,
 ) -> Destination | Problem | None:
     """Create or replace a destination
 
@@ -263,6 +276,7 @@ async def asyncio(
     Args:
         id (str):
         destination (str):
+        idempotency_key (str | Unset):
         body (NewDestination): Where a recipient gets chat messages or webhooks: exactly one of
             `chat`, `webhook`, `endpoint` and `slack`.
 
@@ -280,5 +294,6 @@ async def asyncio(
             destination=destination,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.problem import Problem
 from ...models.profile import Profile
 from ...models.stored_recipient import StoredRecipient
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     id: str,
     *,
     body: Profile,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -139,6 +142,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: Profile,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredRecipient]:
     """Create or update a recipient
 
@@ -146,6 +150,7 @@ def sync_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (Profile): A recipient's stored details, excluding devices.
 
     Raises:
@@ -159,6 +164,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -173,6 +179,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: Profile,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredRecipient | None:
     """Create or update a recipient
 
@@ -180,6 +187,7 @@ def sync(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (Profile): A recipient's stored details, excluding devices.
 
     Raises:
@@ -194,6 +202,7 @@ def sync(
         id=id,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -202,6 +211,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: Profile,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | StoredRecipient]:
     """Create or update a recipient
 
@@ -209,6 +219,7 @@ async def asyncio_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (Profile): A recipient's stored details, excluding devices.
 
     Raises:
@@ -222,6 +233,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -234,6 +246,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: Profile,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | StoredRecipient | None:
     """Create or update a recipient
 
@@ -241,6 +254,7 @@ async def asyncio(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (Profile): A recipient's stored details, excluding devices.
 
     Raises:
@@ -256,5 +270,6 @@ async def asyncio(
             id=id,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

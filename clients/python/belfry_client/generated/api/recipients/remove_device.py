@@ -121,8 +121,9 @@ def sync_detailed(
 ) -> Response[Any | Problem]:
     """Remove a device
 
-     Nothing more is sent to the device or its Live Activities. Idempotent.
-    Also accepts the recipient's token with `devices`.
+     Nothing more is sent to the device or its Live Activities, except an activity's `end` that was
+    already accepted.
+    Idempotent. Also accepts the recipient's token with `devices`.
 
     Args:
         id (str):
@@ -159,8 +160,9 @@ def sync(
 ) -> Any | Problem | None:
     """Remove a device
 
-     Nothing more is sent to the device or its Live Activities. Idempotent.
-    Also accepts the recipient's token with `devices`.
+     Nothing more is sent to the device or its Live Activities, except an activity's `end` that was
+    already accepted.
+    Idempotent. Also accepts the recipient's token with `devices`.
 
     Args:
         id (str):
@@ -192,8 +194,9 @@ async def asyncio_detailed(
 ) -> Response[Any | Problem]:
     """Remove a device
 
-     Nothing more is sent to the device or its Live Activities. Idempotent.
-    Also accepts the recipient's token with `devices`.
+     Nothing more is sent to the device or its Live Activities, except an activity's `end` that was
+    already accepted.
+    Idempotent. Also accepts the recipient's token with `devices`.
 
     Args:
         id (str):
@@ -228,8 +231,9 @@ async def asyncio(
 ) -> Any | Problem | None:
     """Remove a device
 
-     Nothing more is sent to the device or its Live Activities. Idempotent.
-    Also accepts the recipient's token with `devices`.
+     Nothing more is sent to the device or its Live Activities, except an activity's `end` that was
+    already accepted.
+    Idempotent. Also accepts the recipient's token with `devices`.
 
     Args:
         id (str):

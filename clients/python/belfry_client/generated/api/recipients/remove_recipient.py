@@ -118,9 +118,11 @@ def sync_detailed(
 ) -> Response[Any | Problem]:
     """Delete a recipient
 
-     Also deletes the recipient's devices, destinations and topic subscriptions. Notifications that were
-    already accepted
-    still go to other addresses. Idempotent.
+     Also deletes the recipient's devices, destinations, topic subscriptions and inbox, ends their
+    workflow runs, and takes
+    them out of schedules and broadcasts. Of their preferences, only opt-outs remain. Messages and
+    workflow steps that were
+    due at once still go to their email address and phone number. Idempotent.
 
     Args:
         id (str):
@@ -154,9 +156,11 @@ def sync(
 ) -> Any | Problem | None:
     """Delete a recipient
 
-     Also deletes the recipient's devices, destinations and topic subscriptions. Notifications that were
-    already accepted
-    still go to other addresses. Idempotent.
+     Also deletes the recipient's devices, destinations, topic subscriptions and inbox, ends their
+    workflow runs, and takes
+    them out of schedules and broadcasts. Of their preferences, only opt-outs remain. Messages and
+    workflow steps that were
+    due at once still go to their email address and phone number. Idempotent.
 
     Args:
         id (str):
@@ -185,9 +189,11 @@ async def asyncio_detailed(
 ) -> Response[Any | Problem]:
     """Delete a recipient
 
-     Also deletes the recipient's devices, destinations and topic subscriptions. Notifications that were
-    already accepted
-    still go to other addresses. Idempotent.
+     Also deletes the recipient's devices, destinations, topic subscriptions and inbox, ends their
+    workflow runs, and takes
+    them out of schedules and broadcasts. Of their preferences, only opt-outs remain. Messages and
+    workflow steps that were
+    due at once still go to their email address and phone number. Idempotent.
 
     Args:
         id (str):
@@ -219,9 +225,11 @@ async def asyncio(
 ) -> Any | Problem | None:
     """Delete a recipient
 
-     Also deletes the recipient's devices, destinations and topic subscriptions. Notifications that were
-    already accepted
-    still go to other addresses. Idempotent.
+     Also deletes the recipient's devices, destinations, topic subscriptions and inbox, ends their
+    workflow runs, and takes
+    them out of schedules and broadcasts. Of their preferences, only opt-outs remain. Messages and
+    workflow steps that were
+    due at once still go to their email address and phone number. Idempotent.
 
     Args:
         id (str):

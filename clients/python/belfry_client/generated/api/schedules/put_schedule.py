@@ -17,8 +17,11 @@ def _get_kwargs(
     *,
     body: NewSchedule,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -144,6 +147,7 @@ def sync_detailed(
     client: AuthenticatedClient,
     body: NewSchedule,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Schedule]:
     """Create or update a schedule
 
@@ -158,6 +162,7 @@ def sync_detailed(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (NewSchedule): The definition of a recurring notification.
 
     Raises:
@@ -172,6 +177,7 @@ def sync_detailed(
         name=name,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -187,6 +193,7 @@ def sync(
     client: AuthenticatedClient,
     body: NewSchedule,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Schedule | None:
     """Create or update a schedule
 
@@ -201,6 +208,7 @@ def sync(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (NewSchedule): The definition of a recurring notification.
 
     Raises:
@@ -216,6 +224,7 @@ def sync(
         client=client,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -225,6 +234,7 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     body: NewSchedule,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Schedule]:
     """Create or update a schedule
 
@@ -239,6 +249,7 @@ async def asyncio_detailed(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (NewSchedule): The definition of a recurring notification.
 
     Raises:
@@ -253,6 +264,7 @@ async def asyncio_detailed(
         name=name,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -266,6 +278,7 @@ async def asyncio(
     client: AuthenticatedClient,
     body: NewSchedule,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Schedule | None:
     """Create or update a schedule
 
@@ -280,6 +293,7 @@ async def asyncio(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (NewSchedule): The definition of a recurring notification.
 
     Raises:
@@ -296,5 +310,6 @@ async def asyncio(
             client=client,
             body=body,
             dry_run=dry_run,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -19,6 +19,7 @@ def _get_kwargs(
     body: SettingValues,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
     if not isinstance(if_match, Unset):
@@ -26,6 +27,9 @@ def _get_kwargs(
 
     if not isinstance(if_none_match, Unset):
         headers["If-None-Match"] = if_none_match
+
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -149,6 +153,7 @@ def sync_detailed(
     body: SettingValues,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | SettingView]:
     """Create or replace a setting
 
@@ -163,6 +168,7 @@ def sync_detailed(
         name (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (SettingValues): An entry's keys, as in the configuration file, but with secrets in
             place of their `_file` keys.
 
@@ -180,6 +186,7 @@ def sync_detailed(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -197,6 +204,7 @@ def sync(
     body: SettingValues,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | SettingView | None:
     """Create or replace a setting
 
@@ -211,6 +219,7 @@ def sync(
         name (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (SettingValues): An entry's keys, as in the configuration file, but with secrets in
             place of their `_file` keys.
 
@@ -229,6 +238,7 @@ def sync(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -240,6 +250,7 @@ async def asyncio_detailed(
     body: SettingValues,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | SettingView]:
     """Create or replace a setting
 
@@ -254,6 +265,7 @@ async def asyncio_detailed(
         name (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (SettingValues): An entry's keys, as in the configuration file, but with secrets in
             place of their `_file` keys.
 
@@ -271,6 +283,7 @@ async def asyncio_detailed(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -286,6 +299,7 @@ async def asyncio(
     body: SettingValues,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | SettingView | None:
     """Create or replace a setting
 
@@ -300,6 +314,7 @@ async def asyncio(
         name (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (SettingValues): An entry's keys, as in the configuration file, but with secrets in
             place of their `_file` keys.
 
@@ -319,5 +334,6 @@ async def asyncio(
             body=body,
             if_match=if_match,
             if_none_match=if_none_match,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_slack_connection import NewSlackConnection
 from ...models.problem import Problem
 from ...models.slack_connection import SlackConnection
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     id: str,
     *,
     body: NewSlackConnection,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -134,6 +137,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewSlackConnection,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | SlackConnection]:
     """Connect Slack with a bot token
 
@@ -143,6 +147,7 @@ def sync_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (NewSlackConnection):
 
     Raises:
@@ -156,6 +161,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -170,6 +176,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewSlackConnection,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | SlackConnection | None:
     """Connect Slack with a bot token
 
@@ -179,6 +186,7 @@ def sync(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (NewSlackConnection):
 
     Raises:
@@ -193,6 +201,7 @@ def sync(
         id=id,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -201,6 +210,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewSlackConnection,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | SlackConnection]:
     """Connect Slack with a bot token
 
@@ -210,6 +220,7 @@ async def asyncio_detailed(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (NewSlackConnection):
 
     Raises:
@@ -223,6 +234,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         id=id,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -235,6 +247,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewSlackConnection,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | SlackConnection | None:
     """Connect Slack with a bot token
 
@@ -244,6 +257,7 @@ async def asyncio(
 
     Args:
         id (str):
+        idempotency_key (str | Unset):
         body (NewSlackConnection):
 
     Raises:
@@ -259,5 +273,6 @@ async def asyncio(
             id=id,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -8,14 +8,17 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_suppression import NewSuppression
 from ...models.problem import Problem
 from ...models.suppression import Suppression
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     *,
     body: NewSuppression,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "post",
@@ -132,6 +135,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewSuppression,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Suppression]:
     """Suppress an address
 
@@ -143,6 +147,7 @@ def sync_detailed(
     it.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewSuppression): Blocks all messages, or those of one category, to an address.
 
     Raises:
@@ -155,6 +160,7 @@ def sync_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -168,6 +174,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewSuppression,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Suppression | None:
     """Suppress an address
 
@@ -179,6 +186,7 @@ def sync(
     it.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewSuppression): Blocks all messages, or those of one category, to an address.
 
     Raises:
@@ -192,6 +200,7 @@ def sync(
     return sync_detailed(
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -199,6 +208,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewSuppression,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Suppression]:
     """Suppress an address
 
@@ -210,6 +220,7 @@ async def asyncio_detailed(
     it.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewSuppression): Blocks all messages, or those of one category, to an address.
 
     Raises:
@@ -222,6 +233,7 @@ async def asyncio_detailed(
 
     kwargs = _get_kwargs(
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -233,6 +245,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewSuppression,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Suppression | None:
     """Suppress an address
 
@@ -244,6 +257,7 @@ async def asyncio(
     it.
 
     Args:
+        idempotency_key (str | Unset):
         body (NewSuppression): Blocks all messages, or those of one category, to an address.
 
     Raises:
@@ -258,5 +272,6 @@ async def asyncio(
         await asyncio_detailed(
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -9,15 +9,18 @@ from ...client import AuthenticatedClient, Client
 from ...models.new_template import NewTemplate
 from ...models.problem import Problem
 from ...models.saved_template import SavedTemplate
-from ...types import Response
+from ...types import UNSET, Response, Unset
 
 
 def _get_kwargs(
     name: str,
     *,
     body: NewTemplate,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -134,6 +137,7 @@ def sync_detailed(
     *,
     client: AuthenticatedClient,
     body: NewTemplate,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | SavedTemplate]:
     """Save a draft
 
@@ -145,6 +149,7 @@ def sync_detailed(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewTemplate): A draft to save.
 
     Raises:
@@ -158,6 +163,7 @@ def sync_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -172,6 +178,7 @@ def sync(
     *,
     client: AuthenticatedClient,
     body: NewTemplate,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | SavedTemplate | None:
     """Save a draft
 
@@ -183,6 +190,7 @@ def sync(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewTemplate): A draft to save.
 
     Raises:
@@ -197,6 +205,7 @@ def sync(
         name=name,
         client=client,
         body=body,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -205,6 +214,7 @@ async def asyncio_detailed(
     *,
     client: AuthenticatedClient,
     body: NewTemplate,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | SavedTemplate]:
     """Save a draft
 
@@ -216,6 +226,7 @@ async def asyncio_detailed(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewTemplate): A draft to save.
 
     Raises:
@@ -229,6 +240,7 @@ async def asyncio_detailed(
     kwargs = _get_kwargs(
         name=name,
         body=body,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -241,6 +253,7 @@ async def asyncio(
     *,
     client: AuthenticatedClient,
     body: NewTemplate,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | SavedTemplate | None:
     """Save a draft
 
@@ -252,6 +265,7 @@ async def asyncio(
 
     Args:
         name (str):
+        idempotency_key (str | Unset):
         body (NewTemplate): A draft to save.
 
     Raises:
@@ -267,5 +281,6 @@ async def asyncio(
             name=name,
             client=client,
             body=body,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -18,6 +18,7 @@ def _get_kwargs(
     body: NewTopicDetails,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
     if not isinstance(if_match, Unset):
@@ -25,6 +26,9 @@ def _get_kwargs(
 
     if not isinstance(if_none_match, Unset):
         headers["If-None-Match"] = if_none_match
+
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     _kwargs: dict[str, Any] = {
         "method": "put",
@@ -144,6 +148,7 @@ def sync_detailed(
     body: NewTopicDetails,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Topic]:
     """Set a topic's title and brand
 
@@ -153,6 +158,7 @@ def sync_detailed(
         topic (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewTopicDetails):
 
     Raises:
@@ -168,6 +174,7 @@ def sync_detailed(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -184,6 +191,7 @@ def sync(
     body: NewTopicDetails,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Topic | None:
     """Set a topic's title and brand
 
@@ -193,6 +201,7 @@ def sync(
         topic (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewTopicDetails):
 
     Raises:
@@ -209,6 +218,7 @@ def sync(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -219,6 +229,7 @@ async def asyncio_detailed(
     body: NewTopicDetails,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | Topic]:
     """Set a topic's title and brand
 
@@ -228,6 +239,7 @@ async def asyncio_detailed(
         topic (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewTopicDetails):
 
     Raises:
@@ -243,6 +255,7 @@ async def asyncio_detailed(
         body=body,
         if_match=if_match,
         if_none_match=if_none_match,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -257,6 +270,7 @@ async def asyncio(
     body: NewTopicDetails,
     if_match: str | Unset = UNSET,
     if_none_match: str | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | Topic | None:
     """Set a topic's title and brand
 
@@ -266,6 +280,7 @@ async def asyncio(
         topic (str):
         if_match (str | Unset):
         if_none_match (str | Unset):
+        idempotency_key (str | Unset):
         body (NewTopicDetails):
 
     Raises:
@@ -283,5 +298,6 @@ async def asyncio(
             body=body,
             if_match=if_match,
             if_none_match=if_none_match,
+            idempotency_key=idempotency_key,
         )
     ).parsed

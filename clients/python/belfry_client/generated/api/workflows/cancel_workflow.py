@@ -145,9 +145,14 @@ def sync_detailed(
     this request: runs
     that wait, items of open batches, and runs that do not exist yet. Their unsent messages are
     cancelled too if the
-    trigger has `replace` or a step has `expires_at`, and are otherwise not affected.
+    workflow has `keep_messages: false`, which is the default if the trigger has `replace` or a step has
+    `expires_at`.
     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later
     triggers.
+
+    With `sequence`, triggers that have one are selected by it instead of by their arrival, and always
+    lose their unsent
+    messages.
 
     Args:
         name (str):
@@ -188,9 +193,14 @@ def sync(
     this request: runs
     that wait, items of open batches, and runs that do not exist yet. Their unsent messages are
     cancelled too if the
-    trigger has `replace` or a step has `expires_at`, and are otherwise not affected.
+    workflow has `keep_messages: false`, which is the default if the trigger has `replace` or a step has
+    `expires_at`.
     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later
     triggers.
+
+    With `sequence`, triggers that have one are selected by it instead of by their arrival, and always
+    lose their unsent
+    messages.
 
     Args:
         name (str):
@@ -226,9 +236,14 @@ async def asyncio_detailed(
     this request: runs
     that wait, items of open batches, and runs that do not exist yet. Their unsent messages are
     cancelled too if the
-    trigger has `replace` or a step has `expires_at`, and are otherwise not affected.
+    workflow has `keep_messages: false`, which is the default if the trigger has `replace` or a step has
+    `expires_at`.
     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later
     triggers.
+
+    With `sequence`, triggers that have one are selected by it instead of by their arrival, and always
+    lose their unsent
+    messages.
 
     Args:
         name (str):
@@ -267,9 +282,14 @@ async def asyncio(
     this request: runs
     that wait, items of open batches, and runs that do not exist yet. Their unsent messages are
     cancelled too if the
-    trigger has `replace` or a step has `expires_at`, and are otherwise not affected.
+    workflow has `keep_messages: false`, which is the default if the trigger has `replace` or a step has
+    `expires_at`.
     An unknown key gives counts of zero. Without an `Idempotency-Key`, a repeat also cancels later
     triggers.
+
+    With `sequence`, triggers that have one are selected by it instead of by their arrival, and always
+    lose their unsent
+    messages.
 
     Args:
         name (str):

@@ -16,6 +16,7 @@ def _get_kwargs(
     *,
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
+    cancel_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
 
     params: dict[str, Any] = {}
@@ -23,6 +24,8 @@ def _get_kwargs(
     params["cursor"] = cursor
 
     params["limit"] = limit
+
+    params["cancel_key"] = cancel_key
 
     params = {k: v for k, v in params.items() if v is not UNSET and v is not None}
 
@@ -121,6 +124,7 @@ def sync_detailed(
     client: AuthenticatedClient,
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
+    cancel_key: str | Unset = UNSET,
 ) -> Response[Problem | TriggerList]:
     """List a workflow's triggers
 
@@ -130,6 +134,7 @@ def sync_detailed(
         name (str):
         cursor (str | Unset):
         limit (int | Unset):
+        cancel_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -143,6 +148,7 @@ def sync_detailed(
         name=name,
         cursor=cursor,
         limit=limit,
+        cancel_key=cancel_key,
     )
 
     response = client.get_httpx_client().request(
@@ -158,6 +164,7 @@ def sync(
     client: AuthenticatedClient,
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
+    cancel_key: str | Unset = UNSET,
 ) -> Problem | TriggerList | None:
     """List a workflow's triggers
 
@@ -167,6 +174,7 @@ def sync(
         name (str):
         cursor (str | Unset):
         limit (int | Unset):
+        cancel_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -181,6 +189,7 @@ def sync(
         client=client,
         cursor=cursor,
         limit=limit,
+        cancel_key=cancel_key,
     ).parsed
 
 
@@ -190,6 +199,7 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
+    cancel_key: str | Unset = UNSET,
 ) -> Response[Problem | TriggerList]:
     """List a workflow's triggers
 
@@ -199,6 +209,7 @@ async def asyncio_detailed(
         name (str):
         cursor (str | Unset):
         limit (int | Unset):
+        cancel_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -212,6 +223,7 @@ async def asyncio_detailed(
         name=name,
         cursor=cursor,
         limit=limit,
+        cancel_key=cancel_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -225,6 +237,7 @@ async def asyncio(
     client: AuthenticatedClient,
     cursor: str | Unset = UNSET,
     limit: int | Unset = UNSET,
+    cancel_key: str | Unset = UNSET,
 ) -> Problem | TriggerList | None:
     """List a workflow's triggers
 
@@ -234,6 +247,7 @@ async def asyncio(
         name (str):
         cursor (str | Unset):
         limit (int | Unset):
+        cancel_key (str | Unset):
 
     Raises:
         errors.UnexpectedStatus: If the server returns an undocumented status code and Client.raise_on_unexpected_status is True.
@@ -249,5 +263,6 @@ async def asyncio(
             client=client,
             cursor=cursor,
             limit=limit,
+            cancel_key=cancel_key,
         )
     ).parsed

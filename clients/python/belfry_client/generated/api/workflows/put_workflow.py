@@ -17,8 +17,11 @@ def _get_kwargs(
     *,
     body: WorkflowDefinition,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -141,6 +144,7 @@ def sync_detailed(
     client: AuthenticatedClient,
     body: WorkflowDefinition,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | WorkflowView]:
     """Create or replace a workflow
 
@@ -155,6 +159,7 @@ def sync_detailed(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (WorkflowDefinition): A list of steps that runs once for each recipient of a trigger.
 
     Raises:
@@ -169,6 +174,7 @@ def sync_detailed(
         name=name,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -184,6 +190,7 @@ def sync(
     client: AuthenticatedClient,
     body: WorkflowDefinition,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | WorkflowView | None:
     """Create or replace a workflow
 
@@ -198,6 +205,7 @@ def sync(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (WorkflowDefinition): A list of steps that runs once for each recipient of a trigger.
 
     Raises:
@@ -213,6 +221,7 @@ def sync(
         client=client,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -222,6 +231,7 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     body: WorkflowDefinition,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | WorkflowView]:
     """Create or replace a workflow
 
@@ -236,6 +246,7 @@ async def asyncio_detailed(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (WorkflowDefinition): A list of steps that runs once for each recipient of a trigger.
 
     Raises:
@@ -250,6 +261,7 @@ async def asyncio_detailed(
         name=name,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -263,6 +275,7 @@ async def asyncio(
     client: AuthenticatedClient,
     body: WorkflowDefinition,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | WorkflowView | None:
     """Create or replace a workflow
 
@@ -277,6 +290,7 @@ async def asyncio(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (WorkflowDefinition): A list of steps that runs once for each recipient of a trigger.
 
     Raises:
@@ -293,5 +307,6 @@ async def asyncio(
             client=client,
             body=body,
             dry_run=dry_run,
+            idempotency_key=idempotency_key,
         )
     ).parsed

@@ -17,8 +17,11 @@ def _get_kwargs(
     *,
     body: NewWorkflowDraft,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
+    if not isinstance(idempotency_key, Unset):
+        headers["Idempotency-Key"] = idempotency_key
 
     params: dict[str, Any] = {}
 
@@ -138,6 +141,7 @@ def sync_detailed(
     client: AuthenticatedClient,
     body: NewWorkflowDraft,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | WorkflowDraft]:
     """Save a workflow's draft
 
@@ -146,6 +150,7 @@ def sync_detailed(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (NewWorkflowDraft): A draft to save.
 
     Raises:
@@ -160,6 +165,7 @@ def sync_detailed(
         name=name,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     )
 
     response = client.get_httpx_client().request(
@@ -175,6 +181,7 @@ def sync(
     client: AuthenticatedClient,
     body: NewWorkflowDraft,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | WorkflowDraft | None:
     """Save a workflow's draft
 
@@ -183,6 +190,7 @@ def sync(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (NewWorkflowDraft): A draft to save.
 
     Raises:
@@ -198,6 +206,7 @@ def sync(
         client=client,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     ).parsed
 
 
@@ -207,6 +216,7 @@ async def asyncio_detailed(
     client: AuthenticatedClient,
     body: NewWorkflowDraft,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Response[Problem | WorkflowDraft]:
     """Save a workflow's draft
 
@@ -215,6 +225,7 @@ async def asyncio_detailed(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (NewWorkflowDraft): A draft to save.
 
     Raises:
@@ -229,6 +240,7 @@ async def asyncio_detailed(
         name=name,
         body=body,
         dry_run=dry_run,
+        idempotency_key=idempotency_key,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -242,6 +254,7 @@ async def asyncio(
     client: AuthenticatedClient,
     body: NewWorkflowDraft,
     dry_run: bool | Unset = UNSET,
+    idempotency_key: str | Unset = UNSET,
 ) -> Problem | WorkflowDraft | None:
     """Save a workflow's draft
 
@@ -250,6 +263,7 @@ async def asyncio(
     Args:
         name (str):
         dry_run (bool | Unset):
+        idempotency_key (str | Unset):
         body (NewWorkflowDraft): A draft to save.
 
     Raises:
@@ -266,5 +280,6 @@ async def asyncio(
             client=client,
             body=body,
             dry_run=dry_run,
+            idempotency_key=idempotency_key,
         )
     ).parsed

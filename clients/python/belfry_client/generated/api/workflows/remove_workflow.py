@@ -113,9 +113,12 @@ def sync_detailed(
 ) -> Response[Any | Problem]:
     """Delete a workflow
 
-     Runs that have started go on. New triggers use the workflow of the same name in the server's folder,
-    if there is
-    one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a key with
+     Runs that have started go on, and `Runs-Remaining` says how many there are. To end them, send `POST
+    /v1/cancellations`
+    with the filter `workflow` and `runs: true`. New triggers use the workflow of the same name in the
+    server's folder, if
+    there is one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a
+    key with
     `templates`.
 
     Args:
@@ -150,9 +153,12 @@ def sync(
 ) -> Any | Problem | None:
     """Delete a workflow
 
-     Runs that have started go on. New triggers use the workflow of the same name in the server's folder,
-    if there is
-    one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a key with
+     Runs that have started go on, and `Runs-Remaining` says how many there are. To end them, send `POST
+    /v1/cancellations`
+    with the filter `workflow` and `runs: true`. New triggers use the workflow of the same name in the
+    server's folder, if
+    there is one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a
+    key with
     `templates`.
 
     Args:
@@ -182,9 +188,12 @@ async def asyncio_detailed(
 ) -> Response[Any | Problem]:
     """Delete a workflow
 
-     Runs that have started go on. New triggers use the workflow of the same name in the server's folder,
-    if there is
-    one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a key with
+     Runs that have started go on, and `Runs-Remaining` says how many there are. To end them, send `POST
+    /v1/cancellations`
+    with the filter `workflow` and `runs: true`. New triggers use the workflow of the same name in the
+    server's folder, if
+    there is one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a
+    key with
     `templates`.
 
     Args:
@@ -217,9 +226,12 @@ async def asyncio(
 ) -> Any | Problem | None:
     """Delete a workflow
 
-     Runs that have started go on. New triggers use the workflow of the same name in the server's folder,
-    if there is
-    one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a key with
+     Runs that have started go on, and `Runs-Remaining` says how many there are. To end them, send `POST
+    /v1/cancellations`
+    with the filter `workflow` and `runs: true`. New triggers use the workflow of the same name in the
+    server's folder, if
+    there is one; that workflow cannot be deleted here. Also discards the draft. Idempotent. Requires a
+    key with
     `templates`.
 
     Args:
