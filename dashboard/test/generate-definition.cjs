@@ -27,7 +27,7 @@ module.exports = function generateDefinition(seed) {
         duration(),
         { duration: duration() },
         { duration: maybe("3d"), local_time: schedule() },
-        { until: key(), [pick("before", "after")]: maybe("60m") },
+        { until: key(), [pick("before", "after")]: maybe("60m"), local_time: maybe("9:00", "18:30") },
       ),
     batch: () => ({
       ...pick({ window: pick(duration(), schedule()) }, { windows: { daily: maybe(duration()), weekly: schedule() } }),
@@ -66,6 +66,7 @@ module.exports = function generateDefinition(seed) {
     class: maybe("marketing"),
     category: maybe("news"),
     zone: maybe("UTC", "US/Eastern"),
+    keep_messages: maybe(true, false),
     steps: steps(8, 0),
   };
   return JSON.parse(JSON.stringify(definition));

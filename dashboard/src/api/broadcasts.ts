@@ -34,7 +34,7 @@ export interface Broadcast extends BroadcastPlan {
   name: string;
   class: string;
   state: "draft" | "ready" | "running" | "paused" | "done" | "aborted";
-  why?: "asked" | "canary" | "cancelled" | "rows_lost" | "restored" | "left_alone";
+  why?: "asked" | "canary" | "cancelled" | "rows_lost" | "restored" | "left_alone" | "late";
   /** How far a selection of stored recipients has come. */
   selecting?: { checked: number; selected: number };
   /** What the upload reported, until the start. */

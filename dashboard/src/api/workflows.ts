@@ -73,6 +73,7 @@ export interface Definition {
   category?: string;
   zone?: string;
   exit_on?: string[];
+  keep_messages?: boolean;
   steps: StepDefinition[];
 }
 
@@ -166,6 +167,9 @@ export interface Trigger {
   actor?: string;
   brand?: string;
   cancelled_at?: string;
+  sequence?: number;
+  /** A request with a higher sequence had already arrived, so the trigger started no runs. */
+  superseded?: boolean;
   runs_total: number;
   /** Counts by state. */
   runs: Record<string, number>;

@@ -41,6 +41,7 @@ export const HALT_REASONS: Partial<Record<NonNullable<Broadcast["why"]>, string>
   rows_lost: "The store lost some of its rows. Upload the audience again with the API or the command line.",
   restored:
     "It paused after a restore from a backup. Rows sent since the backup would be sent again, so check your providers' records before you resume.",
+  late: "It could not begin in time, for example because the server was down. Resume it if the message is still true.",
   left_alone: "It was aborted because nobody touched it for 30 days.",
 };
 

@@ -1,6 +1,7 @@
 // Pauses a source of messages, and cancels what it has not sent.
 import { controlBroadcast } from "../api/broadcasts";
-import { request, toApiError, type RequestOptions } from "../api/client";
+import { cancelMatching } from "../api/cancellations";
+import { toApiError, type RequestOptions } from "../api/client";
 import { createPause, type NewPause, type PauseKind } from "../api/pauses";
 import { formatNumber, plural } from "../ui/format";
 
@@ -15,14 +16,6 @@ export interface StopTarget {
   forced?: boolean;
   /** Set if the user chose to cancel what an existing pause holds. */
   isPaused?: boolean;
-}
-
-interface CancellationPage {
-  cancelled: number;
-  in_flight: number;
-  out: number;
-  paused_broadcasts?: string[];
-  next_cursor?: string;
 }
 
 /** The cancellation filter for each kind that has one. */
@@ -59,19 +52,15 @@ export async function pauseAndCancel(
   await abort(await findBroadcasts());
 
   const filter = { [FILTERS[pause.what] ?? ""]: pause.name, except_classes: exempt.length ? exempt : undefined };
-  let [cancelled, inFlight, sent] = [0, 0, 0];
-  let cursor: string | undefined;
-  do {
-    const body = { filter, why: pause.why, cursor };
-    const page: CancellationPage = await request("POST", "/v1/cancellations", { ...options, body });
+  const counts = await cancelMatching({ filter, why: pause.why }, options, async (page, { cancelled }) => {
     await abort(page.paused_broadcasts ?? []);
-    [cancelled, inFlight, sent] = [cancelled + page.cancelled, inFlight + page.in_flight, sent + page.out];
     progress(`${formatNumber(cancelled)} cancelled. Keep this page open…`);
-    cursor = page.next_cursor;
-  } while (cursor);
+  });
 
   return [
-    `${formatNumber(cancelled)} cancelled, ${formatNumber(inFlight)} in flight, ${formatNumber(sent)} already sent.`,
+    `${formatNumber(counts.cancelled)} cancelled, ${formatNumber(counts.in_flight)} in flight, ${formatNumber(counts.out)} already sent.`,
+    counts.runs_remaining &&
+      `${plural(counts.runs_remaining, "workflow run has", "workflow runs have")} not ended. Cancel runs on the workflow’s screen.`,
     aborted.size && `${plural(aborted.size, "broadcast was", "broadcasts were")} aborted.`,
     `The pause stays until you resume it${exempt.length ? `, and does not hold the classes ${exempt.join(" and ")}` : ""}.`,
     "A corrected send needs new idempotency keys.",

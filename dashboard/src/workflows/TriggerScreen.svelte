@@ -5,6 +5,7 @@
   import { link, router } from "../shell/router.svelte";
   import ActionButton from "../ui/ActionButton.svelte";
   import ActorName from "../ui/ActorName.svelte";
+  import Callout from "../ui/Callout.svelte";
   import Card from "../ui/Card.svelte";
   import type { Confirmation } from "../ui/confirm.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
@@ -24,6 +25,7 @@
     Topics: trigger.topics.join(", "),
     Actor: trigger.actor,
     Brand: trigger.brand,
+    Sequence: trigger.sequence?.toString(),
     Id: trigger.id,
     Version: trigger.version,
   });
@@ -45,6 +47,11 @@
       />
       <div class="split">
         <div class="stack">
+          {#if trigger.superseded}
+            <Callout tone="info" title="This trigger arrived too late">
+              A newer trigger or a cancellation with its cancel key had already arrived, so it sent nothing.
+            </Callout>
+          {/if}
           <Card title={plural(trigger.runs_total, "run")} label="Progress">
             {#snippet actions()}<State of={trigger.state} />{/snippet}
             <div><Progress {trigger} /></div>

@@ -10,6 +10,7 @@
   import Button from "../ui/Button.svelte";
   import Callout from "../ui/Callout.svelte";
   import Card from "../ui/Card.svelte";
+  import { confirmAction } from "../ui/confirm.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
   import PagedTable from "../ui/PagedTable.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
@@ -17,6 +18,7 @@
   import Skeleton from "../ui/Skeleton.svelte";
   import Tabs from "../ui/Tabs.svelte";
   import Time from "../ui/Time.svelte";
+  import { cancelRunsAction } from "./cancel-runs";
   import { awaitedEvents } from "./definition/tree";
   import Diagram from "./Diagram.svelte";
   import EventButton from "./EventButton.svelte";
@@ -32,6 +34,7 @@
   const steps = new Resource(read, () => 3);
   const draft = new Resource(async () => name !== TOPIC_WORKFLOW && readDraft(name));
   const [workflow, counts] = $derived(steps.value ?? []);
+  const hasOpenRuns = $derived(counts?.some(({ waiting, failed }) => waiting + failed > 0));
   const showsEngagement = $derived(router.query.view === "engagement");
 </script>
 
@@ -44,6 +47,9 @@
           {name}
           events={awaitedEvents(workflow.definition)}
         />{/if}
+      {#if hasOpenRuns && can("operate")}
+        <Button onclick={() => confirmAction(cancelRunsAction(name))}>Cancel runs</Button>
+      {/if}
       {#if workflow?.updated_at}<PromoteButton workflow={name} />{/if}
       {#if can("edit")}<Button variant="primary" href={link("edit-workflow", name)}>Edit</Button>{/if}
     {/snippet}

@@ -14,7 +14,8 @@ async function readyWorkflowsPlay({ page, open, create, press, messagesTo, saved
   ]) {
     await open("workflows");
     await create(name, starter);
-    assert.deepEqual((await savedDraft(name)).problems, []);
+    const { problems, definition } = await savedDraft(name);
+    assert.deepEqual([problems, definition.keep_messages], [[], false]);
     await press("Play");
     assert.match((await messagesTo(name === "visit" ? "Ann" : "Ben")).join(), expected);
   }
@@ -24,6 +25,24 @@ async function readyWorkflowsPlay({ page, open, create, press, messagesTo, saved
     .frameLocator("iframe")
     .getByText(/^Hello \W?(Ann|Ben)/)
     .waitFor();
+}
+
+async function playsRequestsThatArriveOutOfOrder({ page, open, field, press, savedDraft, messagesTo, picture }) {
+  await open("edit-workflow/visit");
+  await field("Unsent messages of a cancelled run").selectOption("true");
+  await picture("workflow-settings");
+  assert.equal((await savedDraft("visit")).definition.keep_messages, true);
+  await press("Play");
+  await page.getByText(/^Trigger, with/).click();
+  await page.getByLabel("Sequence").fill("5");
+  const ann = page.getByRole("group", { name: "Ann", exact: true });
+  await press("Add action");
+  await ann.getByLabel("Action", { exact: true }).selectOption("cancel_all");
+  await ann.getByLabel("Sequence").fill("4");
+  assert.equal((await messagesTo("Ann")).length, 2);
+  await picture("workflow-play-sequence");
+  await ann.getByLabel("Sequence").fill("5");
+  assert.deepEqual(await messagesTo("Ann"), []);
 }
 
 async function anEditorTestsTheDraft(stage) {
@@ -107,13 +126,16 @@ async function formsWriteTheirFields({ page, open, field, add, press, savedDraft
   await field("Wait").selectOption("until");
   await field("Time").fill("due");
   await field("Continue").selectOption("before");
+  await field("How long before: unit").selectOption("d");
+  await field("Time of day").fill("09:00");
+  await picture("workflow-delay");
   const { definition, problems } = await savedDraft("summary");
   assert.deepEqual(problems, []);
   assert.deepEqual(definition.steps.slice(0, -1), [
     { name: "throttle", throttle: { limit: 3, window: "1h" } },
     { name: "account", fetch: { endpoint: "app", url: "/teams/{{ data.team.id }}", on_error: "continue" } },
     { name: "stop", stop_if: 'steps.account.data.plan | default("") == "free"' },
-    { name: "delay", delay: { until: "{{ data.due }}", before: "1h" } },
+    { name: "delay", delay: { until: "{{ data.due }}", before: "1d", local_time: "09:00" } },
     { name: "week", batch: { window: "30 17 * * mon,fri", key: "{{ data.team.id }}" } },
   ]);
   await press("Play");
@@ -247,6 +269,7 @@ async function showingEveryFormChangesNothing({ page, api, open, field, savedDra
 /** authoring.cjs runs this on its node. */
 module.exports = async function checkEditor(stage) {
   await readyWorkflowsPlay(stage);
+  await playsRequestsThatArriveOutOfOrder(stage);
   await movesRenamesAndUndoes(stage);
   await formsWriteTheirFields(stage);
   await mergesTwoEditorsAndRollsBack(stage);

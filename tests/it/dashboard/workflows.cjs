@@ -182,6 +182,40 @@ async function redrivesAndDiscards(stage) {
   return gus;
 }
 
+async function cancelsRunsAndExplainsALateTrigger(stage) {
+  const { page, api, open, find, click, choose, confirm, sees } = stage;
+  const steps = [{ name: "wait", delay: "3d" }, ONBOARDING.steps.at(-1)];
+  await api("PUT", "/v1/workflows/dunning", { class: "transactional", steps });
+  const start = (sequence) =>
+    trigger(stage, "dunning", { to: { recipients: ["ann", "cat"] }, cancel_key: "invoice-7", replace: true, sequence });
+  const current = await start(2);
+  await runsOf(stage, current, { waiting: 2 });
+  await find(await start(1));
+  await sees("This trigger arrived too late");
+  await checkScreen(stage, "trigger-superseded");
+
+  await open("workflows/dunning");
+  await click("Cancel runs");
+  await page.getByText("2 runs have not finished").waitFor();
+  await checkScreen(stage, "workflow-cancel-runs");
+  await page.getByLabel("Only if triggered since").fill("2999-01-01T00:00");
+  await confirm();
+  await page.getByText("Cancelled 0 runs").first().waitFor();
+  await click("Cancel runs");
+  await confirm();
+  await runsOf(stage, current, { cancelled: 2 });
+
+  const last = await start(3);
+  await runsOf(stage, last, { waiting: 2 });
+  await open("edit-workflow/dunning");
+  await choose("More actions", "Delete workflow");
+  await page.getByText("2 runs have not finished").waitFor();
+  await page.getByLabel("Also cancel its runs").check();
+  await checkScreen(stage, "workflow-delete");
+  await confirm();
+  await runsOf(stage, last, { cancelled: 2 });
+}
+
 async function showsTopicNotifications({ page, api, open, click, find, sees }) {
   const content = { subject: "Archived", text: "Bob archived it." };
   const { id } = await api("POST", "/v1/topics/doc-7/notifications", { class: "transactional", content });
@@ -268,6 +302,7 @@ require("./stage.cjs")(async (stage) => {
   await searchFindsSomeoneWhoOnlyHasAWaitingRun(stage);
   await figuresAddUp(stage);
   const failedRun = await redrivesAndDiscards(stage);
+  await cancelsRunsAndExplainsALateTrigger(stage);
   await showsTopicNotifications(stage);
   await reportsInvalidExpressions(stage);
   await hostileTextStaysText(stage);

@@ -27,7 +27,8 @@ function describeBatch({ window, windows, max_items, drop_muted }: Batch): strin
 
 function describeDelay({ duration, local_time, until, before, after }: Delay): string {
   const offset = before ? `${describeDuration(before)} before ` : after ? `${describeDuration(after)} after ` : "";
-  if (until !== undefined) return `Wait until ${offset}${describeValue(until)}`;
+  const timeOfDay = local_time ? `, at ${local_time} local time` : "";
+  if (until !== undefined) return `Wait until ${offset}${describeValue(until)}${timeOfDay}`;
   if (local_time === undefined) return `Wait ${describeDuration(duration)}`;
   return `Wait ${duration ? `${describeDuration(duration)}, then ` : ""}until ${describeSchedule(local_time)}, local time`;
 }
@@ -76,11 +77,15 @@ export function describeStep(step: StepDefinition): string[] {
 export const describeArm = (arm: Arm): string =>
   arm.if === undefined ? "Otherwise" : `If ${describeCondition(arm.if)}`;
 
-export const describeSettings = ({ description, category, class: className, zone, exit_on }: Definition): string[] => [
-  description ?? "",
-  `${category ? `Category ${category}` : `Class ${className ?? "…"}`}${zone ? ` · ${zone}` : ""}`,
-  ...(exit_on?.length ? [`Ends on the event ${exit_on.join(" or ")}`] : []),
-];
+export function describeSettings(definition: Definition): string[] {
+  const { description, category, class: className, zone, exit_on, keep_messages } = definition;
+  return [
+    description ?? "",
+    `${category ? `Category ${category}` : `Class ${className ?? "…"}`}${zone ? ` · ${zone}` : ""}`,
+    ...(exit_on?.length ? [`Ends on the event ${exit_on.join(" or ")}`] : []),
+    ...(keep_messages === undefined ? [] : [`Cancelling ${keep_messages ? "keeps" : "stops"} unsent messages`]),
+  ];
+}
 
 export interface Change {
   action: "added" | "removed" | "changed" | "moved" | "renamed";

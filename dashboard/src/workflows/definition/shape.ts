@@ -36,7 +36,10 @@ const stepFields = objectOf(["if", "stop_if"], {
 });
 
 export function isDrawable(value: Definition): boolean {
-  const settings = objectOf(["description", "class", "category", "zone"], { exit_on: listOf(text) });
+  const settings = objectOf(["description", "class", "category", "zone"], {
+    exit_on: listOf(text),
+    keep_messages: (value) => typeof value === "boolean",
+  });
   if (!settings(value) || !listOf(step)(value.steps)) return false;
   const names = allSteps(value).map(({ name }) => name);
   return new Set(names).size === names.length;

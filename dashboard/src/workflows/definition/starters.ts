@@ -3,6 +3,7 @@ import type { Files } from "../../api/templates";
 import type { Definition, StepDefinition, StepKind } from "../../api/workflows";
 import { GREETING } from "../../editor/wording/channels";
 
+const DEFAULTS = { class: "transactional", keep_messages: false };
 const STARTS_AT = "{{ data.starts_at }}";
 
 const reminderBefore = (name: string, before: string): StepDefinition[] => [
@@ -13,7 +14,7 @@ const reminderBefore = (name: string, before: string): StepDefinition[] => [
 export const STARTERS: Record<string, Definition> = {
   Onboarding: {
     description: "Welcomes a new user, and reminds them unless they become active within three days.",
-    class: "transactional",
+    ...DEFAULTS,
     steps: [
       { name: "welcome", send: { channels: ["email"], template: "onboarding_welcome" } },
       { name: "activation", wait_for: { event: "activated", timeout: "3d" } },
@@ -36,7 +37,7 @@ export const STARTERS: Record<string, Definition> = {
   },
   Comment: {
     description: "Shows a comment in the app at once, and sends one email about those that stay unread.",
-    class: "transactional",
+    ...DEFAULTS,
     steps: [
       { name: "in_app", send: { channels: ["inbox"], template: "comment" } },
       { name: "unread", batch: { window: "10m", key: "{{ data.document }}", drop_if: "steps.in_app.seen" } },
@@ -45,12 +46,12 @@ export const STARTERS: Record<string, Definition> = {
   },
   "Appointment reminder": {
     description: "Reminds a day and an hour before an appointment, and never after it has begun.",
-    class: "transactional",
+    ...DEFAULTS,
     steps: [...reminderBefore("day", "1d"), ...reminderBefore("hour", "1h")],
   },
   "Chat messages": {
     description: "Emails a conversation’s first message at once, and the next ones together.",
-    class: "transactional",
+    ...DEFAULTS,
     steps: [
       { name: "first", throttle: { window: "10m", key: "{{ data.conversation }}", on_limit: "continue" } },
       { name: "rest", if: "steps.first.throttled", batch: { window: "10m", key: "{{ data.conversation }}" } },
@@ -59,7 +60,7 @@ export const STARTERS: Record<string, Definition> = {
   },
   "Weekly summary": {
     description: "Collects a week’s activity, and emails it on Monday morning in each recipient’s time zone.",
-    class: "transactional",
+    ...DEFAULTS,
     steps: [
       { name: "week", batch: { window: "0 8 * * mon", max_items: 200 } },
       { name: "mail", send: { channels: ["email"], template: "digest" } },
@@ -94,7 +95,7 @@ export const STARTER_TEMPLATES: Record<string, Files> = {
   },
 };
 
-export const EMPTY_WORKFLOW: Definition = { class: "transactional", steps: [] };
+export const EMPTY_WORKFLOW: Definition = { ...DEFAULTS, steps: [] };
 
 export const NEW_STEPS: Record<StepKind, StepDefinition> = {
   send: { name: "message", send: { channels: ["email"], template: "" } },

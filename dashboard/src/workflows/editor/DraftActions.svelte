@@ -3,12 +3,13 @@
   import { testWorkflow } from "../../api/workflows";
   import PromoteButton from "../../promote/PromoteButton.svelte";
   import { link, navigate } from "../../shell/router.svelte";
-  import { session } from "../../shell/session.svelte";
+  import { can, session } from "../../shell/session.svelte";
   import Button from "../../ui/Button.svelte";
   import Callout from "../../ui/Callout.svelte";
   import { authoringReason, confirmAction } from "../../ui/confirm.svelte";
   import Menu from "../../ui/Menu.svelte";
   import { toast } from "../../ui/toast.svelte";
+  import { cancelOpenRuns, describeOpenRuns } from "../cancel-runs";
   import BrandField from "../data/BrandField.svelte";
   import DataFields from "../data/DataFields.svelte";
   import { missingFields, summarizeMissing } from "../data/missing";
@@ -88,11 +89,17 @@
     confirmAction({
       label: "Delete workflow",
       danger: true,
-      description: `New triggers of ${name} in ${owner} will be refused, unless the server’s folder has it. Runs that have started go on.${draft.stored ? " Its draft is deleted too." : ""}`,
-      async run(options) {
+      description: `New triggers of ${name} in ${owner} will be refused, unless the server’s folder has it. Runs that have started go on unless they are cancelled.${draft.stored ? " Its draft is deleted too." : ""}`,
+      impact: () => describeOpenRuns(name),
+      fields: can("operate")
+        ? [{ name: "cancels", label: "Also cancel its runs and their unsent messages", type: "checkbox" }]
+        : [],
+      async run(options, { cancels }, progress) {
+        // Deleted first, so that no new trigger starts after the cancellation.
         await draft.deleteWorkflow(options);
+        const report = cancels ? ` ${await cancelOpenRuns({ workflow: name }, options, progress)}` : "";
         navigate(link("workflows"));
-        return `${name} was deleted.`;
+        return `${name} was deleted.${report}`;
       },
     });
 </script>

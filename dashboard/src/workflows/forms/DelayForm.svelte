@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Delay } from "../../api/workflows";
+  import Field from "../../ui/Field.svelte";
   import type { WorkingCopy } from "../editor/working-copy.svelte";
   import ChoiceField from "../fields/ChoiceField.svelte";
   import DataValueField from "../fields/DataValueField.svelte";
@@ -21,6 +22,7 @@
   const fields = $derived<Delay>(typeof delay === "string" ? {} : delay);
   const mode = $derived(["until", "local_time"].find((name) => name in fields) ?? "duration");
   const offset = $derived(["before", "after"].find((name) => name in fields) ?? "");
+  const timeOfDay = $derived(copy.optional("delay.local_time"));
 
   function setOffset(next: string) {
     const amount = fields.before ?? fields.after ?? "1h";
@@ -42,6 +44,14 @@
   <DataValueField label="Time" suggestions={dataFields} {...copy.required("delay.until")} />
   <ChoiceField label="Continue" empty="At that time" options={OFFSETS} value={offset} onchange={setOffset} />
   {#if offset}<DurationField label="How long {offset}" {...copy.required(`delay.${offset}`)} />{/if}
+  <Field
+    label="Time of day"
+    type="time"
+    hint="Optional. Continues at this time on that day, in the recipient’s time zone."
+    error={timeOfDay.error}
+    value={timeOfDay.value.replace(/^\d:/, "0$&")}
+    oninput={({ currentTarget }) => timeOfDay.onchange(currentTarget.value)}
+  />
   <ChoiceField
     label="If that has already passed"
     empty="Continue at once"

@@ -10,6 +10,12 @@
   let { copy, catalog }: { copy: WorkingCopy; catalog: Catalog } = $props();
   const description = $derived(copy.optional("description"));
 
+  const ON_CANCEL = [
+    { value: "false", label: "Stop them too" },
+    { value: "true", label: "Still send them" },
+  ];
+  const keepsMessages = $derived(copy.definition.keep_messages);
+
   const splitEvents = (text: string) => text.split(/[\s,]+/).filter(Boolean);
   /** Kept as it is typed, with a trailing comma. */
   let typedExits = $state("");
@@ -35,6 +41,15 @@
   empty="UTC"
   options={timeZones()}
   {...copy.optional("zone")}
+/>
+<ChoiceField
+  label="Unsent messages of a cancelled run"
+  hint="Messages can be waiting for quiet hours, a cap or a retry. Keep them if one is a receipt."
+  empty={keepsMessages === undefined ? "Stop them only for reminders" : undefined}
+  options={ON_CANCEL}
+  value={String(keepsMessages ?? "")}
+  error={copy.errorAt("keep_messages")}
+  onchange={(value) => copy.set({ keep_messages: value ? value === "true" : undefined })}
 />
 <TextField
   label="End on events"

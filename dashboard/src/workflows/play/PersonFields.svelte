@@ -13,7 +13,8 @@
   import { allSteps } from "../definition/tree";
   import ChoiceField from "../fields/ChoiceField.svelte";
   import DurationField from "../fields/DurationField.svelte";
-  import { actionOptions, newAction, rowsOfAction, type Person } from "./scenario";
+  import SequenceField from "../fields/SequenceField.svelte";
+  import { actionOptions, newAction, rowsOfAction, SEQUENCED_ACTIONS, type Person } from "./scenario";
 
   let {
     person = $bindable(),
@@ -57,6 +58,7 @@
           value={action.after}
           onchange={(after) => (action.after = after)}
         />
+        {#if SEQUENCED_ACTIONS.includes(action.what)}<SequenceField bind:value={action.sequence} />{/if}
         {#if legend}<Disclosure label={legend} open={action.rows.length > 0}>
             <DataFields legend="Fields" bind:rows={action.rows} />
           </Disclosure>{/if}

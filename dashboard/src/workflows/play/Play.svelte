@@ -16,6 +16,7 @@
   import DataFields from "../data/DataFields.svelte";
   import type { Row } from "../data/rows";
   import type { WorkflowDraft } from "../editor/draft.svelte";
+  import SequenceField from "../fields/SequenceField.svelte";
   import Sentence from "../Sentence.svelte";
   import { playFormOf } from "./forms.svelte";
   import PersonFields from "./PersonFields.svelte";
@@ -83,6 +84,7 @@
       />
       <Field label="Actor’s name" placeholder="Nobody" bind:value={form.actor} />
       <BrandField bind:value={form.brand} />
+      <SequenceField bind:value={form.sequence} />
     </Disclosure>
     {#each form.answers as answer (answer.step)}
       <div class="box" role="group" aria-label="Answer to {answer.step}">

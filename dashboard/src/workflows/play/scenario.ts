@@ -11,7 +11,12 @@ export interface Action {
   /** Since the start. */
   after: string;
   rows: Row[];
+  /** Only for the actions in `SEQUENCED_ACTIONS`. */
+  sequence?: Sequence;
 }
+
+/** The value of a number input, which is null once it has been cleared. */
+type Sequence = number | null;
 
 export interface Person {
   id: string;
@@ -28,6 +33,7 @@ export interface PlayForm {
   start: string;
   actor: string;
   brand: string;
+  sequence?: Sequence;
   data: Row[];
   /** The data fields that were suggested before, which stay away once the user removes them. */
   suggested: string[];
@@ -36,6 +42,8 @@ export interface PlayForm {
 }
 
 export const NAMES = ["Ann", "Ben", "Cleo", "Dev", "Elif", "Finn", "Gita", "Hugo"];
+
+export const SEQUENCED_ACTIONS = ["replace", "cancel_all"];
 
 const TOPIC = "everyone";
 const CANCEL_KEY = "play";
@@ -59,6 +67,7 @@ export function actionOptions(definition: Definition): { value: string; label: s
       ),
     { value: "trigger", label: "Gets another trigger" },
     { value: "replace", label: "Replaces the trigger for everyone" },
+    { value: "cancel_all", label: "Cancels the trigger for everyone" },
     { value: "update", label: "Gets new attributes" },
     { value: "cancel", label: "Has their runs cancelled" },
     ...(steps.some(({ batch }) => batch?.drop_muted) ? [{ value: "mute", label: "Mutes the topic" }] : []),
@@ -141,11 +150,21 @@ const triggerOf = ({ actor, brand, data }: PlayForm, to: object, changes: Row[] 
   cancel_key: CANCEL_KEY,
 });
 
-function eventOf(form: PlayForm, recipient: string, { what, after, rows }: Action): object {
+/** A trigger can have a sequence only if it replaces others. */
+function firstTriggerOf(form: PlayForm): object {
+  const trigger = triggerOf(form, { topics: [TOPIC] });
+  return typeof form.sequence === "number" ? { ...trigger, replace: true, sequence: form.sequence } : trigger;
+}
+
+function eventOf(form: PlayForm, recipient: string, action: Action): object {
+  const { what, rows } = action;
   const [kind = "", target] = what.split(" ");
+  const at = action.after || undefined;
+  const sequence = action.sequence ?? undefined;
   if (kind === "replace") {
-    return { at: after || undefined, trigger: { ...triggerOf(form, { topics: [TOPIC] }, rows), replace: true } };
+    return { at, trigger: { ...triggerOf(form, { topics: [TOPIC] }, rows), replace: true, sequence } };
   }
+  if (kind === "cancel_all") return { at, cancel: { cancel_key: CANCEL_KEY, sequence } };
   const fields: Record<string, object> = {
     event: { event: target, recipient, data: toData(rows) },
     trigger: triggerOf(form, { recipients: [recipient] }, rows),
@@ -153,7 +172,7 @@ function eventOf(form: PlayForm, recipient: string, { what, after, rows }: Actio
     cancel: { cancel_key: CANCEL_KEY, recipients: [recipient] },
     mute: { recipient, topic: TOPIC },
   };
-  return { at: after || undefined, [kind]: fields[kind] ?? { recipient, step: target } };
+  return { at, [kind]: fields[kind] ?? { recipient, step: target } };
 }
 
 export function toScenario(form: PlayForm, definition: Definition): object {
@@ -174,7 +193,7 @@ export function toScenario(form: PlayForm, definition: Definition): object {
       form.answers.map(({ step, fails, rows }) => [step, fails ? { failed: true } : { data: toData(rows) }]),
     ),
     events: [
-      { trigger: triggerOf(form, { topics: [TOPIC] }) },
+      { trigger: firstTriggerOf(form) },
       ...form.people.flatMap(({ id, actions }) =>
         actions.filter(({ what }) => possible.includes(what)).map((action) => eventOf(form, id, action)),
       ),

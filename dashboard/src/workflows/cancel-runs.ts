@@ -1,0 +1,45 @@
+// Counts and cancels a workflow's unfinished runs.
+import { cancelMatching } from "../api/cancellations";
+import { countByStep } from "../api/workflows";
+import type { Action, Confirmation } from "../ui/confirm.svelte";
+import { plural } from "../ui/format";
+
+export async function describeOpenRuns(workflow: string): Promise<string> {
+  const count = (await countByStep(workflow)).reduce((total, { waiting, failed }) => total + waiting + failed, 0);
+  return count ? `${plural(count, "run has", "runs have")} not finished.` : "Every run has finished.";
+}
+
+/** Also cancels the runs' unsent messages. Returns a report for the user. */
+export async function cancelOpenRuns(
+  filter: { workflow: string; accepted_from?: string },
+  confirmation: Confirmation,
+  progress: (text: string) => void,
+): Promise<string> {
+  const counts = await cancelMatching({ filter, runs: true, why: confirmation.why }, confirmation, (_, totals) =>
+    progress(`${plural(totals.runs_cancelled, "run")} cancelled. Keep this page open…`),
+  );
+  const unsent = plural(counts.cancelled, "unsent message");
+  const inFlight = counts.in_flight ? ` ${plural(counts.in_flight, "message")} in flight may still arrive.` : "";
+  return `Cancelled ${plural(counts.runs_cancelled, "run")} and ${unsent}.${inFlight}`;
+}
+
+export const cancelRunsAction = (workflow: string): Action => ({
+  label: "Cancel runs",
+  title: `Cancel runs of ${workflow}`,
+  description: "Ends the runs and cancels their unsent messages. This cannot be undone. New triggers still start.",
+  danger: true,
+  impact: () => describeOpenRuns(workflow),
+  fields: [
+    {
+      name: "since",
+      label: "Only if triggered since",
+      type: "datetime-local",
+      hint: "In your time zone. Empty means all runs.",
+      optional: true,
+    },
+  ],
+  run(confirmation, { since }, progress) {
+    const filter = { workflow, accepted_from: since ? new Date(since).toISOString() : undefined };
+    return cancelOpenRuns(filter, confirmation, progress);
+  },
+});
