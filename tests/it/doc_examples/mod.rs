@@ -99,6 +99,7 @@ guides! {
     settings: "settings.md",
     slack: "slack.md",
     sms: "sms.md",
+    stopping: "stopping.md",
     stored_templates: "stored-templates.md",
     templates: "templates.md",
     testing: "testing.md",
