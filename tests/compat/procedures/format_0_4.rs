@@ -19,7 +19,7 @@ use crate::raw_store::edit_records;
 use crate::wait::wait_for;
 
 /// Each stores its kind of data in round 0, and in later rounds asserts a behaviour that depends on it.
-const KINDS: [fn(&Api, usize); 11] = [
+const KINDS: [fn(&Api, usize); 12] = [
     receipt,
     token_index,
     collapse_record,
@@ -31,9 +31,12 @@ const KINDS: [fn(&Api, usize); 11] = [
     address_index,
     invitations,
     sequence,
+    deletion_note,
 ];
-/// Text that only a receipt, a trigger's invalid profiles, a broadcast's send times, a badge and a sequence contain.
-const EXPIRING: [&str; 5] = [r#"[{"request":"#, "/to/recipients/1/email", r#"[{"start":"#, BADGE, r#""highest":"#];
+/// Text that only a receipt, a trigger's invalid profiles, a broadcast's send times, a badge, a sequence and the note of a
+/// deletion contain.
+const EXPIRING: [&str; 6] =
+    [r#"[{"request":"#, "/to/recipients/1/email", r#"[{"start":"#, BADGE, r#""highest":"#, r#"{"deleted_at":"#];
 const BADGE: &str = r#"{"count":2,"rev":"#;
 const SHARED_PHONE: &str = "+46709999999";
 const LATER: &str = "2026-01-15T12:10:00Z";
@@ -136,6 +139,24 @@ fn sequence(api: &Api, round: usize) {
         let api = api.with_idempotency_key(&format!("sequence-{number}"));
         assert_eq!(api.call("POST /v1/workflows/order/trigger", request)["superseded"], true, "round {round}");
     }
+}
+
+/// Round 0 prepares a broadcast for each round, and then gives its recipient's id to someone else.
+fn deletion_note(api: &Api, round: usize) {
+    let request =
+        json!({"name": "news", "notification": {"class": "receipt", "content": {"subject": "Hi", "text": "Hi"}}});
+    let paths = ["news-0", "news-1", "news-2"].map(|key| create(api, "/v1/broadcasts", key, request.clone()));
+    if round == 0 {
+        api.call("PUT /v1/recipients/reused", json!({"email": "first@example.com"}));
+        for path in &paths {
+            api.call(&format!("PUT {path}/audience"), json!([{"id": "reused", "recipient": "reused"}]));
+        }
+        api.call("DELETE /v1/recipients/reused", Value::Null);
+        api.call("PUT /v1/recipients/reused", json!({"email": "second@example.com"}));
+    }
+    api.call(&format!("POST {}/start", paths[round]), Value::Null);
+    let broadcast = api.wait_for_value(&paths[round], "/state", "done");
+    assert_eq!(broadcast["progress"]["refused"], 1, "round {round}: {broadcast}");
 }
 
 /// Erases an address that [`start_with_workflow`] stored, and one that the previous round did.
@@ -289,11 +310,11 @@ fn no_kind_names_an_erased_person_or_stays_for_good() {
     api.wait_for_value("/v1/recipients/nobody/runs", "/data/0/state", "completed");
     let stored = read_store(&mut installation, LATER);
     assert_eq!(stored.lines().find(|record| record.contains("zelda")), None);
-    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [true; 5]);
+    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [true; 6]);
 
     let next_year = "2027-01-15T12:00:00Z";
     installation.start(next_year).wait_for_value("/v1/workflows/note/triggers", "/data", json!([]));
     assert!(has_document(&installation, archive_marker()), "it names nobody, and must stay");
     let stored = read_store(&mut installation, next_year);
-    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [false; 5]);
+    assert_eq!(EXPIRING.map(|text| stored.contains(text)), [false; 6]);
 }

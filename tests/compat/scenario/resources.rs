@@ -24,7 +24,10 @@ impl Scenario {
             self.api.call(&format!("PUT /v1/schedules/{name}"), schedule);
         }
         self.api.call("POST /v1/schedules/paused/pause", Value::Null);
-        self.api.call("DELETE /v1/recipients/removed", Value::Null);
+        // Without an address, the schedule's run is refused. Deleting the recipient would delete the schedule too.
+        self.api.call("PUT /v1/recipients/removed", json!({}));
+        self.api.call("PUT /v1/recipients/deleted", json!({"email": "deleted@example.com"}));
+        self.api.call("DELETE /v1/recipients/deleted", Value::Null);
     }
 
     pub(super) fn wait_for_schedules(&mut self) {

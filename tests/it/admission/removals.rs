@@ -93,17 +93,26 @@ fn a_message_that_waited_does_not_reach_whoever_has_the_address_or_the_id_next()
 fn a_message_that_waited_for_a_cap_is_checked_too() {
     let cap = "caps = ['one']\n[caps.one]\nper = 'recipient'\nlimit = 1\nwindow = '3s'\non_limit = 'defer'\n";
     let server = LiveServer::start(Runtime::new().unwrap(), &format!("{CONFIG}{cap}"), &[]);
-    set_email(&server, "ann", "old");
-    // Three at once, so that the last waits for two windows.
-    let ids = while_paused(&server, || ["a", "b", "c"].map(|key| server.send(key, &request("ann", "news", "email"))));
     let is_deferred_by_cap = |id: &&String| {
         let delivery = server.get(&format!("/v1/notifications/{id}"))["deliveries"][0].take();
         delivery["state"] == "deferred" && delivery["reason"].as_str().unwrap().contains("cap")
     };
-    wait_until("the cap defers a message", Duration::from_secs(60), || ids.iter().find(is_deferred_by_cap));
-    set_email(&server, "ann", "new");
-    let ends = ids.map(|id| server.wait_until_terminal(&id).to_string());
-    assert!(ends.iter().any(|end| end.contains(ADDRESS_GONE)), "{ends:?}");
+    let mut attempt = 0;
+    // On a busy machine the cap's window can end before the address changes. Another recipient then takes a turn.
+    let waiting_id = wait_until("a message waits while its address changes", Duration::from_secs(120), || {
+        attempt += 1;
+        let recipient = &format!("ann{attempt}");
+        set_email(&server, recipient, "old");
+        let send = |key| server.send(&format!("{recipient}/{key}"), &request(recipient, "news", "email"));
+        let ids = while_paused(&server, || ["a", "b"].map(send));
+        wait_until("the cap defers a message, or both are sent", Duration::from_secs(60), || {
+            let is_sent = |id: &String| server.get(&format!("/v1/notifications/{id}"))["state"] == SENT;
+            (ids.iter().any(|id| is_deferred_by_cap(&id)) || ids.iter().all(is_sent)).then_some(())
+        });
+        set_email(&server, recipient, "new");
+        ids.iter().find(is_deferred_by_cap).cloned()
+    });
+    assert_ends(&server, &waiting_id, ADDRESS_GONE);
 }
 
 #[test]

@@ -57,7 +57,8 @@ fn a_preview_counts_each_kind_and_only_the_previewed_set_is_redriven() {
         server.wait_until_terminal(&server.send("failed", &email_request("cy+sim-permanent")));
 
         let redrive_path = create_redrive(server, "k", &json!({"include": ["expired"]}));
-        let expected_preview = json!({"safe": 2, "expired": 1, "over_cap": 1, "suppressed": 1, "already": 1, "impossible": 1, "may_repeat": 1});
+        let expected_preview = json!({"safe": 2, "expired": 1, "over_cap": 1, "suppressed": 1, "already": 1, "impossible": 1,
+            "may_repeat": 1, "cancelled": 0, "replaced": 0});
         assert_eq!((server.get(&redrive_path)["preview"].take(), notification_count(server)), (expected_preview, 4));
         assert_eq!(server.call("POST", "/v1/redrives", Some("k"), Some(&json!({}))).0, 422);
         let late_notification = server.wait_until_terminal(&server.send("late", &email_request("di+sim-permanent")));

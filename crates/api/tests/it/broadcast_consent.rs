@@ -170,12 +170,13 @@ async fn no_row_is_sent_again_after_the_deduplication_window() {
         upload(&app, &path, CSV, &audience_csv(1)).await;
         broadcast_action(&app, &path, "start").await;
         assert_eq!(accepted_rows().await, 1);
-        app.clock.advance(14 * DAY);
+        app.clock.advance(15 * DAY - DAY / 4);
         assert_eq!(upload(&app, &path, CSV, &audience_csv(2)).await.status, 200);
         if late_step == "fan-out" {
             assert_eq!(broadcast_action(&app, &path, "start").await.status, 200);
         }
-        app.clock.advance(2 * DAY);
+        // Past the window of 15 days, but within the class's expiry, after which the fan-out would be paused as late.
+        app.clock.advance(DAY / 2);
         match late_step {
             "upload" => assert_eq!(upload(&app, &path, CSV, &audience_csv(2)).await.status, 409),
             "start" => assert_eq!(broadcast_action(&app, &path, "start").await.status, 409),

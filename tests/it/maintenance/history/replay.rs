@@ -36,7 +36,10 @@ impl Installation {
     /// Returns the suppression's path.
     pub(super) fn suppress(&self, name: &str) -> String {
         let body = json!({"channel": "email", "address": format!("{name}@example.com")});
-        format!("/v1/suppressions/{}", id_of(&self.change("POST", "/v1/suppressions", &body)))
+        // With a key, suppressing an address again would be a repeat of the first request.
+        let (status, suppression) = self.server.call_with_retries("POST", "/v1/suppressions", None, Some(&body));
+        assert!(status < 300, "{suppression}");
+        format!("/v1/suppressions/{}", id_of(&suppression))
     }
 
     fn set_role(&self, name: &str, role: Option<Role>) {

@@ -157,6 +157,9 @@ async fn redrive(run: &SimRun, id: NotificationId, delivery: DeliveryId) {
         ActionOutcome::Done { delivery, .. } => HistoryCluster::of(run).ledger().raise_revision(id, delivery.rev),
         // The late result of an earlier call has arrived meanwhile.
         ActionOutcome::InvalidState(_) => {}
+        // The caller has cancelled the failed delivery.
+        ActionOutcome::Cancelled
+            if run.read_record(id).is_some_and(|record| record.deliveries[0].stop_request.is_some()) => {}
         outcome => Expectations::report_missing(run, id, &format!("a redrive got {outcome:?}")),
     }
 }
