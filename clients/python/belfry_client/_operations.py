@@ -6,16 +6,7 @@ from typing import Any, Unpack
 from uuid import uuid4
 
 from . import params
-from ._calls import (
-    Call,
-    Listing,
-    checked_key,
-    json_as,
-    json_body,
-    no_content,
-    path,
-    receipt_as,
-)
+from ._calls import Call, Listing, checked_key, json_as, json_body, no_content, path, receipt_as
 from .generated import models
 from .results import Accepted, CodeChecked, CodeSent, Triggered, WorkflowEventSent
 
@@ -24,49 +15,28 @@ Intent = models.NewNotification | Mapping[str, Any]
 # Notifications
 
 
-def send(
-    key: str, intent: Intent | None = None, **fields: Unpack[params.NewNotification]
-) -> Call[Accepted]:
+def send(key: str, intent: Intent | None = None, **fields: Unpack[params.NewNotification]) -> Call[Accepted]:
     """Sends a notification. `key` identifies it, such as `order-42/shipped`, and must be the same on every retry."""
-    return Call(
-        "POST",
-        "/v1/notifications",
-        receipt_as(Accepted.parse),
-        json_body(fields, intent),
-        checked_key(key),
-    )
+    return Call("POST", "/v1/notifications", receipt_as(Accepted.parse), json_body(fields, intent), checked_key(key))
 
 
 def read(id: str) -> Call[models.Notification]:
     """Reads a notification. Also raises `not_found` if it is in another region: see `at`."""
-    return Call(
-        "GET",
-        path("/v1/notifications/{id}", id=id),
-        json_as(models.Notification.from_dict),
-    )
+    return Call("GET", path("/v1/notifications/{id}", id=id), json_as(models.Notification.from_dict))
 
 
 def cancel(id: str, why: str, *, key: str | None = None) -> Call[models.Cancellation]:
     """Cancels the deliveries of a notification that have not been sent yet."""
     url = path("/v1/notifications/{id}/cancel", id=id)
-    return Call(
-        "POST", url, json_as(models.Cancellation.from_dict), {"why": why}, key=key
-    )
+    return Call("POST", url, json_as(models.Cancellation.from_dict), {"why": why}, key=key)
 
 
 def search(filters: Mapping[str, Any]) -> Listing[models.Notification]:
     """Every notification that matches, newest first. Pages are fetched as they are read."""
-    return Listing(
-        "/v1/notifications/search",
-        models.Notification.from_dict,
-        json_body({}, filters),
-        "POST",
-    )
+    return Listing("/v1/notifications/search", models.Notification.from_dict, json_body({}, filters), "POST")
 
 
-def paginate(
-    path: str, params: Mapping[str, Any] | None = None
-) -> Listing[dict[str, Any]]:
+def paginate(path: str, params: Mapping[str, Any] | None = None) -> Listing[dict[str, Any]]:
     """Every item of a list that is read with GET, such as `/v1/suppressions`."""
     return Listing(path, dict, params)
 
@@ -79,36 +49,20 @@ def reset_test_environment(*, key: str | None = None) -> Call[None]:
 # Brands and categories
 
 
-def put_brand(
-    id: str, *, key: str | None = None, **brand: Unpack[params.NewBrand]
-) -> Call[models.Brand]:
+def put_brand(id: str, *, key: str | None = None, **brand: Unpack[params.NewBrand]) -> Call[models.Brand]:
     """Creates or replaces a brand. `workspace` and `defaults` stay as they are if omitted."""
-    return Call(
-        "PUT",
-        path("/v1/brands/{id}", id=id),
-        json_as(models.Brand.from_dict),
-        json_body(brand),
-        key=key,
-    )
+    return Call("PUT", path("/v1/brands/{id}", id=id), json_as(models.Brand.from_dict), json_body(brand), key=key)
 
 
-def put_category(
-    name: str, *, key: str | None = None, **category: Unpack[params.NewCategory]
-) -> Call[models.Category]:
+def put_category(name: str, *, key: str | None = None, **category: Unpack[params.NewCategory]) -> Call[models.Category]:
     """Creates or replaces a category. Its class cannot change."""
     url = path("/v1/categories/{name}", name=name)
-    return Call(
-        "PUT", url, json_as(models.Category.from_dict), json_body(category), key=key
-    )
+    return Call("PUT", url, json_as(models.Category.from_dict), json_body(category), key=key)
 
 
 def read_category(name: str) -> Call[models.Category]:
     """Reads a category."""
-    return Call(
-        "GET",
-        path("/v1/categories/{name}", name=name),
-        json_as(models.Category.from_dict),
-    )
+    return Call("GET", path("/v1/categories/{name}", name=name), json_as(models.Category.from_dict))
 
 
 def delete_category(name: str, *, key: str | None = None) -> Call[None]:
@@ -132,27 +86,13 @@ def trigger(
 ) -> Call[Triggered]:
     """Triggers a workflow. `key` identifies the event, such as `comment-9`, and must be the same on every retry."""
     url = path("/v1/workflows/{workflow}/trigger", workflow=workflow)
-    return Call(
-        "POST",
-        url,
-        receipt_as(Triggered.parse),
-        json_body(fields, trigger),
-        checked_key(key),
-    )
+    return Call("POST", url, receipt_as(Triggered.parse), json_body(fields, trigger), checked_key(key))
 
 
-def send_workflow_event(
-    workflow: str, key: str, **fields: Unpack[params.NewWorkflowEvent]
-) -> Call[WorkflowEventSent]:
+def send_workflow_event(workflow: str, key: str, **fields: Unpack[params.NewWorkflowEvent]) -> Call[WorkflowEventSent]:
     """Ends the `wait_for` steps that name the event, in the recipient's runs. `key` must be the same on every retry."""
     url = path("/v1/workflows/{workflow}/events", workflow=workflow)
-    return Call(
-        "POST",
-        url,
-        receipt_as(WorkflowEventSent.parse),
-        json_body(fields),
-        checked_key(key),
-    )
+    return Call("POST", url, receipt_as(WorkflowEventSent.parse), json_body(fields), checked_key(key))
 
 
 def cancel_workflow(
@@ -168,12 +108,8 @@ def cancel_workflow(
     With `sequence`, it covers the triggers with the same or a lower one, also those that arrive later.
     """
     url = path("/v1/workflows/{workflow}/cancel", workflow=workflow)
-    body = json_body(
-        {"cancel_key": cancel_key, "recipients": recipients, "sequence": sequence}
-    )
-    return Call(
-        "POST", url, json_as(models.WorkflowCancellation.from_dict), body, key=key
-    )
+    body = json_body({"cancel_key": cancel_key, "recipients": recipients, "sequence": sequence})
+    return Call("POST", url, json_as(models.WorkflowCancellation.from_dict), body, key=key)
 
 
 def withdraw(
@@ -186,103 +122,58 @@ def withdraw(
     key: str | None = None,
 ) -> Call[models.Withdrawal]:
     """Removes one request's messages from every inbox, and cancels its runs and unsent messages."""
-    ids = {
-        "notification": notification,
-        "trigger": trigger,
-        "idempotency_key": idempotency_key,
-    }
+    ids = {"notification": notification, "trigger": trigger, "idempotency_key": idempotency_key}
     body = json_body({**ids, "workflow": workflow, "cancel_key": cancel_key})
-    return Call(
-        "POST", "/v1/withdrawals", json_as(models.Withdrawal.from_dict), body, key=key
-    )
+    return Call("POST", "/v1/withdrawals", json_as(models.Withdrawal.from_dict), body, key=key)
 
 
 def read_trigger(id: str) -> Call[models.Trigger]:
     """Reads a trigger's progress. Also raises `not_found` if it is in another region: see `at`."""
-    return Call(
-        "GET", path("/v1/triggers/{id}", id=id), json_as(models.Trigger.from_dict)
-    )
+    return Call("GET", path("/v1/triggers/{id}", id=id), json_as(models.Trigger.from_dict))
 
 
-def triggers(
-    workflow: str, *, cancel_key: str | None = None
-) -> Listing[models.TriggerReceipt]:
+def triggers(workflow: str, *, cancel_key: str | None = None) -> Listing[models.TriggerReceipt]:
     """A workflow's triggers, newest first. With `cancel_key`, only those that have it and were not replaced."""
     url = path("/v1/workflows/{workflow}/triggers", workflow=workflow)
-    return Listing(
-        url, models.TriggerReceipt.from_dict, json_body({"cancel_key": cancel_key})
-    )
+    return Listing(url, models.TriggerReceipt.from_dict, json_body({"cancel_key": cancel_key}))
 
 
 def runs(trigger_id: str) -> Listing[models.WorkflowRun]:
     """A trigger's runs."""
-    return Listing(
-        path("/v1/triggers/{trigger_id}/runs", trigger_id=trigger_id),
-        models.WorkflowRun.from_dict,
-    )
+    return Listing(path("/v1/triggers/{trigger_id}/runs", trigger_id=trigger_id), models.WorkflowRun.from_dict)
 
 
 def read_run(id: str) -> Call[models.WorkflowRun]:
     """Reads a run, step by step."""
-    return Call(
-        "GET", path("/v1/runs/{id}", id=id), json_as(models.WorkflowRun.from_dict)
-    )
+    return Call("GET", path("/v1/runs/{id}", id=id), json_as(models.WorkflowRun.from_dict))
 
 
 # Topics
 
 
-def subscribe(
-    topic: str, recipients: Sequence[str], *, key: str | None = None
-) -> Call[int]:
+def subscribe(topic: str, recipients: Sequence[str], *, key: str | None = None) -> Call[int]:
     """Subscribes up to 1,000 recipients, and returns how many were not subscribers before."""
     url = path("/v1/topics/{topic}/subscribers", topic=topic)
-    return Call(
-        "POST",
-        url,
-        json_as(lambda body: int(body["added"])),
-        {"add": recipients},
-        key=key,
-    )
+    return Call("POST", url, json_as(lambda body: int(body["added"])), {"add": recipients}, key=key)
 
 
-def unsubscribe(
-    topic: str, recipients: Sequence[str], *, key: str | None = None
-) -> Call[int]:
+def unsubscribe(topic: str, recipients: Sequence[str], *, key: str | None = None) -> Call[int]:
     """Unsubscribes up to 1,000 recipients, and returns how many were subscribers."""
     url = path("/v1/topics/{topic}/subscribers", topic=topic)
-    return Call(
-        "POST",
-        url,
-        json_as(lambda body: int(body["removed"])),
-        {"remove": recipients},
-        key=key,
-    )
+    return Call("POST", url, json_as(lambda body: int(body["removed"])), {"remove": recipients}, key=key)
 
 
 def put_topic(
-    topic: str,
-    *,
-    title: str | None = None,
-    brand: str | None = None,
-    key: str | None = None,
+    topic: str, *, title: str | None = None, brand: str | None = None, key: str | None = None
 ) -> Call[models.Topic]:
     """Replaces a topic's title and brand. Its subscribers are kept."""
     url = path("/v1/topics/{topic}", topic=topic)
-    return Call(
-        "PUT",
-        url,
-        json_as(models.Topic.from_dict),
-        json_body({"title": title, "brand": brand}),
-        key=key,
-    )
+    return Call("PUT", url, json_as(models.Topic.from_dict), json_body({"title": title, "brand": brand}), key=key)
 
 
 def read_topic(topic: str) -> Call[models.Topic]:
     """Reads a topic's title, brand and number of subscribers."""
-    return Call(
-        "GET", path("/v1/topics/{topic}", topic=topic), json_as(models.Topic.from_dict)
-    )
+    return Call("GET", path("/v1/topics/{topic}", topic=topic), json_as(models.Topic.from_dict))
 
 
 def topics() -> Listing[models.Topic]:
@@ -292,9 +183,7 @@ def topics() -> Listing[models.Topic]:
 
 def subscribers(topic: str) -> Listing[models.Subscriber]:
     """A topic's subscribers, by id."""
-    return Listing(
-        path("/v1/topics/{topic}/subscribers", topic=topic), models.Subscriber.from_dict
-    )
+    return Listing(path("/v1/topics/{topic}/subscribers", topic=topic), models.Subscriber.from_dict)
 
 
 def notify_topic(
@@ -305,40 +194,23 @@ def notify_topic(
 ) -> Call[Triggered]:
     """Sends one notification to each subscriber. `key` must be the same on every retry."""
     url = path("/v1/topics/{topic}/notifications", topic=topic)
-    return Call(
-        "POST",
-        url,
-        receipt_as(Triggered.parse),
-        json_body(fields, notification),
-        checked_key(key),
-    )
+    return Call("POST", url, receipt_as(Triggered.parse), json_body(fields, notification), checked_key(key))
 
 
 def recipient_topics(recipient: str) -> Listing[models.RecipientTopic]:
     """The topics that the recipient subscribes to or has muted."""
-    return Listing(
-        path("/v1/recipients/{recipient}/topics", recipient=recipient),
-        models.RecipientTopic.from_dict,
-    )
+    return Listing(path("/v1/recipients/{recipient}/topics", recipient=recipient), models.RecipientTopic.from_dict)
 
 
 def mute_topic(recipient: str, topic: str, *, key: str | None = None) -> Call[None]:
     """Stops a topic's notifications to the recipient, even if they are subscribed again."""
-    url = path(
-        "/v1/recipients/{recipient}/topics/{topic}/mute",
-        recipient=recipient,
-        topic=topic,
-    )
+    url = path("/v1/recipients/{recipient}/topics/{topic}/mute", recipient=recipient, topic=topic)
     return Call("PUT", url, no_content, key=key)
 
 
 def unmute_topic(recipient: str, topic: str, *, key: str | None = None) -> Call[None]:
     """Reverses `mute_topic`."""
-    url = path(
-        "/v1/recipients/{recipient}/topics/{topic}/mute",
-        recipient=recipient,
-        topic=topic,
-    )
+    url = path("/v1/recipients/{recipient}/topics/{topic}/mute", recipient=recipient, topic=topic)
     return Call("DELETE", url, no_content, key=key)
 
 
@@ -350,13 +222,7 @@ def put_recipient(
 ) -> Call[models.StoredRecipient]:
     """Creates a recipient or replaces the whole profile. Registered devices are kept."""
     url = path("/v1/recipients/{id}", id=id)
-    return Call(
-        "PUT",
-        url,
-        json_as(models.StoredRecipient.from_dict),
-        json_body(profile),
-        key=key,
-    )
+    return Call("PUT", url, json_as(models.StoredRecipient.from_dict), json_body(profile), key=key)
 
 
 def update_recipient(
@@ -364,29 +230,15 @@ def update_recipient(
 ) -> Call[models.StoredRecipient]:
     """Changes the given fields and attributes, and creates the recipient if needed. `None` removes a value."""
     url = path("/v1/recipients/{id}", id=id)
-    return Call(
-        "PATCH",
-        url,
-        json_as(models.StoredRecipient.from_dict),
-        json_body({}, changes),
-        key=key,
-    )
+    return Call("PATCH", url, json_as(models.StoredRecipient.from_dict), json_body({}, changes), key=key)
 
 
 def update_recipients(
-    recipients: Sequence[params.ImportedRecipient] | Sequence[params.InlineRecipient],
-    *,
-    key: str | None = None,
+    recipients: Sequence[params.ImportedRecipient] | Sequence[params.InlineRecipient], *, key: str | None = None
 ) -> Call[models.MergedRecipients]:
     """As `update_recipient`, for up to 1,000 recipients. Also imports their `devices` and `preferences`."""
     body = json_body({"recipients": recipients})
-    return Call(
-        "POST",
-        "/v1/recipients",
-        json_as(models.MergedRecipients.from_dict),
-        body,
-        key=key,
-    )
+    return Call("POST", "/v1/recipients", json_as(models.MergedRecipients.from_dict), body, key=key)
 
 
 def recipients() -> Listing[models.StoredRecipient]:
@@ -396,11 +248,7 @@ def recipients() -> Listing[models.StoredRecipient]:
 
 def read_recipient(id: str) -> Call[models.StoredRecipient]:
     """Returns the profile and the devices, with addresses masked. Raises `not_found` for an unknown recipient."""
-    return Call(
-        "GET",
-        path("/v1/recipients/{id}", id=id),
-        json_as(models.StoredRecipient.from_dict),
-    )
+    return Call("GET", path("/v1/recipients/{id}", id=id), json_as(models.StoredRecipient.from_dict))
 
 
 def delete_recipient(id: str, *, key: str | None = None) -> Call[None]:
@@ -409,75 +257,37 @@ def delete_recipient(id: str, *, key: str | None = None) -> Call[None]:
 
 
 def register_device(
-    recipient: str,
-    device_id: str,
-    *,
-    key: str | None = None,
-    **device: Unpack[params.Device],
+    recipient: str, device_id: str, *, key: str | None = None, **device: Unpack[params.Device]
 ) -> Call[models.StoredDevice]:
     """Registers a device for push notifications, or replaces the one that has `device_id`."""
-    url = path(
-        "/v1/recipients/{recipient}/devices/{device_id}",
-        recipient=recipient,
-        device_id=device_id,
-    )
-    return Call(
-        "PUT", url, json_as(models.StoredDevice.from_dict), json_body(device), key=key
-    )
+    url = path("/v1/recipients/{recipient}/devices/{device_id}", recipient=recipient, device_id=device_id)
+    return Call("PUT", url, json_as(models.StoredDevice.from_dict), json_body(device), key=key)
 
 
-def remove_device(
-    recipient: str, device_id: str, *, key: str | None = None
-) -> Call[None]:
+def remove_device(recipient: str, device_id: str, *, key: str | None = None) -> Call[None]:
     """Removes a registered device."""
-    url = path(
-        "/v1/recipients/{recipient}/devices/{device_id}",
-        recipient=recipient,
-        device_id=device_id,
-    )
+    url = path("/v1/recipients/{recipient}/devices/{device_id}", recipient=recipient, device_id=device_id)
     return Call("DELETE", url, no_content, key=key)
 
 
 def put_destination(
-    recipient: str,
-    id: str,
-    *,
-    key: str | None = None,
-    **destination: Unpack[params.NewDestination],
+    recipient: str, id: str, *, key: str | None = None, **destination: Unpack[params.NewDestination]
 ) -> Call[models.Destination]:
     """Stores a chat or webhook destination, or replaces the one that has `id`."""
-    url = path(
-        "/v1/recipients/{recipient}/destinations/{id}", recipient=recipient, id=id
-    )
-    return Call(
-        "PUT",
-        url,
-        json_as(models.Destination.from_dict),
-        json_body(destination),
-        key=key,
-    )
+    url = path("/v1/recipients/{recipient}/destinations/{id}", recipient=recipient, id=id)
+    return Call("PUT", url, json_as(models.Destination.from_dict), json_body(destination), key=key)
 
 
-def remove_destination(
-    recipient: str, id: str, *, key: str | None = None
-) -> Call[None]:
+def remove_destination(recipient: str, id: str, *, key: str | None = None) -> Call[None]:
     """Removes a destination."""
     return Call(
-        "DELETE",
-        path(
-            "/v1/recipients/{recipient}/destinations/{id}", recipient=recipient, id=id
-        ),
-        no_content,
-        key=key,
+        "DELETE", path("/v1/recipients/{recipient}/destinations/{id}", recipient=recipient, id=id), no_content, key=key
     )
 
 
 def destinations(recipient: str) -> Listing[models.Destination]:
     """The recipient's destinations, with URLs masked."""
-    return Listing(
-        path("/v1/recipients/{recipient}/destinations", recipient=recipient),
-        models.Destination.from_dict,
-    )
+    return Listing(path("/v1/recipients/{recipient}/destinations", recipient=recipient), models.Destination.from_dict)
 
 
 def recipient_token(
@@ -493,9 +303,7 @@ def recipient_token(
     With `brand`, the token reaches nothing of other brands. The scope `devices` needs `app`.
     """
     url = path("/v1/recipients/{recipient}/token", recipient=recipient)
-    duration = (
-        f"{int(lasts.total_seconds())}s" if isinstance(lasts, timedelta) else lasts
-    )
+    duration = f"{int(lasts.total_seconds())}s" if isinstance(lasts, timedelta) else lasts
     body = json_body({"can": can, "lasts": duration, "brand": brand, "app": app})
     return Call("POST", url, json_as(models.RecipientToken.from_dict), body)
 
@@ -503,79 +311,42 @@ def recipient_token(
 # Preferences
 
 
-def read_preferences(
-    recipient: str, *, brand: str | None = None
-) -> Call[models.StoredPreferences]:
+def read_preferences(recipient: str, *, brand: str | None = None) -> Call[models.StoredPreferences]:
     """Returns the general choices or those in the workspace `brand` and, in `effective`, each category's result."""
     return _preferences_call("GET", _preferences_path(recipient), brand)
 
 
 def put_preferences(
-    recipient: str,
-    *,
-    brand: str | None = None,
-    key: str | None = None,
-    **choices: Unpack[params.Preferences],
+    recipient: str, *, brand: str | None = None, key: str | None = None, **choices: Unpack[params.Preferences]
 ) -> Call[models.StoredPreferences]:
     """Replaces the recipient's general choices, or those in one workspace."""
-    return _preferences_call(
-        "PUT", _preferences_path(recipient), brand, _preferences_body(choices), key=key
-    )
+    return _preferences_call("PUT", _preferences_path(recipient), brand, _preferences_body(choices), key=key)
 
 
 def update_preferences(
-    recipient: str,
-    *,
-    brand: str | None = None,
-    key: str | None = None,
-    **changes: Unpack[params.Preferences],
+    recipient: str, *, brand: str | None = None, key: str | None = None, **changes: Unpack[params.Preferences]
 ) -> Call[models.StoredPreferences]:
     """Changes the given choices and keeps the others. `None` removes a category's frequency or the quiet hours."""
-    return _preferences_call(
-        "PATCH",
-        _preferences_path(recipient),
-        brand,
-        _preferences_body(changes),
-        key=key,
-    )
+    return _preferences_call("PATCH", _preferences_path(recipient), brand, _preferences_body(changes), key=key)
 
 
-def reset_preferences(
-    recipient: str, *, brand: str | None = None, key: str | None = None
-) -> Call[None]:
+def reset_preferences(recipient: str, *, brand: str | None = None, key: str | None = None) -> Call[None]:
     """Deletes the recipient's choices, so that the defaults apply."""
-    return Call(
-        "DELETE",
-        _preferences_path(recipient),
-        no_content,
-        query=json_body({"brand": brand}),
-        key=key,
-    )
+    return Call("DELETE", _preferences_path(recipient), no_content, query=json_body({"brand": brand}), key=key)
 
 
 def resubscribe(
-    recipient: str,
-    *,
-    category: str,
-    channel: str,
-    brand: str | None = None,
-    key: str | None = None,
+    recipient: str, *, category: str, channel: str, brand: str | None = None, key: str | None = None
 ) -> Call[models.StoredPreferences]:
     """Undoes an unsubscribe from one category, and records the recipient's consent. Call it only at their request."""
     url = f"{_preferences_path(recipient)}/resubscribe"
-    return _preferences_call(
-        "POST", url, brand, {"category": category, "channel": channel}, key=key
-    )
+    return _preferences_call("POST", url, brand, {"category": category, "channel": channel}, key=key)
 
 
-def preferences_link(
-    recipient: str, **options: Unpack[params.NewPreferencesLink]
-) -> Call[models.PreferencesLink]:
+def preferences_link(recipient: str, **options: Unpack[params.NewPreferencesLink]) -> Call[models.PreferencesLink]:
     """Creates a link to the hosted preferences page."""
     url = f"{_preferences_path(recipient)}/link"
-    return Call(
-        "POST", url, json_as(models.PreferencesLink.from_dict), json_body(options)
-    )
+    return Call("POST", url, json_as(models.PreferencesLink.from_dict), json_body(options))
 
 
 def _preferences_path(recipient: str) -> str:
@@ -583,26 +354,14 @@ def _preferences_path(recipient: str) -> str:
 
 
 def _preferences_body(choices: params.Preferences) -> dict[str, Any]:
-    return json_body(
-        choices, {"quiet_hours": None} if "quiet_hours" in choices else None
-    )
+    return json_body(choices, {"quiet_hours": None} if "quiet_hours" in choices else None)
 
 
 def _preferences_call(
-    method: str,
-    url: str,
-    brand: str | None,
-    body: dict[str, Any] | None = None,
-    *,
-    key: str | None = None,
+    method: str, url: str, brand: str | None, body: dict[str, Any] | None = None, *, key: str | None = None
 ) -> Call[models.StoredPreferences]:
     return Call(
-        method,
-        url,
-        json_as(models.StoredPreferences.from_dict),
-        body,
-        query=json_body({"brand": brand}),
-        key=key,
+        method, url, json_as(models.StoredPreferences.from_dict), body, query=json_body({"brand": brand}), key=key
     )
 
 
@@ -611,18 +370,10 @@ def _preferences_call(
 
 def send_code(key: str, **fields: Unpack[params.NewCode]) -> Call[CodeSent]:
     """Sends a one-time code. Use a new `key` each time the user asks for a code: a repeated key sends nothing."""
-    return Call(
-        "POST",
-        "/v1/codes",
-        receipt_as(CodeSent.parse),
-        json_body(fields),
-        checked_key(key),
-    )
+    return Call("POST", "/v1/codes", receipt_as(CodeSent.parse), json_body(fields), checked_key(key))
 
 
-def check_code(
-    *, recipient: str, purpose: str, code: str, key: str | None = None
-) -> Call[CodeChecked]:
+def check_code(*, recipient: str, purpose: str, code: str, key: str | None = None) -> Call[CodeChecked]:
     """Checks a code that the user entered. A wrong code does not raise, so test `valid`.
 
     Each call gets a random idempotency key. Pass `key` only to retry the same form submission yourself, and never

@@ -31,51 +31,28 @@ class WorkflowTests:
     def test_an_event_wakes_a_run_and_its_repeat_is_recognised(self):
         belfry = self.new_tenant()
         result = self.result
-        result(
-            belfry.http.put("/v1/workflows/activation", json=DEFINITION)
-        ).raise_for_status()
+        result(belfry.http.put("/v1/workflows/activation", json=DEFINITION)).raise_for_status()
         triggered = result(
-            belfry.trigger(
-                "activation",
-                "signup",
-                to={"recipients": [{"id": "mia", "email": self.email}]},
-            )
+            belfry.trigger("activation", "signup", to={"recipients": [{"id": "mia", "email": self.email}]})
         )
         for replayed in (False, True):
-            sent = result(
-                belfry.send_workflow_event("activation", "activated", **EVENT)
-            )
+            sent = result(belfry.send_workflow_event("activation", "activated", **EVENT))
             self.assertEqual((sent.triggers, sent.replayed), (1, replayed))
         result(belfry.mailbox(self.email).next(60))
         (run,) = result(belfry.runs(triggered.id))
-        self.assertEqual(
-            [step.outcome for step in run.steps[:2]], ["matched", "branched"]
-        )
+        self.assertEqual([step.outcome for step in run.steps[:2]], ["matched", "branched"])
 
     def test_the_highest_sequence_wins_in_any_order(self):
         belfry = self.new_tenant()
         result = self.result
-        result(
-            belfry.http.put("/v1/workflows/dunning", json=DEFINITION)
-        ).raise_for_status()
-        trigger = {
-            "to": {"recipients": ["mia"]},
-            "cancel_key": "invoice-7",
-            "replace": True,
-            "reference": "invoice-7",
-        }
+        result(belfry.http.put("/v1/workflows/dunning", json=DEFINITION)).raise_for_status()
+        trigger = {"to": {"recipients": ["mia"]}, "cancel_key": "invoice-7", "replace": True, "reference": "invoice-7"}
         result(belfry.cancel_workflow("dunning", "invoice-7", sequence=2))
         stale = result(belfry.trigger("dunning", "failed", **trigger, sequence=1))
-        current = result(
-            belfry.trigger("dunning", "failed-again", **trigger, sequence=3)
-        )
+        current = result(belfry.trigger("dunning", "failed-again", **trigger, sequence=3))
         self.assertEqual((stale.superseded, current.superseded), (True, False))
         self.assertEqual(
-            [
-                found.id
-                for found in result(belfry.triggers("dunning", cancel_key="invoice-7"))
-            ],
-            [current.id],
+            [found.id for found in result(belfry.triggers("dunning", cancel_key="invoice-7"))], [current.id]
         )
 
     def test_a_repeated_write_with_its_key_does_not_undo_a_later_one(self):
@@ -88,28 +65,16 @@ class WorkflowTests:
     def test_a_draft_is_played_published_and_promoted(self):
         belfry = self.belfry
         name = f"draft_{type(self).__name__.lower()}"
-        body = models.NewWorkflowDraft.from_dict(
-            {"definition": DEFINITION, "expected": None}
-        )
+        body = models.NewWorkflowDraft.from_dict({"definition": DEFINITION, "expected": None})
         draft = self.call(belfry, put_workflow_draft, name, body=body)
-        events = [
-            {"trigger": {"key": "signup", "to": {"recipients": ["mia"]}}},
-            {"at": "1d", "event": EVENT},
-        ]
-        body = models.NewWorkflowPlay.from_dict(
-            {"scenario": {"start": "2026-01-05T10:00:00Z", "events": events}}
-        )
+        events = [{"trigger": {"key": "signup", "to": {"recipients": ["mia"]}}}, {"at": "1d", "event": EVENT}]
+        body = models.NewWorkflowPlay.from_dict({"scenario": {"start": "2026-01-05T10:00:00Z", "events": events}})
         (message,) = self.call(belfry, play_workflow, name, body=body).messages
         self.assertEqual(message.step, "mail")
         body = models.NewWorkflowPublication(revision=draft.revision)
         published = self.call(belfry, publish_workflow, name, body=body)
-        self.assertEqual(
-            published.definition.steps[1].branch[0].steps[0].to_dict(), MAIL
-        )
-        self.assertEqual(
-            self.call(belfry, list_workflow_versions, name).data[0].version,
-            published.version,
-        )
+        self.assertEqual(published.definition.steps[1].branch[0].steps[0].to_dict(), MAIL)
+        self.assertEqual(self.call(belfry, list_workflow_versions, name).data[0].version, published.version)
         body = models.NewPromotion(from_="live", to="test", workflows=[name])
         (change,) = self.call(belfry, promote, body=body).changes
         self.assertEqual((change.name, change.applied), (name, True))
