@@ -1,0 +1,78 @@
+//! Changes of a delivery's provider, endpoint or device token.
+
+use super::{StepError, StepTelemetry, TransitionBuilder};
+use crate::delivery::{DeferReason, ParkReason, State};
+use crate::failover::{FailoverCause, FailoverTarget};
+use crate::lane::Lane;
+use crate::timeline::TimelineEvent;
+
+impl TransitionBuilder<'_> {
+    /// Moves the delivery to `lane`. A delivery that may have arrived is parked instead, because another provider could
+    /// not deduplicate it.
+    pub(super) fn on_rerouted(&mut self, lane: Lane) -> Result<(), StepError> {
+        self.on_released()?;
+        if self.updated.state == State::Queued && !self.updated.maybe_sent {
+            self.updated.lane = lane;
+        } else if self.updated.state == State::Queued {
+            self.end(State::Parked { reason: ParkReason::MayHaveArrived });
+        }
+        Ok(())
+    }
+
+    /// Moves the delivery to another provider: at once if that provider has not been tried, otherwise after the
+    /// backoff. Without the backoff, two failing providers would pass it back and forth.
+    pub(super) fn fail_over(&mut self, target: FailoverTarget) {
+        let delivery = &self.updated;
+        let risks_duplicate = delivery.maybe_sent && (self.class.is_at_most_once() || !target.allowed_after_unknown);
+        if !delivery.state.is_waiting()
+            || risks_duplicate
+            || delivery.is_reported_accepted()
+            || delivery.earliest_failback_at(&target.provider) > Some(delivery.due_at)
+        {
+            return;
+        }
+        let failback_at = delivery.due_at;
+        let cause = if delivery.maybe_sent { FailoverCause::AfterUnknown } else { target.cause };
+        if !delivery.has_failed_over_from(&target.provider) {
+            self.queue_now();
+            // The deferral just recorded no longer applies.
+            self.updated.timeline.entries.pop_if(|last_entry| {
+                last_entry.at == self.context.now && matches!(last_entry.event, TimelineEvent::Deferred { .. })
+            });
+        }
+        let previous_provider = std::mem::replace(&mut self.updated.lane.provider, target.provider.clone());
+        self.telemetry.push(StepTelemetry::FailedOver { previous_provider: previous_provider.clone(), cause });
+        self.updated.timeline.push(
+            self.context.now,
+            TimelineEvent::FailedOver { from: previous_provider, to: target.provider, cause, until: failback_at },
+        );
+    }
+
+    /// Points the delivery at the endpoint's new URL, ending any wait caused by the old URL.
+    pub(super) fn on_endpoint_rebound(&mut self, generation: u64) -> Result<(), StepError> {
+        if self.updated.endpoint_generation.replace(generation) == Some(generation) {
+            return Err(StepError::Duplicate);
+        }
+        if let State::Deferred {
+            reason: DeferReason::Retry | DeferReason::Pace | DeferReason::Breaker | DeferReason::Sender,
+            ..
+        } = self.updated.state
+        {
+            self.queue_now();
+        }
+        Ok(())
+    }
+
+    /// Records a new token; the claim continues under the new `rev`. Not allowed after a call that may have arrived.
+    pub(super) fn on_token_changed(&mut self, hash: String, mask: String) -> Result<(), StepError> {
+        self.require_sending()?;
+        if self.updated.this_send_may_have_arrived() {
+            return Err(self.invalid_state());
+        }
+        let previous_hash = std::mem::replace(&mut self.updated.address_hash, hash);
+        self.updated.original_address_hash.get_or_insert(previous_hash);
+        self.updated.address_mask = mask;
+        self.updated.timeline.push(self.context.now, TimelineEvent::TokenChanged);
+        Ok(())
+    }
+}
