@@ -33,6 +33,7 @@ pub async fn step_warnings(
     let workflow = workflow.clone().with_classes(&classes);
     let mut warnings = provider_warnings(&catalog.policy, &workflow);
     warnings.extend(skipped_delay_warnings(&workflow));
+    warnings.extend(workflow.reminders_without_expiry().map(late_reminder_warning));
     for step in &workflow.steps {
         warnings.extend(workflow.steps.iter().filter_map(|source| tracking_warning(catalog, step, source)));
         if let StepKind::Send(send) = &step.kind {
@@ -124,6 +125,13 @@ pub(crate) fn skipped_delay_warnings(workflow: &Workflow) -> Vec<FieldProblem> {
     let problem = "skips only the next step, which is another delay, so a past reminder is sent at once; use one delay, \
                    with `local_time` beside `until`";
     workflow.delays_that_skip_a_delay().map(|step| warning(step, "delay/if_past", problem.to_owned())).collect()
+}
+
+/// `if_past` is checked when a run reaches the delay, so it does not stop a reminder whose worker wakes late.
+fn late_reminder_warning(step: &Step) -> FieldProblem {
+    let problem = "is missing, so after an outage this reminder can be sent after its event; set it to the time of the \
+                   event, such as the delay's `until`";
+    warning(step, "send/expires_at", problem.to_owned())
 }
 
 /// Returns the channels that a step names, else those of its class's escalation, else those of its class.

@@ -26,6 +26,15 @@ impl Workflow {
             (step.skips_if_past() && matches!(next.kind, StepKind::Delay(_))).then_some(step)
         })
     }
+
+    /// Returns the `send` steps that follow a delay with `if_past` and have no `expires_at`.
+    pub fn reminders_without_expiry(&self) -> impl Iterator<Item = &Step> {
+        let pairs = self.steps.iter().zip(self.steps.iter().skip(1));
+        pairs.filter_map(|(step, next)| {
+            let lacks_expiry = matches!(&next.kind, StepKind::Send(send) if send.expires_at.is_none());
+            (step.skips_if_past() && lacks_expiry).then_some(next)
+        })
+    }
 }
 
 impl Step {

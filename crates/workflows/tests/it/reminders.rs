@@ -226,6 +226,24 @@ async fn an_if_past_that_skips_only_a_delay_gets_a_warning() {
     assert_eq!(report.notes, [warnings[0].detail.clone()]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_reminder_without_an_expiry_gets_a_warning() {
+    let steps = [
+        before("day", "1d"),
+        reminder("tomorrow"),
+        before("hour", "1h"),
+        send("today", "email", "welcome"),
+        json!({"name": "end", "delay": {"until": STARTS_AT, "after": "1h"}}),
+        send("thanks", "email", "welcome"),
+    ];
+    let harness = Harness::new(&steps).await;
+    let current = harness.service.definitions.get(&owner(), WORKFLOW).await.unwrap().unwrap();
+    let catalog = harness.services.directory.catalog(&owner()).await.unwrap();
+    let warnings = step_warnings(&harness.service.fetches, &owner(), &catalog, &current.workflow).await.unwrap();
+    assert_eq!(Vec::from_iter(warnings.iter().map(|warning| warning.pointer.as_str())), ["/steps/3/send/expires_at"]);
+    assert!(warnings[0].detail.contains("after an outage"), "{warnings:?}");
+}
+
 #[test]
 fn an_invalid_field_is_named() {
     let step = |field: &str, value: Value| json!({"steps": [{"name": "s", field: value}, reminder("mail")]});
