@@ -208,3 +208,24 @@ async fn deleting_a_workflow_counts_its_runs_and_a_cancellation_still_ends_them(
     assert_eq!(cancel_all_pages(&player, json!({"filter": filter})).await, [COUNT, 0]);
     assert_eq!(player.call("DELETE workflows/w", "second").await.header("runs-remaining"), Some("0"));
 }
+
+#[tokio::test]
+async fn a_label_or_a_time_alone_finds_the_runs_of_a_deleted_workflow() {
+    for filter in [json!({"group": "g"}), json!({"reference": "r"}), json!({"accepted_from": "$start"})] {
+        let mut player = start().await;
+        player.variables.insert("start".into(), rfc3339(player.app.clock.now()));
+        let trigger = json!({"to": {"recipients": ["ann"]}, "group": "g", "reference": "r"});
+        for workflow in ["a", "b", "c"] {
+            define(&mut player, workflow, &[MAIL, WAIT, &MAIL.replacen("mail", "again", 1)]).await;
+            player.step(&format!("POST workflows/{workflow}/trigger {trigger}")).await;
+            player.step("do run workflows").await;
+        }
+        for workflow in ["a", "c"] {
+            let response = player.call(&format!("DELETE workflows/{workflow}"), workflow).await;
+            assert_eq!(response.header("runs-remaining"), Some("1"));
+        }
+        assert_eq!(cancel_all_pages(&player, json!({"filter": filter})).await, [0, 3], "{filter}");
+        assert_eq!(cancel_all_pages(&player, json!({"filter": filter, "runs": true})).await, [3, 0], "{filter}");
+        assert_eq!(count_waiting_runs(&player, "ann").await, 0, "{filter}");
+    }
+}

@@ -9,12 +9,13 @@ mod categories;
 mod drafts;
 mod folder;
 mod history;
+mod names;
 mod parse;
 mod references;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use belfry_core::crypto::vault::{Document, Vault};
@@ -117,6 +118,8 @@ pub struct Definitions {
     folder: Mutex<Arc<WorkflowFolder>>,
     /// Versions that are known to be stored, by their document key.
     versions: Mutex<HashMap<Key, Arc<Workflow>>>,
+    /// The keys of the names that this node has written with [`Self::store_name`].
+    stored_names: Mutex<HashSet<Key>>,
     /// A cache of the channels that each owner's workflows use, with each entry's expiry time.
     channels: Mutex<HashMap<Owner, (Arc<ChannelsByCategory>, MonotonicTime)>>,
 }
@@ -131,6 +134,7 @@ impl Definitions {
             clock,
             folder: Mutex::new(Arc::new(folder)),
             versions: Mutex::default(),
+            stored_names: Mutex::default(),
             channels: Mutex::default(),
         }
     }
@@ -156,6 +160,7 @@ impl Definitions {
             };
         }
         let Some(workflow) = self.folder().get(name).cloned() else { return Ok(None) };
+        self.store_name(owner, name).await?;
         if self.cached_version(version_key(owner, name, workflow.version)).is_none() {
             self.store_version(owner, &workflow).await?;
         }
@@ -205,10 +210,14 @@ impl Definitions {
     /// Deletes a stored workflow. Its runs continue, and new triggers use the folder's workflow of that name, if any.
     pub async fn delete(&self, owner: &Owner, name: &str) -> Result<DeleteResult> {
         match self.stored.read(owner, name).await {
-            Ok(Some(stored)) => self.add_to_history(owner, &stored).await?,
+            Ok(Some(stored)) => {
+                self.store_name(owner, name).await?;
+                self.add_to_history(owner, &stored).await?;
+            }
+            Ok(None) => {}
             Err(error @ StoreError::Unavailable(_)) => return Err(error),
             // A workflow that cannot be read is deleted too.
-            _ => {}
+            Err(_) => self.store_name(owner, name).await?,
         }
         let was_stored = self.stored.remove(owner, name).await?;
         lock(&self.channels).remove(&owner.in_generation(0));

@@ -58,6 +58,22 @@ async fn old_versions_stay_readable_after_a_change_and_a_delete() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_name_stays_listed_after_its_workflow_is_deleted_or_leaves_the_folder() {
+    let (first_node, second_node, _) = two_nodes(folder_with(&[("comment.toml", COMMENT_TOML)]).unwrap());
+    let acme = owner("acme");
+    first_node.for_trigger(&acme, "comment").await.unwrap().unwrap();
+    for name in ["current", "deleted"] {
+        first_node.save(&acme, workflow(name, "welcome"), "key").await.unwrap();
+    }
+    for name in ["deleted", "unknown"] {
+        first_node.delete(&acme, name).await.unwrap();
+    }
+    let names = second_node.names_including_deleted(&acme).await.unwrap();
+    assert_eq!(Vec::from_iter(names), ["comment", "current", "deleted"]);
+    assert!(second_node.names_including_deleted(&owner("other")).await.unwrap().is_empty());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_folder_workflow_is_stored_before_a_trigger_uses_it_and_can_be_overridden() {
     let (first_node, second_node, _) =
         two_nodes(folder_with(&[("comment.toml", COMMENT_TOML), ("notes.txt", "x")]).unwrap());

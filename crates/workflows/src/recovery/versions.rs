@@ -55,6 +55,8 @@ impl VersionCopies {
             return Ok(None);
         };
         let workflow = compile(name, copy.value.definition)?;
+        // The live store may have lost the workflow itself too.
+        self.definitions.store_name(owner, name).await?;
         self.definitions.store_version(owner, &workflow).await?;
         Ok(Some(workflow))
     }

@@ -113,9 +113,8 @@ impl WorkflowService {
         if let Some(workflow) = &filter.workflow {
             return self.select_of_workflow(owner, filter, workflow, position.after).await;
         }
-        let defined = self.definitions.list_readable(owner).await?;
-        let defined = defined.iter().map(|current| current.workflow.name.as_str());
-        let mut names = BTreeSet::from_iter(defined.chain([TOPIC_NOTIFICATION_WORKFLOW]));
+        let workflows = self.definitions.names_including_deleted(owner).await?;
+        let mut names = BTreeSet::from_iter(workflows.iter().map(String::as_str).chain([TOPIC_NOTIFICATION_WORKFLOW]));
         names.retain(|name| *name >= position.workflow.as_str());
         while let Some(name) = names.pop_first() {
             let after = position.after.filter(|_| name == position.workflow);
