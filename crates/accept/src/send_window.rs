@@ -46,7 +46,8 @@ pub fn local_time_text<'a>() -> Rule<impl Reader<'a, String>> {
 }
 
 fn parse_local_time(text: &str) -> Result<LocalTime, &'static str> {
-    text.parse().or(Err("must be a valid date and time without an offset, such as 2026-12-24T09:00:00"))
+    text.parse()
+        .or(Err("must be a valid date and time without an offset, as YYYY-MM-DDTHH:MM:SS, such as 2026-12-24T09:00:00"))
 }
 
 /// Reads `send_at` and `expires_at`. `zone` is the recipient's time zone, from the request or the stored profile.

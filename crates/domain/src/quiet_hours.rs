@@ -78,7 +78,7 @@ impl QuietHours {
         let times = [("from", from), ("to", to)].map(|(key, text)| {
             let time = parse_time_of_day(text);
             if time.is_none() {
-                add_error(key, "must be a time from 00:00 to 23:59");
+                add_error(key, "must be a time as HH:MM, from 00:00 to 23:59");
             }
             time
         });
@@ -102,7 +102,7 @@ impl QuietHours {
     /// # Errors
     /// The first problem with the arguments.
     pub fn new(from: &str, to: &str, fallback: &str) -> Result<Self, QuietHoursError> {
-        let default_error = QuietHoursError { key: "from", problem: "must be a time from 00:00 to 23:59" };
+        let default_error = QuietHoursError { key: "from", problem: "must be a time as HH:MM, from 00:00 to 23:59" };
         Self::parse(from, to, fallback).map_err(|errors| errors.first().copied().unwrap_or(default_error))
     }
 

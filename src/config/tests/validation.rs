@@ -87,13 +87,13 @@ const INVALID_CONFIGS: &[(&str, &[&str])] = &[
     ("[store]\nkind = \"sqllite\"\n", &["store.kind: expected one of \"sqlite\""]),
     (
         "[classes.digest]\nquiet_hours = { from = \"22\", to = \"07:00\", zone = \"UTC\" }\n",
-        &["classes.digest.quiet_hours.from: must be a time from 00:00 to 23:59"],
+        &["classes.digest.quiet_hours.from: must be a time as HH:MM, from 00:00 to 23:59"],
     ),
     (
         "[classes.digest]\nquiet_hours = { from = \"22\", to = \"7\", zone = \"UTC\" }\n",
         &[
-            "classes.digest.quiet_hours.from: must be a time from 00:00 to 23:59",
-            "classes.digest.quiet_hours.to: must be a time from 00:00 to 23:59",
+            "classes.digest.quiet_hours.from: must be a time as HH:MM, from 00:00 to 23:59",
+            "classes.digest.quiet_hours.to: must be a time as HH:MM, from 00:00 to 23:59",
         ],
     ),
     (

@@ -170,7 +170,7 @@ pub(crate) fn frequency_name<'a>() -> Rule<impl Reader<'a, Frequency>> {
 
 fn time_of_day<'a>() -> Rule<impl Reader<'a, String>> {
     rules::line()
-        .ensure(|text| parse_time_of_day(text).is_some(), "must be a time from 00:00 to 23:59")
+        .ensure(|text| parse_time_of_day(text).is_some(), "must be a time as HH:MM, from 00:00 to 23:59")
         .required()
         .doc_pattern("^([01][0-9]|2[0-3]):[0-5][0-9]$")
 }

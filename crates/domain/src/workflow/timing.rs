@@ -225,14 +225,23 @@ fn invalid_time(problem: &str) -> EvaluationError {
     EvaluationError::new(RunError::InvalidTime, problem)
 }
 
+/// Whether `text` is meant as a cron expression, valid or not.
+fn resembles_cron(text: &str) -> bool {
+    text.contains(['*', '@']) || text.split_whitespace().count() >= 5
+}
+
 /// Parses a time of day such as `09:00`, or a cron expression.
 pub(super) fn parse_local_time(text: &str) -> Result<Cron, String> {
+    const EXPECTED: &str = "expected a time of day as HH:MM, from \"00:00\" to \"23:59\", or a cron expression";
     let Some((hour, minute)) = text.trim().split_once(':') else {
+        if !resembles_cron(text) {
+            return Err(EXPECTED.to_owned());
+        }
         return text.parse::<Cron>().map_err(|error| format!("invalid cron expression: {error}"));
     };
     let is_well_formed = (1..=2).contains(&hour.len())
         && minute.len() == 2
         && hour.bytes().chain(minute.bytes()).all(|byte| byte.is_ascii_digit());
     let cron = format!("{minute} {hour} * * *").parse::<Cron>().ok().filter(|_| is_well_formed);
-    cron.ok_or_else(|| "expected a time of day from \"00:00\" to \"23:59\"".to_owned())
+    cron.ok_or_else(|| EXPECTED.to_owned())
 }

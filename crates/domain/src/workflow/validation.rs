@@ -326,6 +326,8 @@ fn read_window(field: &'static str, text: &str) -> Result<Window, FieldError> {
     let text = text.trim();
     if text.contains([':', '*', '@']) || text.split_whitespace().count() == 5 {
         parse_local_time(text).map(Window::LocalTime).map_err(|problem| (field, problem))
+    } else if text.parse::<ConfigDuration>().is_err() {
+        Err((field, "expected a duration such as \"10m\", a time of day as HH:MM, or a cron expression".to_owned()))
     } else {
         read_duration(field, text, MAX_WAIT).map(Window::Fixed)
     }

@@ -208,7 +208,7 @@ fn midnight_transitions_and_a_skipped_day_are_handled() {
 #[test]
 fn invalid_quiet_hours_are_reported_by_key() {
     let error_for = |from, to, zone| QuietHours::new(from, to, zone).unwrap_err();
-    let time_error = |key| QuietHoursError { key, problem: "must be a time from 00:00 to 23:59" };
+    let time_error = |key| QuietHoursError { key, problem: "must be a time as HH:MM, from 00:00 to 23:59" };
     for invalid_time in ["", "22", "22:0", "24:00", "22:60", "+2:00", "22:00:00", " 2:00", "٢٢:٠٠"] {
         assert_eq!(error_for(invalid_time, "07:00", "UTC"), time_error("from"), "{invalid_time}");
         assert_eq!(error_for("22:00", invalid_time, "UTC"), time_error("to"), "{invalid_time}");

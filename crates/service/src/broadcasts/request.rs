@@ -202,7 +202,10 @@ fn validate_local_time(request: BroadcastLocalTime, now: UnixMs, problems: &mut 
     let is_valid_time = local_time.local_time.parse::<LocalTime>().is_ok();
     let is_valid_zone = rules::is_time_zone(&local_time.fallback_zone);
     if !is_valid_time {
-        problems.add("/local_time/at", "must be a date and time without an offset, such as 2026-12-24T09:00:00");
+        problems.add(
+            "/local_time/at",
+            "must be a date and time without an offset, as YYYY-MM-DDTHH:MM:SS, such as 2026-12-24T09:00:00",
+        );
     }
     if !is_valid_zone {
         problems.add("/local_time/zone", rules::INVALID_ZONE_MESSAGE);

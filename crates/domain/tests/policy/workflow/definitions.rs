@@ -20,6 +20,13 @@ fn validation_errors_name_the_step_and_the_field() {
         (json!({"delay": "soon"}), "`delay`: expected a duration"),
         (json!({"delay": "367d"}), "`delay`: must be from 1s to 366d"),
         (json!({"delay": {"local_time": "25:00"}}), "`delay.local_time`: expected a time of day"),
+        (json!({"delay": {"local_time": "9am"}}), "`delay.local_time`: expected a time of day as HH:MM"),
+        (json!({"delay": {"local_time": "9:00 am"}}), "`delay.local_time`: expected a time of day as HH:MM"),
+        (json!({"delay": {"local_time": "0 9 * *"}}), "`delay.local_time`: invalid cron expression"),
+        (
+            json!({"batch": {"window": "9am"}}),
+            "`batch.window`: expected a duration such as \"10m\", a time of day as HH:MM",
+        ),
         (json!({"delay": {"duration": "1h", "until": "{{x}}"}}), "`delay`: must have"),
         (json!({"batch": {"window": "0 8 * * someday"}}), "`batch.window`: invalid cron expression"),
         (json!({"batch": {"window": "1m", "max_items": 0}}), "`batch.max_items`: must be from 1 to 1000"),
