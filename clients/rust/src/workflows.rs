@@ -180,6 +180,10 @@ pub struct TriggerStatus {
     pub state: String,
     /// The number of runs by state.
     pub runs: BTreeMap<String, u64>,
+    pub reference: Option<String>,
+    pub group: Option<String>,
+    pub scope: Option<String>,
+    pub metadata: Option<Map<String, Value>>,
     /// The remaining fields, as described in the OpenAPI document.
     #[serde(flatten)]
     pub more: Map<String, Value>,

@@ -13,6 +13,7 @@ fn the_client_subscribes_triggers_reads_and_cancels() {
     let (client, runtime) = (eu.client_builder().build().unwrap(), &eu.server.runtime);
     let trigger =
         Trigger::new().topic("buyers").recipient("us-dan").actor("bob").data(json!({"order": 42})).cancel_key("42");
+    let trigger = trigger.reference("order-42").metadata(json!({"plan": "pro"}));
     let id = runtime.block_on(async {
         assert_eq!(client.subscribe("buyers", &["ann", "bob", "cat"]).await.unwrap(), 3);
         assert_eq!(client.unsubscribe("buyers", &["cat", "absent"]).await.unwrap(), 1);
@@ -31,6 +32,7 @@ fn the_client_subscribes_triggers_reads_and_cancels() {
         (status.state == "running" && status.runs.get("waiting") == Some(&1)).then_some(status)
     });
     assert_eq!(status.more["skipped"]["other_region"], 1);
+    assert_eq!(json!([status.reference, status.group, status.metadata]), json!(["order-42", null, {"plan": "pro"}]));
     runtime.block_on(async {
         let run = client.runs(&id).next().await.unwrap().unwrap();
         assert_eq!((run.recipient.as_str(), run.steps[0].outcome.as_str()), ("ann", "waiting"));

@@ -61,6 +61,22 @@ pub struct TriggerView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub brand: Option<String>,
+    /// The request's `reference`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reference: Option<String>,
+    /// The request's `group`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub group: Option<String>,
+    /// The request's `scope`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub scope: Option<String>,
+    /// The request's `metadata`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Object, required = false)]
+    pub metadata: Option<Box<RawValue>>,
     /// When all its runs were cancelled.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime, nullable = false)]
@@ -172,6 +188,10 @@ impl From<TriggerStatus> for TriggerView {
             topics: status.topics,
             actor: status.actor,
             brand: status.brand,
+            reference: status.reference,
+            group: status.group,
+            scope: status.scope,
+            metadata: status.metadata.and_then(|json| RawValue::from_string(json).ok()),
             cancelled_at: status.cancelled_at.map(rfc3339),
             runs_total: status.runs.values().sum(),
             runs: status.runs.into_iter().filter(|(_, count)| *count > 0).collect(),

@@ -356,3 +356,23 @@ async fn a_sequence_orders_triggers_and_cancellations_and_a_cancel_key_lists_wha
         assert_eq!(response.error_pointers(), ["/sequence"]);
     }
 }
+
+#[tokio::test]
+async fn a_trigger_shows_its_labels() {
+    const TOPIC_PATH: &str = "/v1/topics/buyers/notifications";
+    let app = delayed_mail_app().await;
+    let labels = json!({"reference": "order-42", "group": "spring", "scope": "shop-7", "metadata": {"plan": "pro"}});
+    let notification = json!({"class": "receipt", "template": "order_shipped", "data": {"order": 42}});
+    for (path, request) in [(TRIGGER_PATH, order_trigger()), (TOPIC_PATH, notification)] {
+        for (key, given) in [("with", labels.clone()), ("without", json!({}))] {
+            let mut body = request.clone();
+            body.as_object_mut().unwrap().extend(given.as_object().unwrap().clone());
+            let response = post_with_key(&app, path, &format!("{key}{path}"), &body).await;
+            assert_eq!(response.status, 202, "{}", response.text);
+            let view = app.get(&format!("/v1/triggers/{}", response.json()["id"].as_str().unwrap())).await.json();
+            for name in labels.as_object().unwrap().keys() {
+                assert_eq!(view.get(name), given.get(name), "{path}: {name}");
+            }
+        }
+    }
+}

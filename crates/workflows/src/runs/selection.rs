@@ -18,7 +18,7 @@ use super::record::{ActiveRun, Run, count_open_runs};
 use crate::WorkflowService;
 use crate::lists::{Cursor, List, MAX_PAGE_SIZE, Page, list_keys};
 use crate::triggers::cancellation::{MarkCancelledResult, Scope, too_many_recipients};
-use crate::triggers::record::{Phase, Program, Trigger, TriggerState};
+use crate::triggers::record::{Phase, Trigger, TriggerState};
 use crate::triggers::{CancelCounts, TOPIC_NOTIFICATION_WORKFLOW};
 
 /// Number of a workflow's triggers that one page examines.
@@ -46,17 +46,10 @@ impl RunFilter {
     }
 
     fn matches(&self, trigger: &Trigger) -> bool {
-        let content = &trigger.content;
-        // A topic notification keeps its labels with its other fields.
-        let label = |name: &str, own: &Option<String>| match &content.program {
-            Program::Notification(notification) => {
-                notification.members.get(name).and_then(|json| serde_json::from_str::<String>(json).ok())
-            }
-            Program::Workflow { .. } | Program::Test(_) => own.clone(),
-        };
+        let labels = trigger.content.requested_labels();
         self.matches_state(&trigger.state)
-            && (self.reference.is_none() || self.reference == label("reference", &content.labels.reference))
-            && (self.group.is_none() || self.group == label("group", &content.labels.group))
+            && (self.reference.is_none() || self.reference == labels.reference)
+            && (self.group.is_none() || self.group == labels.group)
     }
 }
 

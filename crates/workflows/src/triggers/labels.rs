@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::copies::Copies;
-use super::record::TriggerContent;
+use super::record::{Program, TriggerContent};
 use crate::runs::sends::json_object;
 
 /// Needs format 0.5 unless it is empty.
@@ -53,6 +53,19 @@ impl Labels {
 }
 
 impl TriggerContent {
+    /// Returns the labels of the request. A topic notification keeps them with its other fields.
+    pub fn requested_labels(&self) -> Labels {
+        let Program::Notification(notification) = &self.program else { return self.labels.clone() };
+        let text =
+            |name: &str| notification.members.get(name).and_then(|json| serde_json::from_str::<String>(json).ok());
+        Labels {
+            reference: text("reference"),
+            group: text("group"),
+            scope: text("scope"),
+            metadata: notification.members.get("metadata").cloned(),
+        }
+    }
+
     /// Identifies what triggers must have in common to share a batch: their attachments, scope and copies. A trigger
     /// with only attachments has the value that earlier releases gave it, so it still joins their open batches.
     pub fn batch_identity(&self) -> Option<String> {

@@ -8,6 +8,7 @@ use belfry_domain::UnixMs;
 use belfry_domain::workflow::{Definition, TriggerId};
 
 use super::accept::Triggers;
+use super::labels::Labels;
 use super::record::{Phase, Program, Trigger};
 use super::{SkippedRecipients, TriggerReceipt};
 use crate::lists::{Cursor, List, Page, list_keys};
@@ -23,6 +24,11 @@ pub struct TriggerStatus {
     pub topics: Vec<String>,
     pub actor: Option<String>,
     pub brand: Option<String>,
+    pub reference: Option<String>,
+    pub group: Option<String>,
+    pub scope: Option<String>,
+    /// The text of a JSON object.
+    pub metadata: Option<String>,
     pub cancelled_at: Option<UnixMs>,
     /// The number of runs by [`RunView::state_name`](crate::runs::RunView::state_name), one per recipient.
     pub runs: BTreeMap<String, u64>,
@@ -65,6 +71,7 @@ impl Triggers {
             counters.into_iter().filter_map(|(name, count)| Some((name, u64::try_from(count).ok()?))).collect();
         runs.remove(OPEN_BATCH_RUNS_COUNTER);
         let runs_without_address = runs.remove(NO_ADDRESS_COUNTER).unwrap_or(0);
+        let Labels { reference, group, scope, metadata } = content.requested_labels();
         Ok(Some(TriggerStatus {
             receipt: trigger.receipt(),
             state_name,
@@ -72,6 +79,10 @@ impl Triggers {
             topics: content.topics.clone(),
             actor: content.actor.clone(),
             brand: content.brand_id().map(str::to_owned),
+            reference,
+            group,
+            scope,
+            metadata,
             cancelled_at: state.cancelled_at,
             runs,
             runs_without_address,
