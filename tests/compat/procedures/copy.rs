@@ -17,7 +17,12 @@ pub(super) const COPY: &str = "store copy --from old.toml --to new.toml";
 
 /// Starts Redis, and saves the configuration before and after `change`.
 pub(super) fn prepare(installation: &mut Installation, change: impl FnOnce(&mut Installation)) {
-    installation.start_redis_at(TODAY);
+    prepare_at(installation, TODAY, change);
+}
+
+/// Like [`prepare`], with the clock at `time`.
+pub(super) fn prepare_at(installation: &mut Installation, time: &str, change: impl FnOnce(&mut Installation)) {
+    installation.start_redis_at(time);
     installation.save_config("old.toml");
     change(installation);
     installation.save_config("new.toml");

@@ -9,7 +9,7 @@ use belfry_domain::{DeliveryId, Key, KeyKind, derive_key};
 use redis::Commands as _;
 use serde_json::{Value, json};
 
-use super::copy::{COPY, prepare};
+use super::copy::{COPY, prepare_at};
 use super::restore::restore;
 use super::{NEW_KEY, OLD_KEY, TODAY, open, set_keys};
 use crate::api::{Api, PASSWORD, expect_str};
@@ -19,7 +19,7 @@ use crate::raw_store::edit_records;
 use crate::wait::wait_for;
 
 /// Each stores its kind of data in round 0, and in later rounds asserts a behaviour that depends on it.
-const KINDS: [fn(&Api, usize); 12] = [
+const KINDS: [fn(&Api, usize); 14] = [
     receipt,
     token_index,
     collapse_record,
@@ -32,6 +32,8 @@ const KINDS: [fn(&Api, usize); 12] = [
     invitations,
     sequence,
     deletion_note,
+    audience_brand,
+    deleted_workflow,
 ];
 /// Text that only a receipt, a trigger's invalid profiles, a broadcast's send times, a badge, a sequence and the note of a
 /// deletion contain.
@@ -39,7 +41,7 @@ const EXPIRING: [&str; 6] =
     [r#"[{"request":"#, "/to/recipients/1/email", r#"[{"start":"#, BADGE, r#""highest":"#, r#"{"deleted_at":"#];
 const BADGE: &str = r#"{"count":2,"rev":"#;
 const SHARED_PHONE: &str = "+46709999999";
-const LATER: &str = "2026-01-15T12:10:00Z";
+pub(super) const LATER: &str = "2026-01-15T12:10:00Z";
 
 /// Returns the path of the resource, which is the same for the same key.
 fn create(api: &Api, path: &str, key: &str, body: Value) -> String {
@@ -159,6 +161,40 @@ fn deletion_note(api: &Api, round: usize) {
     assert_eq!(broadcast["progress"]["refused"], 1, "round {round}: {broadcast}");
 }
 
+/// Round 0 prepares a broadcast for each round, which takes its brand from its topic.
+fn audience_brand(api: &Api, round: usize) {
+    let request =
+        json!({"name": "studio", "notification": {"class": "receipt", "content": {"subject": "Hi", "text": "Hi"}}});
+    let paths = ["studio-0", "studio-1", "studio-2"].map(|key| create(api, "/v1/broadcasts", key, request.clone()));
+    if round == 0 {
+        api.call("PUT /v1/brands/studio", json!({"name": "Studio", "workspace": true}));
+        api.call("PUT /v1/topics/studio-news", json!({"brand": "studio"}));
+        api.call("PUT /v1/recipients/reader", json!({"email": "reader@example.com"}));
+        api.call("POST /v1/topics/studio-news/subscribers", json!({"add": ["reader"]}));
+        for path in &paths {
+            api.call(&format!("PUT {path}/audience"), json!({"recipients": {"topic": "studio-news"}}));
+        }
+    }
+    api.call(&format!("POST {}/start", paths[round]), Value::Null);
+    let broadcast = api.wait_for_value(&paths[round], "/state", "done");
+    let found = api.get(&format!("/v1/notifications?brand=studio&group={}", expect_str(&broadcast["id"])));
+    assert_eq!(found["data"].as_array().unwrap().len(), 1, "round {round}: {broadcast}");
+}
+
+/// Round 0 deletes a workflow that has a run, which a label alone must still find.
+fn deleted_workflow(api: &Api, round: usize) {
+    if round == 0 {
+        let steps = json!([{"name": "later", "delay": "1d"}, {"name": "mail", "send": {"template": "plain"}}]);
+        api.call("PUT /v1/workflows/retired", json!({"class": "receipt", "steps": steps}));
+        let request = json!({"to": {"recipients": ["reader"]}, "group": "retired"});
+        api.with_idempotency_key("retired").call("POST /v1/workflows/retired/trigger", request);
+        api.call("DELETE /v1/workflows/retired", Value::Null);
+    }
+    let request = json!({"filter": {"group": "retired"}, "runs": true, "dry_run": true, "why": "Retired"});
+    let api = api.with_idempotency_key(&format!("retired-{round}"));
+    assert_eq!(api.call("POST /v1/cancellations", request)["runs_cancelled"], 1, "round {round}");
+}
+
 /// Erases an address that [`start_with_workflow`] stored, and one that the previous round did.
 fn address_index(api: &Api, round: usize) {
     let email = format!("member{round}@example.com");
@@ -264,27 +300,37 @@ fn start_with_workflow(installation: &mut Installation) -> Api {
     api
 }
 
+/// Replaces the encryption key, moves from SQLite to Redis, and starts the server at `time`.
+pub(super) fn rotate_and_copy_to_redis(installation: &mut Installation, time: &str) -> Api {
+    installation.stop();
+    set_keys(installation, &[NEW_KEY, OLD_KEY]);
+    installation.run("store reencrypt", &[0]);
+    set_keys(installation, &[NEW_KEY]);
+    prepare_at(installation, time, |installation| installation.store = Store::Redis);
+    installation.run(COPY, &[0]);
+    installation.start_server("")
+}
+
+/// Copies Redis to another number of shards at `time`, and restores a backup of the result at [`LATER`].
+pub(super) fn reshard_and_restore(installation: &mut Installation, time: &str) -> Api {
+    installation.stop();
+    prepare_at(installation, time, |installation| installation.other_shard_count = Some(2));
+    installation.run(COPY, &[0]);
+    installation.stop();
+    copy_directory(&installation.path("store"), &installation.path("backup"));
+    let api = restore(installation, LATER);
+    installation.run("restored release --yes", &[0]);
+    api
+}
+
 #[test]
 fn every_kind_survives_a_rotation_two_copies_and_a_restore() {
     let mut installation = open(Store::Sqlite);
     let api = start_with_workflow(&mut installation);
     check_every_kind(&api, 0);
     let badge = send_badge(&api);
-    installation.stop();
-    set_keys(&installation, &[NEW_KEY, OLD_KEY]);
-    installation.run("store reencrypt", &[0]);
-    set_keys(&installation, &[NEW_KEY]);
-    prepare(&mut installation, |installation| installation.store = Store::Redis);
-    installation.run(COPY, &[0]);
-    check_every_kind(&installation.start_server(""), 1);
-
-    installation.stop();
-    prepare(&mut installation, |installation| installation.other_shard_count = Some(2));
-    installation.run(COPY, &[0]);
-    installation.stop();
-    copy_directory(&installation.path("store"), &installation.path("backup"));
-    let api = restore(&mut installation, LATER);
-    installation.run("restored release --yes", &[0]);
+    check_every_kind(&rotate_and_copy_to_redis(&mut installation, TODAY), 1);
+    let api = reshard_and_restore(&mut installation, TODAY);
     check_every_kind(&api, 2);
     let new_key = SealingKey::new(format!("vault{NEW_KEY}").as_bytes());
     let count = new_key.open_bytes(&read_document(&installation, badge).unwrap()).unwrap();

@@ -5,6 +5,7 @@ mod consent;
 mod copy;
 mod destinations;
 mod format_0_4;
+mod format_0_5;
 mod lost_key;
 mod names;
 mod replies;
