@@ -43,8 +43,13 @@
     return name;
   }
 
-  const write = () =>
-    createTemplate({ name: suggestName(), query: editorQuery, onnamed: (name) => (draft.form.template = name) });
+  function useNewTemplate(name: string) {
+    draft.form.template = name;
+    // The editor replaces this screen before its effect can save the draft, and a reload there would lose the choice.
+    draft.save();
+  }
+
+  const write = () => createTemplate({ name: suggestName(), query: editorQuery, onnamed: useNewTemplate });
 </script>
 
 <Fieldset

@@ -167,8 +167,8 @@ async function announcesToSomeRecipients(stage) {
   await page.locator("dialog[open]").getByRole("button", { name: "Send me a test" }).click();
   await page.getByRole("link", { name: "Open the test" }).waitFor();
   await act(/^Publish$/);
-  await click("Back to the broadcast");
   await page.reload();
+  await click("Back to the broadcast");
   assert.equal(await field("Template").inputValue(), "thank_you");
   await checkScreen(stage, "announcement-message");
   await click("Continue");
