@@ -88,6 +88,7 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
     match name {
         "bullmq" => end_to_end::compare_with_bullmq(plan, report).await,
         "regression" => end_to_end::compare_with_baseline(plan, report).await,
+        "instructions" => end_to_end::compare_instructions(plan, report).await,
         "history" => end_to_end::measure_history(plan, report).await,
         "nodes" => end_to_end::measure_nodes(plan, report).await,
         "sqlite" => end_to_end::measure_sqlite(plan, report).await,

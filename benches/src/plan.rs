@@ -10,9 +10,10 @@ use crate::stores::StoreKind;
 use crate::workload::Workload;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 27] = [
+const BENCHMARKS: [&str; 28] = [
     "bullmq",
     "regression",
+    "instructions",
     "history",
     "nodes",
     "sqlite",
@@ -47,7 +48,7 @@ pub(crate) struct BenchPlan {
     pub program: Program,
     /// An earlier build to compare with.
     pub baseline: Option<Program>,
-    /// What the `regression` benchmark sends.
+    /// What the `regression` and `instructions` benchmarks send.
     pub workloads: Vec<Workload>,
     pub rounds: usize,
     /// Use small sizes for a trial run; the results then mean little.

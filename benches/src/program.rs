@@ -16,6 +16,8 @@ pub(crate) struct Program {
     pub path: PathBuf,
     /// Whether the binary was named with `--program`, and may therefore be an older version.
     is_explicit: bool,
+    /// If set, the program runs under Valgrind, which writes its instruction counts to this file.
+    pub cachegrind_output: Option<PathBuf>,
 }
 
 impl Program {
@@ -24,12 +26,20 @@ impl Program {
         let is_explicit = explicit_path.is_some();
         let path = explicit_path.map_or_else(|| target_dir().join("release/belfry"), PathBuf::from);
         let path = path.canonicalize().with_context(|| format!("cannot find the program {}", path.display()))?;
-        Ok(Self { path, is_explicit })
+        Ok(Self { path, is_explicit, cachegrind_output: None })
     }
 
     /// Returns a command without the caller's environment, whose variables could override a setting.
     pub(crate) fn command(&self) -> Command {
-        let mut command = Command::new(&self.path);
+        let mut command = match &self.cachegrind_output {
+            None => Command::new(&self.path),
+            Some(output) => {
+                let mut valgrind = Command::new("valgrind");
+                valgrind.args(["--tool=cachegrind", "--cache-sim=no", "--fair-sched=yes"]);
+                valgrind.arg(format!("--cachegrind-out-file={}", output.display())).arg(&self.path);
+                valgrind
+            }
+        };
         command.env_clear();
         command
     }

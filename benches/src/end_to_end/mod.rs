@@ -9,6 +9,7 @@
 
 mod belfry;
 pub(crate) mod bullmq;
+mod instructions;
 mod run;
 
 use anyhow::{Result, ensure};
@@ -20,6 +21,7 @@ use crate::stores::StoreKind;
 use crate::workload::Workload;
 use belfry::Setup;
 pub(crate) use bullmq::TuningChoice;
+pub(crate) use instructions::compare_instructions;
 use run::RunResult;
 
 /// Messages sent per round, after a warm-up of a quarter as many.
