@@ -11,7 +11,7 @@ use super::record::ActiveRun;
 use crate::WorkflowService;
 use crate::recovery::outage::held_until;
 use crate::triggers::MAX_SMALL_AUDIENCE;
-use crate::triggers::cancellation::Scope;
+use crate::triggers::cancellation::{MarkCancelledResult, Scope};
 use crate::triggers::record::{Phase, TriggerState};
 
 /// A small fan-out takes a turn each to store its profiles, replace other triggers and create its runs.
@@ -63,7 +63,11 @@ impl WorkflowService {
             }
             Box::pin(self.worker.fan_outs.fan_out(record, MAX_SMALL_AUDIENCE, None)).await;
         }
-        self.cancellations.mark_cancelled(id, Scope::Runs(&[RunId::new(id, recipient)])).await.map(drop)
+        match self.cancellations.mark_cancelled(id, Scope::Runs(&[RunId::new(id, recipient)])).await? {
+            // The trigger cannot exclude anyone else, so the deletion has to be retried once the run exists.
+            MarkCancelledResult::TooManyRecipients => Err(contention_error()),
+            MarkCancelledResult::NotFound | MarkCancelledResult::Done { .. } => Ok(()),
+        }
     }
 
     async fn all_open_runs(&self, owner: &Owner, recipient: &str) -> Result<Vec<ActiveRun>> {
