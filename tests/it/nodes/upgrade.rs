@@ -89,7 +89,9 @@ fn upgrade_and_rollback_of_two_redis_nodes_under_load_lose_and_duplicate_nothing
 fn accept_while_paused(server_dir: &ServerDir, binary: &Path, ledger: &AcceptLedger) {
     let (server, submitted_before) = (server_dir.start_program(binary, &[]), ledger.accepted_count());
     assert_deduplicated(&server, ledger, 0..submitted_before);
-    assert!(server.client().post("/v1/pauses", "pause", &json!({"what": "all"})).unwrap().status < 300);
+    // With an earlier pause's key, the request would be a repeat and pause nothing.
+    let key = format!("pause-{submitted_before}");
+    assert!(server.client().post("/v1/pauses", &key, &json!({"what": "all"})).unwrap().status < 300);
     load::send(
         &Arc::new(Mutex::new(Some(server.address))),
         ledger,
