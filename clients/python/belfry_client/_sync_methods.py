@@ -75,17 +75,18 @@ class SyncMethods(ABC):
     check_code = method(operations.check_code)
 
     def send_batch(self, items: Iterable[tuple[str, operations.Intent]]) -> list[Accepted | BelfryError]:
-        """Sends up to 1,000 pairs of key and notification, and returns their results in the same order.
+        """Sends pairs of key and notification, and returns their results in the same order.
 
-        Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a
-        request fails as a whole, each of its items has that error.
+        It makes as many requests as their number and size need. Items of other regions are sent there, and items that
+        failed temporarily are retried without the rest. If a request fails as a whole, each of its items has that
+        error. Errors are returned and logged, not raised.
         """
         batch = Batch(items, self._home, self._homes, self._retry)
-        while due := batch.next_round():
-            for home, part in due.items():
+        while not batch.is_finished:
+            for part in batch.next_round():
                 try:
-                    batch.record(part, run(self.at(home), batch.call(part)))
+                    batch.record(part, run(self.at(part.home), part.call()))
                 except BelfryError as error:
                     batch.fail(part, error)
             time.sleep(batch.wait)
-        return batch.results()
+        return batch.finish()

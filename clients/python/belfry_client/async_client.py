@@ -119,20 +119,21 @@ class AsyncBelfry:
     check_code = async_method(operations.check_code)
 
     async def send_batch(self, items: Iterable[tuple[str, operations.Intent]]) -> list[Accepted | BelfryError]:
-        """Sends up to 1,000 pairs of key and notification, and returns their results in the same order.
+        """Sends pairs of key and notification, and returns their results in the same order.
 
-        Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a
-        request fails as a whole, each of its items has that error.
+        It makes as many requests as their number and size need. Items of other regions are sent there, and items that
+        failed temporarily are retried without the rest. If a request fails as a whole, each of its items has that
+        error. Errors are returned and logged, not raised.
         """
         batch = Batch(items, self._home, self._homes, self._retry)
-        while due := batch.next_round():
-            for home, part in due.items():
+        while not batch.is_finished:
+            for part in batch.next_round():
                 try:
-                    batch.record(part, await run_async(self.at(home), batch.call(part)))
+                    batch.record(part, await run_async(self.at(part.home), part.call()))
                 except BelfryError as error:
                     batch.fail(part, error)
             await asyncio.sleep(batch.wait)
-        return batch.results()
+        return batch.finish()
 
     def mailbox(self, to: str) -> "AsyncMailbox":
         """For your own tests: reads what would have been sent to one address."""

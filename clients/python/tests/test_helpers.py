@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Iterator
 from datetime import UTC, datetime, timedelta
 
 import httpx
+from batches import BatchTests
 from belfry_client import AsyncBelfry, Belfry, NoAnswer, Refused, Retry
 from workflows import WorkflowTests
 from workspaces import WorkspaceTests
@@ -189,7 +190,7 @@ class HelperTests:
         self.assertIn("not https", str(c))
 
 
-class Sync(HelperTests, WorkflowTests, WorkspaceTests, unittest.TestCase):
+class Sync(HelperTests, BatchTests, WorkflowTests, WorkspaceTests, unittest.TestCase):
     def connect(self, *arguments, **options):
         return self.enterContext(Belfry(*arguments, **options))
 
@@ -198,7 +199,7 @@ class Sync(HelperTests, WorkflowTests, WorkspaceTests, unittest.TestCase):
         return list(value) if isinstance(value, Iterator) else value
 
 
-class Async(HelperTests, WorkflowTests, WorkspaceTests, unittest.TestCase):
+class Async(HelperTests, BatchTests, WorkflowTests, WorkspaceTests, unittest.TestCase):
     def setUp(self):
         self.runner = self.enterContext(asyncio.Runner())
         super().setUp()

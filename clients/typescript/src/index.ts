@@ -2,6 +2,7 @@
 
 import createClient, { type Client } from "openapi-fetch";
 
+import { type BatchPart, halve, splitBatch, warnOfFailures } from "./batches.js";
 import { type ActionOptions, type CallOptions, checked, inPath, paginate, unwrap, withKey } from "./calls.js";
 import { BelfryError, NoAnswer, Refused } from "./errors.js";
 import type { components, paths } from "../generated/schema.js";
@@ -83,8 +84,9 @@ export class Belfry extends CatalogMethods {
   }
 
   /**
-   * Up to 1,000; their results in the same order. Items of other regions are sent there, and those that the store could
-   * not take just now are sent again, without the rest. Where a call fails as a whole, each of its items has that error.
+   * Sends the items in as many requests as their number and size need, and returns their results in the same order.
+   * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a request
+   * fails as a whole, each of its items has that error. Errors are returned and logged, not thrown.
    */
   async sendBatch(items: BatchItem[], { signal }: CallOptions = {}): Promise<(Accepted | BelfryError)[]> {
     items.forEach((item) => checked(item.key));
@@ -94,8 +96,7 @@ export class Belfry extends CatalogMethods {
     while (round.size > 0) {
       const next = new Map<string, Open[]>();
       let longest = 0;
-      for (const [home, open] of round) {
-        const part = await this.at(home).#sendPart(open.map((one) => one.item), signal).catch(ours);
+      for await (const { open, part } of this.#sendRound(round, signal)) {
         open.forEach((one, at) => {
           const result = part instanceof BelfryError ? part : part.results[at]!;
           results[one.at] = result;
@@ -112,7 +113,21 @@ export class Belfry extends CatalogMethods {
       await pause(longest, signal);
       round = next;
     }
+    warnOfFailures(results);
     return results;
+  }
+
+  /** Sends each region's items, and yields the items of each request with its outcome. */
+  async *#sendRound(round: Map<string, Open[]>, signal?: AbortSignal) {
+    for (const [home, open] of round) {
+      const region = this.at(home);
+      const queue = splitBatch(open);
+      for (let next = queue.shift(); next; next = queue.shift()) {
+        const part = await region.#sendPart(next, signal).catch(ours);
+        if (part instanceof Refused && part.status === 413 && next.entries.length > 1) queue.unshift(...halve(next));
+        else yield { open: next.entries, part };
+      }
+    }
   }
 
   /** Where an item goes next and after how long; throws what it ends with. */
@@ -123,7 +138,13 @@ export class Belfry extends CatalogMethods {
     return [answered, wait];
   }
 
-  async #sendPart(items: BatchItem[], signal?: AbortSignal) {
+  async #sendPart({ entries, isOversized }: BatchPart<Open>, signal?: AbortSignal) {
+    const items = entries.map((entry) => entry.item);
+    if (isOversized) {
+      const { key, ...intent } = items[0]!;
+      const accepted = await this.send(key, intent, { signal });
+      return { home: accepted.home, results: [accepted] };
+    }
     const answer = await this.api.POST("/v1/notifications/batch", { body: { items }, signal });
     const told = unwrap(answer).data;
     if (told?.length !== items.length || told.some((one, at) => one.key !== items[at]!.key)) {
