@@ -1,6 +1,6 @@
 "use client";
 
-import { createContext, type ReactNode, useContext, useInsertionEffect, useMemo, useRef } from "react";
+import { createContext, type ReactNode, useContext, useEffect, useInsertionEffect, useMemo, useRef } from "react";
 
 import { type BelfryClient, type ClientOptions, createClient, logError } from "./core/client.js";
 import { defaultTexts, type Texts } from "./texts.js";
@@ -43,6 +43,7 @@ export function BelfryProvider(props: BelfryProviderProps) {
       } as ClientOptions),
     [url, tokenUrl, workspace, hasGetToken, locale, pageSize, vapidKey, serviceWorkerUrl, baseMs, maxMs],
   );
+  useEffect(() => (vapidKey ? client.push.keepSubscribed() : undefined), [client, vapidKey]);
   const value = useMemo(() => {
     const replacements = Object.entries(texts ?? {}).filter(([, text]) => text !== undefined);
     return { client, theme, locale, texts: { ...defaultTexts, ...Object.fromEntries(replacements) } };

@@ -1,6 +1,10 @@
 import { BelfryError } from "./errors.js";
+import { PushOptIn } from "./push-opt-in.js";
 import type { Session } from "./session.js";
 import { type ErrorListener, Store } from "./store.js";
+
+/** The service worker announces on this channel that the browser has ended or replaced the subscription. */
+const SUBSCRIPTION_CHANNEL = "belfry-push";
 
 export interface PushOptions {
   /** The public key that `belfry vapid generate` printed. Web push needs it. */
@@ -39,7 +43,17 @@ function waitUntilActive(registration: ServiceWorkerRegistration): Promise<void>
   });
 }
 
-/** This browser's web push subscription. Loading registers an existing one for the signed-in recipient. */
+function onSubscriptionChange(listener: () => void, signal: AbortSignal): void {
+  if (signal.aborted || currentPermission() === "unsupported") return;
+  const channel = new BroadcastChannel(SUBSCRIPTION_CHANNEL);
+  channel.onmessage = listener;
+  signal.addEventListener("abort", () => channel.close());
+}
+
+/**
+ * This browser's web push subscription. Loading registers an existing one for the signed-in recipient, and renews one
+ * that the browser has ended.
+ */
 export class PushStore extends Store<PushData> {
   readonly #options: PushOptions & { url: string };
 
@@ -50,10 +64,34 @@ export class PushStore extends Store<PushData> {
 
   protected async load() {
     const permission = currentPermission();
-    const subscription = permission === "granted" ? await this.#findSubscription() : undefined;
+    const subscription = permission === "granted" ? await this.#findOrRenewSubscription() : undefined;
     if (subscription) await this.#register(subscription);
     return () => ({ permission, isSubscribed: subscription !== undefined });
   }
+
+  protected override async run(signal: AbortSignal): Promise<void> {
+    onSubscriptionChange(() => void this.refresh(), signal);
+    await super.run(signal);
+  }
+
+  /**
+   * Renews a subscription that the browser has ended or replaced, now and until the returned function is called. It
+   * makes no request while the subscription is unchanged, so every page can call it. `<BelfryProvider>` does.
+   */
+  readonly keepSubscribed = (): (() => void) => {
+    const stop = new AbortController();
+    const check = async () => {
+      if (currentPermission() !== "granted") return;
+      const subscription = await this.#findSubscription();
+      const isCurrent = subscription ? (await devicePath(subscription)) === this.#optIn.device : !this.#optIn.isSet;
+      // A store with subscribers loads by itself.
+      if (!isCurrent && !stop.signal.aborted && !this.isActive) await this.refresh();
+    };
+    const startCheck = () => void check().catch((cause: unknown) => this.report(cause));
+    onSubscriptionChange(startCheck, stop.signal);
+    startCheck();
+    return () => stop.abort();
+  };
 
   /** Asks for permission and subscribes. Call it from a click. Resolves to whether the browser is subscribed. */
   readonly enable = async (): Promise<boolean> => {
@@ -63,7 +101,7 @@ export class PushStore extends Store<PushData> {
     return this.write(
       (data) => ({ ...data, isSubscribed: true }),
       async () => {
-        await this.#register(await this.#createSubscription());
+        await this.#register(await this.#optIn.whileLocked(() => this.#createSubscription()));
         return undefined;
       },
     );
@@ -74,15 +112,17 @@ export class PushStore extends Store<PushData> {
     this.write(
       (data) => ({ ...data, isSubscribed: false }),
       async () => {
-        const subscription = currentPermission() === "unsupported" ? undefined : await this.#findSubscription();
-        if (!subscription) return undefined;
+        if (currentPermission() === "unsupported") return undefined;
         // The browser comes first, because that stops the pushes even if Belfry cannot be reached.
-        const path = await devicePath(subscription);
-        await subscription.unsubscribe();
-        await this.session.request(path, { method: "DELETE" });
+        const devices = await this.#optIn.whileLocked(() => this.#endSubscription());
+        for (const device of devices) await this.session.request(device, { method: "DELETE" });
         return undefined;
       },
     );
+
+  get #optIn(): PushOptIn {
+    return new PushOptIn(this.#locateWorker().scope);
+  }
 
   /** The worker gets a scope without pages, so that it does not replace a service worker of the site. */
   #locateWorker(): { script: URL; scope: string } {
@@ -97,6 +137,29 @@ export class PushStore extends Store<PushData> {
     return (registration?.scope === scope && (await registration.pushManager.getSubscription())) || undefined;
   }
 
+  #findOrRenewSubscription(): Promise<PushSubscription | undefined> {
+    return this.#optIn.whileLocked(async () => {
+      const subscription = await this.#findSubscription();
+      if (subscription) {
+        this.#optIn.set();
+        return subscription;
+      }
+      if (!this.#optIn.isSet || !this.#options.vapidKey) return undefined;
+      // After a failure the page shows "not subscribed", and the next visit tries again.
+      return this.#createSubscription().catch((cause: unknown) => void this.report(cause));
+    });
+  }
+
+  /** Returns the devices to remove: the current one, and one that it has replaced without Belfry being told. */
+  async #endSubscription(): Promise<Set<string>> {
+    const registered = this.#optIn.device;
+    this.#optIn.clear();
+    const subscription = await this.#findSubscription();
+    const current = subscription && (await devicePath(subscription));
+    await subscription?.unsubscribe();
+    return new Set([current, registered].filter((device) => device !== undefined));
+  }
+
   async #createSubscription(): Promise<PushSubscription> {
     const { vapidKey } = this.#options;
     if (!vapidKey) throw new BelfryError("push", "Web push needs `vapidKey`.");
@@ -104,7 +167,9 @@ export class PushStore extends Store<PushData> {
     try {
       const registration = await navigator.serviceWorker.register(script, { scope });
       await waitUntilActive(registration);
-      return await registration.pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: vapidKey });
+      const subscription = await registration.pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: vapidKey });
+      this.#optIn.set();
+      return subscription;
     } catch (cause) {
       throw new BelfryError("push", `The browser could not subscribe: ${String(cause)}`, { cause });
     }
@@ -112,6 +177,11 @@ export class PushStore extends Store<PushData> {
 
   async #register(subscription: PushSubscription): Promise<void> {
     const body = { kind: "web_push", subscription: subscription.toJSON() };
-    await this.session.request(await devicePath(subscription), { method: "PUT", body });
+    const device = await devicePath(subscription);
+    await this.session.request(device, { method: "PUT", body });
+    const previous = this.#optIn.device;
+    if (previous && previous !== device) await this.session.request(previous, { method: "DELETE" });
+    // The person may have unsubscribed during the requests.
+    if (this.#optIn.isSet) this.#optIn.set(device);
   }
 }
