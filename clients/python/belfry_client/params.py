@@ -231,6 +231,10 @@ class Preferences(WorkspaceDefaults, total=False):
     quiet_hours: QuietHours | None
     #: Stored switches to remove.
     unset: Sequence[SwitchName] | None
+    #: Like `categories`, but a class's switch does not cover its categories.
+    row_only: Mapping[str, Json] | None
+    #: In `update_preferences`: `False` turns a class off with all its categories, and `True` restores what was there.
+    class_enabled: Mapping[str, bool] | None
 
 
 class ImportedRecipient(InlineRecipient, total=False):

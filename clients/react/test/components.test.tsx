@@ -117,6 +117,30 @@ test("preferences save each switch, lock required classes, and mute and leave to
   });
 });
 
+const emailOff = (name: string) => ({ [name]: { email: false } });
+for (const { name, classes, hasRowOnly = true, label = "Marketing: Email", patch } of [
+  { name: "a class beside its categories", patch: { row_only: emailOff("marketing") } },
+  { name: "a class named with a category", classes: ["marketing", "news"], patch: { row_only: emailOff("marketing") } },
+  { name: "a class named alone", classes: ["marketing"], patch: { categories: emailOff("marketing"), row_only: {} } },
+  { name: "a category", label: "News: Email", patch: { row_only: emailOff("news") } },
+  { name: "a whole class", label: "Turn off all: Marketing", patch: { class_enabled: { marketing: false } } },
+  { name: "a class on 0.4", hasRowOnly: false, patch: { categories: emailOff("marketing") } },
+  { name: "a whole class on 0.4", hasRowOnly: false, label: "Turn off all: Marketing", patch: { categories: { marketing: { all: false } } } },
+]) {
+  test(`an opt-out says what it covers: ${name}`, async (t) => {
+    const mock = await start(t);
+    const row = () => ({ required: false, channels: { email: true }, channels_in_use: ["email"], class: "marketing" });
+    mock.hasRowOnly = hasRowOnly;
+    mock.classes = [
+      { ...row(), category: "marketing", title: "Marketing", class_enabled: true },
+      { ...row(), category: "news", title: "News" },
+    ];
+    render(app(mock, <Preferences classes={classes} showTopics={false} />));
+    await press(label);
+    await waitFor(() => assert.deepEqual(mock.patches, [patch]));
+  });
+}
+
 test("preferences can be loaded again after a failure, and omit topics that the token does not cover", async (t) => {
   const mock = await start(t);
   mock.intercept = (request) => (request.endsWith("topics") ? 403 : request.includes("preferences") ? 503 : undefined);

@@ -20,19 +20,25 @@ function effective(category: string, title: string, required: boolean, channels:
   return { category, title, required, channels, channels_in_use: Object.keys(channels) };
 }
 
+type Effective = ReturnType<typeof effective> & { class?: string; class_enabled?: boolean };
+
 export class MockBelfry {
   url = "";
   /** The signed-in user, for whom tokens are issued. Only `ann` has messages. */
   recipient = "ann";
   messages: Message[] = [];
   topics: Topic[] = ["doc-7", "doc-8"].map((topic) => ({ topic, subscribed: true, muted: false }));
-  classes = [
+  classes: Effective[] = [
     effective("code", "Sign-in codes", true, { email: true }),
     effective("comments", "Comments", false, { email: true, apns: false, fcm: true, inbox: true }),
     effective("unused", "Unused", false, {}),
   ];
   /** `rollback` is a current server whose inboxes are still in the format of 0.2. */
   release: "current" | "rollback" | "0.2" = "current";
+  /** Servers before 0.5 have no `row_only`. */
+  hasRowOnly = true;
+  /** The body of each change to the preferences. */
+  readonly patches: unknown[] = [];
   /** These three belong to `comments`. */
   suppressions: Suppression[] = [];
   frequencies: string[] = [];
@@ -119,7 +125,8 @@ export class MockBelfry {
         : { ...item, receives: item.channels },
     );
     const hours = quietHours ?? this.generalQuietHours;
-    return { effective, quiet_hours: quietHours, effective_quiet_hours: hours && { time_zone: "UTC", ...hours } };
+    const row_only = this.hasRowOnly ? {} : undefined;
+    return { effective, row_only, quiet_hours: quietHours, effective_quiet_hours: hours && { time_zone: "UTC", ...hours } };
   }
 
   #sendVersion(stream: ServerResponse, scope: Scope): void {
@@ -171,11 +178,12 @@ export class MockBelfry {
       if (category === "comments") this.suppressions = this.suppressions.filter((item) => item.channel !== channel);
     }
     if (route === "PATCH /v1/preferences") {
-      const { categories = {}, frequency, quiet_hours = this.quietHours } = JSON.parse(body);
+      this.patches.push(JSON.parse(body));
+      const { categories = {}, row_only = {}, frequency, quiet_hours = this.quietHours } = JSON.parse(body);
       this.frequency = frequency?.comments ?? this.frequency;
       this.quietHours = quiet_hours;
       for (const { category, channels } of this.classes) {
-        const { push, ...others } = categories[category] ?? {};
+        const { push, ...others } = row_only[category] ?? categories[category] ?? {};
         Object.assign(channels, others, push === undefined ? {} : { apns: push, fcm: push });
       }
     }

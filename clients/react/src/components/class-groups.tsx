@@ -19,7 +19,7 @@ export function ClassGroups({ items, columns }: { items: readonly ClassPreferenc
         {categories.map((category) => (
           <ClassRow key={category.name} item={category} columns={columns} />
         ))}
-        {!item.unused && <ClassRow item={item} columns={columns} hasHeading />}
+        {!item.unused && <ClassRow item={item} columns={columns} hasHeading isBesideCategories />}
       </div>
     );
   });

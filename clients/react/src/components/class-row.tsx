@@ -24,12 +24,19 @@ interface ClassRowProps {
   columns: Channel[];
   /** Whether a heading above has the class's title and button. */
   hasHeading?: boolean;
+  /** Whether a category of this class has a row too. If none has, the class's switches stand for them. */
+  isBesideCategories?: boolean;
 }
 
 /** The frequency and switches of a class or category, and why any of its channels is suppressed. */
-export function ClassRow({ item, columns, hasHeading }: ClassRowProps) {
+export function ClassRow({ item, columns, hasHeading, isBesideCategories }: ClassRowProps) {
   const { client, texts, locale } = useBelfry();
   const id = useId();
+  const rowOnly = isBesideCategories || !item.hasCategories;
+
+  function setChannel(channel: Channel, enabled: boolean): void {
+    void client.preferences.setChannel(item.name, channel, enabled, { rowOnly });
+  }
 
   function explain({ kind, since, can_lift }: Suppression): string {
     if (can_lift) return texts.unsubscribed(new Date(since).toLocaleDateString(locale, { dateStyle: "medium" }));
@@ -53,9 +60,7 @@ export function ClassRow({ item, columns, hasHeading }: ClassRowProps) {
           aria-disabled={isBlocked}
           checked={item.channels[channel]}
           disabled={item.required}
-          onChange={({ target }) =>
-            !isBlocked && void client.preferences.setChannel(item.name, channel, target.checked)
-          }
+          onChange={({ target }) => !isBlocked && setChannel(channel, target.checked)}
         />
       </label>
     );
@@ -74,7 +79,7 @@ export function ClassRow({ item, columns, hasHeading }: ClassRowProps) {
             <input
               type="checkbox"
               checked={item.otherAddresses?.[channel] ?? false}
-              onChange={({ target }) => void client.preferences.setChannel(item.name, channel, target.checked)}
+              onChange={({ target }) => setChannel(channel, target.checked)}
             />
             {texts.otherAddresses}
           </label>

@@ -59,7 +59,14 @@ export function Preferences({
           </div>
         )}
         {named ? (
-          named.map((item) => <ClassRow key={item.name} item={item} columns={columns} />)
+          named.map((item) => (
+            <ClassRow
+              key={item.name}
+              item={item}
+              columns={columns}
+              isBesideCategories={named.some(({ parent }) => parent === item.name)}
+            />
+          ))
         ) : (
           <ClassGroups items={allClasses} columns={columns} />
         )}

@@ -7,7 +7,7 @@ export type { Actor, InboxData, InboxFilter, Message, MessageAction, MessageList
 export { type CategoryCounts, countUnread, type ListFilter, type ListKey, listKey } from "./inbox-data.js";
 export { safeLink } from "./links.js";
 export type { Channel, ClassPreference, PreferencesData, PreferencesStore } from "./preferences.js";
-export type { Frequency, QuietHours, Suppression } from "./preferences.js";
+export type { Frequency, QuietHours, SetChannelOptions, Suppression } from "./preferences.js";
 export type { PushData, PushOptions, PushStore } from "./push.js";
 export type { RecipientToken } from "./session.js";
 export type { SlackChannel, SlackConnection, SlackData, SlackStore } from "./slack.js";

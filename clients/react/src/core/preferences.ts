@@ -35,6 +35,8 @@ export interface ClassPreference {
   unused?: true;
   /** The class of a category. */
   parent?: string;
+  /** Set for a class that has categories, even if none of them is listed. */
+  hasCategories?: true;
   /** False if the recipient has refused the whole class. Absent where `setClass` does not apply. */
   enabled?: boolean;
   /** Has an entry for each channel on which the class is sent. A suppressed channel is off. */
@@ -57,6 +59,14 @@ export interface PreferencesData {
   inheritsQuietHours?: boolean;
 }
 
+export interface SetChannelOptions {
+  /**
+   * For a class: `true` changes only its messages that have no category, and `false` covers its categories too. Without
+   * it, a class covers its categories only if it is `unused`.
+   */
+  rowOnly?: boolean;
+}
+
 interface PreferencesResponse {
   effective: {
     category: string;
@@ -72,18 +82,23 @@ interface PreferencesResponse {
     frequency?: Frequency;
     frequencies?: Frequency[];
   }[];
+  /** Absent before version 0.5. */
+  row_only?: object;
   quiet_hours?: QuietHours | null;
   effective_quiet_hours?: QuietHours | null;
 }
 
 /** A recipient's preferences, by class and channel. */
 export class PreferencesStore extends Store<PreferencesData> {
+  /** Whether the server knows `row_only` and `class_enabled`. Unknown until it has answered. */
+  #hasExplicitFields?: boolean;
+
   constructor(session: Session, onError: ErrorListener) {
     super(session, onError, { classes: [] });
   }
 
   /** Turns one class or category on or off on one channel. Turning it on also undoes the recipient's unsubscribe. */
-  readonly setChannel = (name: string, channel: Channel, enabled: boolean): Promise<boolean> => {
+  readonly setChannel = (name: string, channel: Channel, enabled: boolean, { rowOnly }: SetChannelOptions = {}): Promise<boolean> => {
     const current = this.getSnapshot().classes.find((item) => item.name === name);
     const suppression = current && suppressionOf(current, channel);
     if (enabled && suppression?.can_lift) {
@@ -97,13 +112,16 @@ export class PreferencesStore extends Store<PreferencesData> {
     const change = withClass(name, (item) =>
       item.required ? {} : { [field]: { ...item[field], [channel]: enabled } },
     );
-    return this.#patch(change, { categories: { [name]: { [channel]: enabled } } });
+    const categories = { [name]: { [channel]: enabled } };
+    if (rowOnly === undefined) return this.#patch(change, { categories });
+    return this.#patch(change, rowOnly ? { row_only: categories } : { categories, row_only: {} }, { categories });
   };
 
   /** Turns a class off with all its categories and channels, including later ones, or restores what was there. */
   readonly setClass = (name: string, enabled: boolean): Promise<boolean> =>
     this.#patch(
       withClass(name, () => ({ enabled })),
+      { class_enabled: { [name]: enabled } },
       enabled ? { unset: [{ category: name, channel: "all" }] } : { categories: { [name]: { all: false } } },
     );
 
@@ -117,16 +135,23 @@ export class PreferencesStore extends Store<PreferencesData> {
   readonly setQuietHours = (quietHours: QuietHours | null): Promise<boolean> =>
     this.#patch((data) => ({ ...data, quietHours, inheritsQuietHours: false }), { quiet_hours: quietHours });
 
-  #patch(change: (data: PreferencesData) => PreferencesData, body: object): Promise<boolean> {
-    return this.write(change, () => this.load({ method: "PATCH", body }));
+  /** A server before version 0.5 gets `legacyBody`, if there is one. */
+  #patch(change: (data: PreferencesData) => PreferencesData, body: object, legacyBody?: object): Promise<boolean> {
+    return this.write(change, async () => {
+      if (legacyBody && this.#hasExplicitFields === undefined) await this.load();
+      return this.load({ method: "PATCH", body: this.#hasExplicitFields ? body : (legacyBody ?? body) });
+    });
   }
 
   protected async load(request?: { method: string; body: unknown }, suffix = "") {
     const response = await this.session.json<PreferencesResponse>(`preferences/{id}${suffix}`, request);
     const { effective } = response;
+    this.#hasExplicitFields = response.row_only !== undefined;
     // The effective hours always name a zone, and saving that would stop them following the profile's.
     const quietHours = response.quiet_hours ?? response.effective_quiet_hours ?? null;
     const items = effective.map(toClassPreference);
+    const parents = new Set(items.map(({ parent }) => parent));
+    for (const item of items) if (parents.has(item.name)) item.hasCategories = true;
     const offered = items.filter(({ channels }) => Object.keys(channels).length > 0);
     const classes = items.filter(
       (item) =>
