@@ -17,6 +17,12 @@ test("a request is described by its route and fields", () => {
       "Published an earlier version of workflow intro",
     ],
     ["PUT /v1/settings/providers/main in default/live url=…", "Saved provider main"],
+    [
+      "PUT /v1/settings/caps/daily in default/live changed=limit,per.scope",
+      "Saved cap daily: changed limit, per.scope",
+    ],
+    ["PUT /v1/settings/caps/daily in default/live changed=", "Saved cap daily: nothing changed"],
+    ["PUT /v1/settings/caps/daily in default/live changed=…", "Saved cap daily"],
     ["POST /v1/settings/providers/main/test in default/live to=…", "Sent a test through provider main"],
     ["DELETE /v1/settings/http/public_url in default/live", "Deleted the public URL"],
     ["signed in", undefined],

@@ -13,12 +13,14 @@
 
   interface Props {
     filters: FilterValues;
+    /** Whether a recipient's list also has the messages that were sent to their addresses alone. */
+    includesAddresses?: boolean;
     /** Whether the first page keeps itself current. It stands still while a notification is open. */
     isLive?: boolean;
     empty?: string | Snippet;
   }
 
-  let { filters, isLive = true, empty }: Props = $props();
+  let { filters, includesAddresses, isLive = true, empty }: Props = $props();
 
   const POLL_SECONDS = 3;
   /** For filters that match so little that a search scans thousands of records. */
@@ -33,7 +35,8 @@
   async function load(): Promise<FeedPage> {
     const [now, isTail] = [Date.now(), isTailing];
     if (!isTail) shown = undefined;
-    const page = await loadFeedPage(listActivity, toRequest(filters, now), { cursor: cursors.at(-1), shown, now });
+    const search = { ...toRequest(filters, now), include_addresses: includesAddresses };
+    const page = await loadFeedPage(listActivity, search, { cursor: cursors.at(-1), shown, now });
     if (isTail) shown = page;
     pollSeconds = page.next && page.rows.length < MAX_IDS_PER_REQUEST ? SLOW_POLL_SECONDS : POLL_SECONDS;
     return page;

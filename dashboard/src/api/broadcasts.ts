@@ -68,14 +68,53 @@ export interface Upload extends AudienceNotes {
   columns?: AudienceColumn[];
 }
 
+export type ConsentEffect = "send" | "skip";
+
+/** One value of a column that looks like consent. */
+export interface ConsentValue {
+  column: string;
+  value: string;
+  /** Identifies the column and the value in an answer. */
+  key: string;
+  /** The first row that has it. */
+  line: number;
+  rows: number;
+  meaning: "subscribed" | "neutral" | "unsubscribed" | "bounced" | "complained" | "unknown";
+  effect: ConsentEffect;
+  /** Whether the user should be asked about it. */
+  undecided: boolean;
+}
+
+/** Selects stored recipients: all of them if it is empty. */
+export interface AudienceRule {
+  topic?: string;
+  if?: string;
+  attributes?: Record<string, string>;
+}
+
+export interface SamplePerson {
+  recipient: string;
+  name: string | null;
+  email: string | null;
+  phone: string | null;
+  /** Those that the rule reads. */
+  attributes: { name: string; value: string | null; hidden: boolean }[];
+}
+
 export interface AudienceNotes {
+  consent?: ConsentValue[];
+  recipients?: AudienceRule;
   perhaps?: { column: string; meant: string }[];
+  /** Those about the rule have the line 0. */
   warnings?: { column?: string; detail: string; line: number; rows: number }[];
   damage?: RowProblem;
 }
 
 /** How to read a file. Empty values are left out. */
-export type FileOptions = Record<"map" | "encoding" | "sheet" | "country" | "decimal" | "date_order", string>;
+export type FileOptions = Record<
+  "map" | "encoding" | "sheet" | "country" | "decimal" | "date_order" | "consent",
+  string
+>;
 
 export const PREVIEW_COUNTS = [
   "rows",
@@ -121,8 +160,7 @@ export const controlBroadcast = (
   options: RequestOptions,
 ) => request<Broadcast>("POST", `${pathOf(id)}/${command}`, options);
 
-/** With an empty filter, the audience is all stored recipients. */
-export const selectRecipients = (id: string, recipients: { topic?: string; if?: string }, options: RequestOptions) =>
+export const selectRecipients = (id: string, recipients: AudienceRule, options: RequestOptions) =>
   request<Upload>("PUT", `${pathOf(id)}/audience`, {
     ...options,
     body: { recipients },
@@ -138,6 +176,9 @@ export function uploadAudience(id: string, file: File, fileOptions: FileOptions,
 
 export const previewBroadcast = (id: string, cursor: string | undefined, options: RequestOptions) =>
   request<DryRun>("POST", `${pathOf(id)}/preview`, { ...options, body: { cursor, ids: true } });
+
+export const listSamplePeople = async (id: string) =>
+  (await get<{ data: SamplePerson[] }>(`/admin/api/broadcasts/${encodeURIComponent(id)}/people`)).data;
 
 export const renderSample = async (id: string, options: RequestOptions) =>
   (await request<{ data: SampleRow[] }>("POST", `/admin/api/broadcasts/${encodeURIComponent(id)}/sample`, options))

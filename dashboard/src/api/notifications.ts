@@ -113,7 +113,7 @@ export interface ContentSummary {
 export type Names = ReadonlyMap<string, string>;
 
 /** The filters of a search, by their names in the API. */
-export type Filters = Record<string, string | string[] | undefined>;
+export type Filters = Record<string, string | string[] | boolean | undefined>;
 
 export interface ActivityPage extends Page<Notification> {
   /** The newest notification, whether or not it matches. */

@@ -41,6 +41,10 @@ export interface Preferences {
   recipient: string;
   brand?: string;
   effective: Preference[];
+  /** The person's own settings, including those in `row_only`. */
+  categories?: Record<string, Switches>;
+  /** Settings that leave a class's categories alone: its switches, beside the settings that they replace. */
+  row_only?: Record<string, { replaces?: Switches }>;
   frequency: Record<string, string>;
   quiet_hours?: QuietHours;
   effective_quiet_hours?: QuietHours;
@@ -52,8 +56,10 @@ export interface Preferences {
 }
 
 /** `null` removes a setting. */
-interface Changes {
+export interface Changes {
+  /** A class's setting covers its categories. */
   categories?: Record<string, Switches>;
+  row_only?: Record<string, Switches>;
   frequency?: Record<string, string | null>;
   quiet_hours?: Partial<QuietHours> | null;
 }

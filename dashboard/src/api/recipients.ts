@@ -1,6 +1,6 @@
 // Recipients and suppressions. A recipient's id may be an address, so it is only ever sent in a request's body.
 import { groupsWhere } from "../ui/channels";
-import { request, type Page } from "./client";
+import { request, type Page, type RequestOptions } from "./client";
 import { emptyIfInvalid } from "./notifications";
 import type { Preferences } from "./preferences";
 
@@ -70,12 +70,30 @@ export interface Recipient {
   /** A node of version 0.2 leaves them out. */
   destinations?: Destination[];
   preferences: Preferences;
+  /** False for an address that is no recipient's id, whose preferences nothing would read. */
+  preferences_apply?: boolean;
   topics: {
     data: { topic: string; title?: string; brand?: string; subscribed: boolean; muted: boolean }[];
     has_more: boolean;
   };
   suppressions: Suppression[];
 }
+
+/** A recipient stands for their stored email address. */
+export type EmailTarget = { recipient: string } | { address: string };
+
+export interface EmailStop {
+  /** Masked. */
+  address: string;
+  stopped: boolean;
+  still_sent: { class: string; title: string }[];
+}
+
+export const previewStopEmail = (body: EmailTarget) =>
+  request<EmailStop>("POST", "/admin/api/stop-email/preview", { body });
+
+export const stopEmail = (body: EmailTarget, options: RequestOptions) =>
+  request<EmailStop>("POST", "/admin/api/stop-email", { ...options, body });
 
 /** With `reveal`, addresses are unmasked and the server writes an audit entry. */
 export const listRecipients = (body: { query: string; cursor?: string; reveal: boolean }) =>

@@ -14,6 +14,7 @@
   import RadioCards from "../ui/RadioCards.svelte";
   import ConditionField from "../workflows/fields/ConditionField.svelte";
   import type { Subject } from "../workflows/fields/subjects";
+  import ConsentTable from "./ConsentTable.svelte";
   import type { Draft } from "./draft.svelte";
   import FileAudience from "./FileAudience.svelte";
   import RowProblems from "./RowProblems.svelte";
@@ -43,6 +44,9 @@
   const upload = $derived((isFile ? draft.file : draft.isUploaded) ? draft.upload : undefined);
   const conditionError = $derived(draft.error?.errors?.find(({ pointer }) => pointer === "/recipients/if")?.detail);
   const needsCheck = $derived(isFile && !!draft.file && !draft.isUploaded);
+  const consent = $derived((isFile && upload?.consent) || []);
+  const openQuestions = $derived(consent.filter(({ undecided }) => undecided).length);
+  const cannotSubmit = $derived(isFile ? !draft.file || (!needsCheck && openQuestions > 0) : lacksRules);
 
   function chooseFile(file: File) {
     draft.chooseFile(file);
@@ -108,6 +112,18 @@
     {#if upload && !isFile && !upload.broadcast.rows}<ErrorState message="No recipient was selected." />{/if}
     {#if upload}<UploadWarnings notes={upload} />{/if}
   </Card>
+  {#if consent.length}
+    {#if openQuestions}
+      <Callout tone="warning" title="{plural(openQuestions, 'consent value is', 'consent values are')} not understood">
+        To continue, choose whether to send to those rows or skip them.
+      </Callout>
+    {/if}
+    <ConsentTable
+      values={consent}
+      pending={needsCheck ? draft.answers : undefined}
+      onanswer={(key, effect) => (draft.answers[key] = effect)}
+    />
+  {/if}
   {#if upload}<RowProblems
       title="Skipped rows"
       problems={upload.broadcast.bad}
@@ -129,7 +145,7 @@
           {plural(rows, "row")} read{bad_rows ? `, ${plural(bad_rows, "row")} skipped` : ""}
         </span>
       {/if}
-      <Button type="submit" variant="primary" busy={draft.isUploading} disabled={isFile ? !draft.file : lacksRules}>
+      <Button type="submit" variant="primary" busy={draft.isUploading} disabled={cannotSubmit}>
         {#if needsCheck}Apply and check{:else}Continue <ArrowRight size={15} />{/if}
       </Button>
     </div>

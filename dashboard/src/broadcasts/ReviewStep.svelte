@@ -14,6 +14,8 @@
   import Skeleton from "../ui/Skeleton.svelte";
   import Stat from "../ui/Stat.svelte";
   import { startBroadcast } from "./actions";
+  import AudienceSummary from "./AudienceSummary.svelte";
+  import ConsentTable from "./ConsentTable.svelte";
   import { DryRunner } from "./dry-run.svelte";
   import RowProblems from "./RowProblems.svelte";
   import Sample from "./Sample.svelte";
@@ -41,13 +43,22 @@
     return dryRun.stop;
   });
 
-  let acceptsDamage = $state(false);
+  let acceptsDoubts = $state(false);
 
   const { result } = $derived(dryRun);
   const { rows = 0, canary } = $derived(broadcast);
   const sendsNothing = $derived(!!result && !result.next_cursor && !result.sendable);
   const missing = $derived(result?.missing_variables ?? []);
-  const isBlocked = $derived((!result && !dryRun.error) || sendsNothing || (!!notes?.damage && !acceptsDamage));
+  const isUndecided = $derived(!!notes?.consent?.some(({ undecided }) => undecided));
+  /** What the user has to accept before the start. */
+  const doubts = $derived(
+    [
+      notes?.damage && "the file looks damaged",
+      isUndecided && "some consent values are not understood",
+      notes?.warnings?.some(({ line }) => !line) && "the rule may select the wrong people",
+    ].filter(Boolean),
+  );
+  const isBlocked = $derived((!result && !dryRun.error) || sendsNothing || (doubts.length > 0 && !acceptsDoubts));
 </script>
 
 {#if notes}<UploadWarnings {notes} />{/if}
@@ -63,6 +74,13 @@
     Add a link to <code>belfry.unsubscribe_url</code> to the template, or write its body in Markdown, which adds one.
   </Callout>
 {/if}
+{#if isUndecided}
+  <Callout tone="warning" title="Some consent values are not understood">
+    To decide about their rows, go back and upload the file again.
+  </Callout>
+{/if}
+{#if notes?.recipients}<AudienceSummary id={broadcast.id} rule={notes.recipients} {rows} />{/if}
+{#if notes?.consent?.length}<ConsentTable values={notes.consent} />{/if}
 <div class="split">
   <Sample {broadcast} />
   <div class="stack">
@@ -102,7 +120,7 @@
       {#if dryRun.error}<ErrorState message={dryRun.error} onretry={() => dryRun.run()} />{/if}
     </Card>
     {#if sendsNothing}<Callout tone="danger">No row would be sent. Correct the audience or the message.</Callout>{/if}
-    {#if notes?.damage}<Checkbox label="Start although the file looks damaged" bind:checked={acceptsDamage} />{/if}
+    {#if doubts.length}<Checkbox label="Start although {doubts.join(' and ')}" bind:checked={acceptsDoubts} />{/if}
     <div class="row spread">
       <Button onclick={onback}>Back</Button>
       <Button variant="primary" icon={Send} disabled={isBlocked} onclick={() => startBroadcast(broadcast, result)}>

@@ -2,17 +2,30 @@
 <script lang="ts">
   import type { AudienceNotes } from "../api/broadcasts";
   import Callout from "../ui/Callout.svelte";
-  import { plural } from "../ui/format";
+  import { capitalize, plural } from "../ui/format";
+  import Sentence from "../workflows/Sentence.svelte";
   import { fieldName, problemText } from "./problems";
 
   let { notes }: { notes: AudienceNotes } = $props();
-  const { damage, warnings = [], perhaps = [] } = $derived(notes);
+  const { damage, consent = [], perhaps = [] } = $derived(notes);
+  const ruleWarnings = $derived(notes.warnings?.filter(({ line }) => !line) ?? []);
+  /** The table of consent values already shows these. */
+  const isUndecided = (column?: string, line?: number) =>
+    consent.some((value) => value.undecided && value.column === column && value.line === line);
+  const warnings = $derived(notes.warnings?.filter(({ column, line }) => line && !isUndecided(column, line)) ?? []);
 </script>
 
 {#if damage}
   <Callout tone="danger" title="The file looks damaged, so other rows may be wrong too">
     Row {damage.line}: {fieldName(damage)}
     {problemText(damage)}.
+  </Callout>
+{/if}
+{#if ruleWarnings.length}
+  <Callout tone="warning" title="The rule may select the wrong people">
+    {#each ruleWarnings as { detail }, index (index)}
+      <p><Sentence text={capitalize(detail.endsWith("?") ? detail : `${detail}.`)} /></p>
+    {/each}
   </Callout>
 {/if}
 {#if warnings.length || perhaps.length}

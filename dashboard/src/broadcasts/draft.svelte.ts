@@ -1,5 +1,5 @@
 // What the user has entered for the broadcast that is being set up. The browser keeps all of it but the file.
-import { selectRecipients, uploadAudience, type Broadcast, type Upload } from "../api/broadcasts";
+import { selectRecipients, uploadAudience, type Broadcast, type ConsentEffect, type Upload } from "../api/broadcasts";
 import { toApiError, type ApiError } from "../api/errors";
 import { router } from "../shell/router.svelte";
 import { session } from "../shell/session.svelte";
@@ -8,6 +8,11 @@ import { preparing } from "./labels";
 import { formatMapping, mergeColumns, type MappedColumn } from "./mapping";
 
 const emptyOptions = () => ({ encoding: "", sheet: "", country: "", decimal: "", date_order: "" });
+
+const formatAnswers = (answers: Record<string, ConsentEffect>): string =>
+  Object.entries(answers)
+    .map(([key, effect]) => `${key}=${effect === "send" ? "subscribed" : "unsubscribed"}`)
+    .join(",");
 
 type Source = "file" | "topic" | "matching" | "everyone";
 
@@ -38,6 +43,8 @@ export class Draft {
   file = $state.raw<File>();
   options = $state(emptyOptions());
   columns = $state<MappedColumn[]>([]);
+  /** What the user has decided about the file's consent values, by key. */
+  answers = $state<Record<string, ConsentEffect>>({});
 
   upload = $state.raw<Upload>();
   error = $state.raw<ApiError>();
@@ -67,6 +74,7 @@ export class Draft {
       this.topic,
       this.condition,
       this.options,
+      this.answers,
       formatMapping(this.columns),
     ]);
   }
@@ -83,6 +91,7 @@ export class Draft {
 
   chooseFile(file: File): void {
     [this.file, this.columns, this.options, this.upload] = [file, [], emptyOptions(), undefined];
+    this.answers = {};
   }
 
   /** Replaces the broadcast's audience. Returns whether that succeeded. */
@@ -94,7 +103,8 @@ export class Draft {
     [this.isUploading, this.error] = [true, undefined];
     try {
       if (source === "file" && file) {
-        this.upload = await uploadAudience(id, file, { ...this.options, map: formatMapping(this.columns) }, options);
+        const fileOptions = { ...this.options, map: formatMapping(this.columns), consent: formatAnswers(this.answers) };
+        this.upload = await uploadAudience(id, file, fileOptions, options);
         this.columns = mergeColumns(this.columns, this.upload.columns ?? []);
       } else {
         const filter = source === "topic" ? { topic } : source === "matching" ? { if: condition } : {};
@@ -103,6 +113,8 @@ export class Draft {
       this.#uploadedWith = settings;
     } catch (error) {
       this.error = toApiError(error);
+      // Another sheet or encoding may lack the columns that were answered.
+      if (this.error.errors?.some(({ pointer }) => pointer === "/header")) this.answers = {};
     }
     this.isUploading = false;
     return !this.error;

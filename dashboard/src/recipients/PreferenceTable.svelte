@@ -1,6 +1,6 @@
 <!-- Which categories a person gets, on which channel and how often. -->
 <script lang="ts">
-  import type { Preferences } from "../api/preferences";
+  import type { Preference, Preferences } from "../api/preferences";
   import SwitchBadge from "../categories/SwitchBadge.svelte";
   import { groupsIn, settingOf } from "../categories/switches";
   import ActionButton from "../ui/ActionButton.svelte";
@@ -13,11 +13,14 @@
   import { ACTIONS_COLUMN } from "../ui/types";
   import { suppressionLabel } from "./labels";
   import { changePreference, undoUnsubscribe } from "./preference-actions";
+  import { categoriesOf, storedSettings } from "./preference-scope";
 
   let { preferences }: { preferences: Preferences } = $props();
 
   let showsUnused = $state(false);
-  const rows = $derived(preferences.effective.filter(({ in_use }) => in_use || showsUnused));
+  /** A class's row is also where all of its categories are changed at once. */
+  const isUsed = (row: Preference) => row.in_use || categoriesOf(preferences, row).length > 0;
+  const rows = $derived(preferences.effective.filter((row) => showsUnused || isUsed(row)));
 </script>
 
 <Table
@@ -28,12 +31,13 @@
 >
   {#snippet row(preference)}
     {const { category, title, required, receives, frequency, frequencies, suppressions } = $derived(preference)}
+    {const hasCategories = $derived(categoriesOf(preferences, preference).length > 0)}
     {const liftable = $derived(suppressions.find(({ can_lift }) => can_lift))}
     <td>
       {capitalize(title)}
       {#if category !== preference.class}
         <small>Class {preference.class}</small>
-      {:else if rows.some((other) => other.class === category && other.category !== category)}
+      {:else if hasCategories}
         <small>Messages without a category</small>
       {/if}
     </td>
@@ -42,6 +46,12 @@
         {#if required}<Badge>Required</Badge>{/if}
         {#each groupsIn(receives) as group (group)}<SwitchBadge {group} setting={settingOf(receives, group)} />{/each}
       </div>
+      {#each hasCategories ? storedSettings(preferences, category) : [] as { group, setting, scope }, index (index)}
+        <small>
+          {group === "all" ? "All channels" : channelLabel(group)} set to {setting} for
+          {scope === "row" ? "this row only" : "the class and its categories"}
+        </small>
+      {/each}
       {#each suppressions as { channel, kind, brand, since }, index (index)}
         <small>
           {channelLabel(channel)}: {suppressionLabel(kind)} in {brand ?? "all workspaces"}, <Time at={since} />
@@ -61,6 +71,6 @@
     </td>
   {/snippet}
 </Table>
-{#if preferences.effective.some(({ in_use }) => !in_use)}
+{#if preferences.effective.some((row) => !isUsed(row))}
   <Checkbox label="Show classes that have not been sent" bind:checked={showsUnused} />
 {/if}

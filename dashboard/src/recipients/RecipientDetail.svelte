@@ -1,6 +1,7 @@
 <!-- Everything about one person. What keeps messages from them comes first. -->
 <script lang="ts">
   import Download from "@lucide/svelte/icons/download";
+  import MailX from "@lucide/svelte/icons/mail-x";
   import Trash from "@lucide/svelte/icons/trash-2";
   import ActivityFeed from "../activity/ActivityFeed.svelte";
   import NotificationPanel from "../activity/NotificationPanel.svelte";
@@ -12,6 +13,7 @@
   import Badge from "../ui/Badge.svelte";
   import Card from "../ui/Card.svelte";
   import CopyId from "../ui/CopyId.svelte";
+  import EmptyState from "../ui/EmptyState.svelte";
   import ErrorState from "../ui/ErrorState.svelte";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
@@ -26,6 +28,7 @@
   import Preferences from "./Preferences.svelte";
   import { erase, exportData, type Erasure } from "./privacy";
   import ProfileCard from "./ProfileCard.svelte";
+  import { stopEmailTo } from "./suppression-actions";
   import SuppressionTable from "./SuppressionTable.svelte";
   import Topics from "./Topics.svelte";
 
@@ -39,6 +42,9 @@
     return rows.find((row) => row.id === id)?.name;
   });
   const name = $derived(recipient.value?.stored?.name ?? mailboxName.value);
+  const hasEmail = $derived(recipient.value?.stored === null ? id.includes("@") : !!recipient.value?.stored.email);
+  // The audit log masks an address, but not a recipient's id.
+  const emailTarget = $derived(recipient.value?.stored ? { recipient: id } : { address: id });
   const labels = $derived(
     new Map([
       ["history", "History"],
@@ -63,6 +69,7 @@
     {#if recipient.value?.stored === null}<Badge>Not stored</Badge>{/if}
   {/snippet}
   {#snippet actions()}
+    {#if hasEmail}<ActionButton {...stopEmailTo(emailTarget)} permission="help" icon={MailX} />{/if}
     <ActionButton {...exportData(id)} permission="administer" icon={Download} />
     <ActionButton {...erase(id, (result) => (erasure = result))} permission="administer" icon={Trash} />
   {/snippet}
@@ -78,7 +85,13 @@
     label="Recipient details"
     tabs={[...labels].map(([name, label]) => ({ label, href: withQuery({ tab: name }), isCurrent: name === tab }))}
   />
-  {#if tab === "preferences"}<Preferences general={preferences} />
+  {#if tab === "preferences" && recipient.value.preferences_apply === false}
+    <EmptyState icon={MailX} title="This address has no preferences">
+      Preferences belong to a recipient, and no recipient has this ID.
+      {#if hasEmail}To opt it out, choose “Stop email to this address”.
+      {:else}To opt it out, an operator can add a suppression.{/if}
+    </EmptyState>
+  {:else if tab === "preferences"}<Preferences general={preferences} />
   {:else if tab === "topics"}<Topics {topics} />
   {:else if tab === "devices"}<Devices devices={stored?.devices ?? []} />
   {:else if tab === "destinations"}<Destinations destinations={recipient.value.destinations ?? []} />
@@ -88,7 +101,11 @@
       {#snippet children({ data })}<CapUsage rows={data} />{/snippet}
     </Load>
   {:else}
-    {#key erasure}<ActivityFeed filters={{ recipient: id }} empty="No notifications to this recipient" />{/key}
+    {#key erasure}<ActivityFeed
+        filters={{ recipient: id }}
+        includesAddresses
+        empty="No notifications to this recipient"
+      />{/key}
   {/if}
 {:else if !recipient.error}<Skeleton lines={6} />{/if}
 <NotificationPanel />

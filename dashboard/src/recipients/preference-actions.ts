@@ -4,6 +4,7 @@ import { groupsIn, settingOf } from "../categories/switches";
 import { channelLabel } from "../ui/channels";
 import type { Action, ActionField } from "../ui/confirm.svelte";
 import { capitalized } from "../ui/types";
+import { categoriesOf, changesForClass, storedSettings } from "./preference-scope";
 
 const describeScope = ({ brand }: Preferences) =>
   brand ? `This applies only in the workspace ${brand}.` : "This applies wherever the person has no workspace setting.";
@@ -12,6 +13,17 @@ const select = (name: string, value: string, options: string[]) => ({
   name,
   value,
   options: capitalized([...new Set([...options, value])]),
+});
+
+const scopeField = (categories: Preference[], isRowOnly: boolean): ActionField => ({
+  name: "scope",
+  label: "Channels apply to",
+  value: isRowOnly ? "row" : "class",
+  options: [
+    { value: "class", label: "The class and its categories" },
+    { value: "row", label: "This row only: messages without a category" },
+  ],
+  hint: `Categories: ${categories.map(({ title }) => title).join(", ")}. Turning a channel on keeps their own opt-outs.`,
 });
 
 /** Sends only what was changed, so that the other channels keep following their defaults. */
@@ -24,17 +36,29 @@ export function changePreference(preferences: Preferences, preference: Preferenc
   }));
   const ownFrequency = preferences.frequency[category] ?? "inherit";
   const picker = { ...select("frequency", ownFrequency, ["inherit", ...frequencies]), label: "Frequency" };
+  const categories = categoriesOf(preferences, preference);
+  const rowOnly = storedSettings(preferences, category).flatMap(({ group, scope }) => (scope === "row" ? group : []));
   return {
     label: "Change",
     title: `Change ${title}`,
     description: describeScope(preferences),
-    fields: frequencies.length ? [...switches, picker] : switches,
-    async run(confirmation, { frequency = ownFrequency, ...values }) {
-      const changed = switches.filter(({ name, value }) => values[name] !== value);
+    fields: [
+      ...(categories.length ? [scopeField(categories, rowOnly.length > 0)] : []),
+      ...switches,
+      ...(frequencies.length ? [picker] : []),
+    ],
+    async run(confirmation, { frequency = ownFrequency, scope, ...values }) {
+      // A row-only setting that now applies to the class is a change too, unless the kinds of push differ in it.
+      const isWidened = (group: string) => scope === "class" && rowOnly.includes(group) && values[group] !== "mixed";
+      const changed = switches.filter(({ name, value }) => values[name] !== value || isWidened(name));
       if (!changed.length && frequency === ownFrequency) return "Nothing was changed.";
       const settings = Object.fromEntries(changed.map(({ name }) => [name, values[name] === "on"]));
+      const isRowOnly = scope === "row" || category !== preference.class;
+      const channelChanges = isRowOnly
+        ? { row_only: { [category]: settings } }
+        : changesForClass(preferences, preference, settings);
       const changes = {
-        categories: changed.length ? { [category]: settings } : undefined,
+        ...(changed.length ? channelChanges : {}),
         frequency: frequency === ownFrequency ? undefined : { [category]: frequency === "inherit" ? null : frequency },
       };
       await updatePreferences(preferences, changes, confirmation);

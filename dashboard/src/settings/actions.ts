@@ -99,7 +99,7 @@ export function editUser(name: string, { role }: UserSummary): void {
   confirmAction({
     label: "Save",
     title: `Edit ${name}`,
-    description: `A new password signs ${name} out.`,
+    description: `A new password signs ${name} out.${role === "admin" ? " Another role ends their open invitations." : ""}`,
     fields: [
       { ...ROLE_FIELD, value: role },
       { ...PASSWORD_FIELD, optional: true, hint: "At least 12 characters. Leave it empty to keep the current one." },
@@ -111,14 +111,15 @@ export function editUser(name: string, { role }: UserSummary): void {
   });
 }
 
-export function removeUser(name: string, { has_password }: UserSummary): void {
+export function removeUser(name: string, { role, has_password }: UserSummary): void {
+  const effect = has_password
+    ? `${name} is signed out and cannot sign in again.`
+    : `${name} is signed out, but can sign in again while the identity provider grants a role.`;
   confirmAction({
     label: "Remove user",
     title: `Remove ${name}`,
     danger: true,
-    description: has_password
-      ? `${name} is signed out and cannot sign in again.`
-      : `${name} is signed out, but can sign in again while the identity provider grants a role.`,
+    description: role === "admin" ? `${effect} The invitations that they made stop working.` : effect,
     async run(confirmation) {
       await request("POST", "/admin/api/users", { ...confirmation, body: { name, role: "none" } });
       return `${name} was removed.`;

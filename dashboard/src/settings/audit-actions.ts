@@ -65,6 +65,8 @@ const WORDINGS = new Map<string, Wording>([
   ["POST /admin/api/codes/lift", ["lift", "Lifted", "a cap on one-time codes"]],
   ["POST /admin/api/codes/send", ["resend", "Resent", "a one-time code"]],
   ["POST /admin/api/caps/lift", ["lift", "Lifted", "a frequency cap"]],
+  ["POST /v1/suppressions", ["add", "Added", "a suppression"]],
+  ["POST /admin/api/stop-email", ["stop", "Stopped", (field) => `email to ${field("recipient") || "an address"}`]],
   ["DELETE /v1/suppressions/*", ["remove", "Removed", "a suppression"]],
   [
     "POST /admin/api/recipient/preferences",
@@ -153,6 +155,15 @@ const REQUEST = /^([A-Z]+) (\/(?:v1\/settings|v1|admin\/api)\/[^/ ]+)(?:\/([^/ ]
 /** Quoted text is consumed whole, so that a value cannot pass for another field. */
 const FIELD = /([^\s="]+)="((?:[^"\\]|\\.)*)"|"(?:[^"\\]|\\.)*"/g;
 
+/** The keys that a change to a setting touched. A request's own field of that name is stored as `changed=…`. */
+const CHANGED_KEYS = /^ in \S+ changed=([^"…=]*)$/;
+
+function describeChangedKeys(text: string): string {
+  const keys = CHANGED_KEYS.exec(text)?.[1];
+  if (keys === undefined) return "";
+  return keys ? `: changed ${keys.replaceAll(",", ", ")}` : ": nothing changed";
+}
+
 function readFields(text: string): Fields {
   const matches = [...text.matchAll(FIELD)];
   return (name) => matches.find((match) => match[1] === name)?.[2]?.replace(/\\(["\\])/g, "$1") ?? "";
@@ -169,6 +180,7 @@ export function describeAction(entry: string, status?: number | null): string | 
   const text = typeof object === "string" ? object : object(readFields(rest));
   // A denial is stored with its route, which has a placeholder instead of the id.
   const subject = segment ? text.replace("$1", () => (segment.startsWith("{") ? "" : segment)) : text;
+  const keys = method === "PUT" && collection?.startsWith("/v1/settings/") ? describeChangedKeys(rest) : "";
   // Without a status, it is not known whether the action was performed.
-  return `${status && status < 300 ? done : `Tried to ${attempted}`} ${subject}`.trim();
+  return `${status && status < 300 ? done : `Tried to ${attempted}`} ${subject}`.trim() + keys;
 }

@@ -53,7 +53,7 @@
     {#if impact}
       <div aria-live="polite">
         <Callout tone={action.danger ? "warning" : "info"}>
-          {#await impact}Counting…{:then sentence}{sentence}{:catch error}{toApiError(error).message}{/await}
+          {#await impact}Checking…{:then sentence}{sentence}{:catch error}{toApiError(error).message}{/await}
         </Callout>
       </div>
     {/if}

@@ -266,6 +266,7 @@ async function replacesTheProvider(admin) {
   for (const action of ["Deleted provider smtp-2", "Saved environment staging", "Sent a test through provider smtp"]) {
     await sees(action);
   }
+  await sees("Saved provider smtp-2: changed password, url");
 }
 
 async function main() {

@@ -101,17 +101,39 @@ async function broadcasts(stage) {
   await act(/^Publish$/);
   await click("Back to the broadcast");
   await click("Continue");
-  const rows = ["id,email,phone", "x,x@example.com,", "y,,+12025550123"];
+  const rows = [
+    "id,email,phone,status",
+    "x,x@example.com,,active",
+    "y,,+12025550123,active",
+    "t1,t1@example.com,,tentative",
+    "t2,t2@example.com,,tentative",
+    "w,w@example.com,,wavering",
+    "u,u@example.com,,unsubscribed",
+  ];
   const file = { name: "people.csv", mimeType: "text/csv", buffer: Buffer.from(rows.join("\n")) };
   await page.getByLabel("Audience file").setInputFiles(file);
-  await sees("2 rows read");
+  await sees("2 consent values are not understood");
+  await page.getByRole("row", { name: /^status tentative 2 Not understood/ }).waitFor();
+  assert(await page.getByRole("button", { name: "Continue" }).isDisabled());
+  assert.equal(await field("Rows whose status is unsubscribed").inputValue(), "skip");
+  await checkScreen(stage, "broadcast-consent");
+  await field("Rows whose status is tentative").selectOption("send");
+  await click("Apply and check");
+  await sees("1 consent value is not understood");
+  assert(await page.getByRole("button", { name: "Continue" }).isDisabled());
+  await field("Rows whose status is wavering").selectOption("skip");
+  await click("Apply and check");
   await click("Continue");
+  await sees("Of 4 rows");
+  await page.getByRole("row", { name: /^status wavering 1 .* Skip/ }).waitFor();
   const problem = await page.getByRole("row", { name: /^Row 3/ }).innerText();
   assert.match(problem, /(Recipient|Channel)\s+has no address/);
   assert.doesNotMatch(problem, /\/to|\/channels/);
   await stage.picture("broadcast-by-manager");
   await act("Start broadcast");
-  await until("it is sent", async () => (await api("GET", "/v1/outbox?to=x@example.com")).messages.length);
+  const received = async (id) => (await api("GET", `/v1/outbox?to=${id}@example.com`)).messages.length;
+  for (const id of ["x", "t1", "t2"]) await until(`it is sent to ${id}`, () => received(id));
+  assert.deepEqual([await received("w"), await received("u")], [0, 0]);
   await sees("Messages created");
   assert.equal(await page.getByRole("button", { name: "Stop…" }).count(), 0);
 }
@@ -153,7 +175,7 @@ async function announcesToSomeRecipients(stage) {
     id: `buyer-${orders}`,
     name: `Buyer ${orders}`,
     email: `buyer${orders}@example.com`,
-    attributes: { orders },
+    attributes: { orders, plan: orders < 4 ? "free" : "pro" },
   }));
   await api("POST", "/v1/recipients", { recipients });
   await api("POST", "/v1/suppressions", { channel: "email", address: "buyer10@example.com" });
@@ -169,14 +191,42 @@ async function announcesToSomeRecipients(stage) {
   await act(/^Publish$/);
   await page.reload();
   await click("Back to the broadcast");
-  assert.equal(await field("Template").inputValue(), "thank_you");
+  await until("the template is chosen", async () => (await field("Template").inputValue()) === "thank_you");
   await checkScreen(stage, "announcement-message");
   await click("Continue");
+
+  // The shop's one recipient and the buyers, without those that the tests were sent to.
+  await page.getByRole("radio", { name: "All recipients" }).check();
+  await click("Continue");
+  await sees("12 recipients. All recipients were selected.");
+  await click(/^Back$/);
 
   await page.getByRole("radio", { name: "Some recipients" }).check();
   await click("Add rule");
   await click("Continue");
   await sees("Enter the name of the field.");
+  await field("Field").fill("Plan");
+  await field("Comparison").selectOption("!=");
+  await field("Value").fill("Pro");
+  await sees("No recipient has the attribute “Plan”.");
+  await stage.picture("announcement-unknown-attribute");
+  await click("Continue");
+  await sees("The rule may select the wrong people");
+  await sees("Selected if the recipient’s Plan is not “Pro”.");
+  await page.getByRole("group", { name: "Sample people" }).getByText("Not set").first().waitFor();
+  await sees("Of 12 rows");
+  assert(await page.getByRole("button", { name: "Start broadcast" }).isDisabled());
+  await stage.picture("announcement-doubtful-rule");
+  await click(/^Back$/);
+  await click("Use “plan”");
+  await sees("No recipient has the value “Pro”.");
+  const suggestions = (label) =>
+    field(label).evaluate(({ list }) => [...list.options].map(({ value }) => value).sort());
+  assert.deepEqual(await suggestions("Field"), ["orders", "plan"]);
+  assert.deepEqual(await suggestions("Value"), ["free", "pro"]);
+  await field("Comparison").selectOption(">");
+  await sees("values are ordered by letter");
+
   await field("Field").fill("orders");
   await field("Comparison").selectOption(">");
   await field("Value").fill("50");
@@ -184,10 +234,11 @@ async function announcesToSomeRecipients(stage) {
   await sees("No recipient was selected.");
   await field("Value").fill("4");
   await page.reload();
-  assert.equal(await field("Value").inputValue(), "4");
+  await until("the rule is restored", async () => (await field("Value").inputValue()) === "4");
   await checkScreen(stage, "announcement-audience");
   await click("Continue");
   await sees("Of 6 rows");
+  await sees("6 recipients. Selected if the recipient’s orders is more than 4.");
   await checkScreen(stage, "announcement-review");
   await click("Start broadcast");
   await page.getByText("It goes to 5 recipients now.").waitFor();

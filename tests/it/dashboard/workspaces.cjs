@@ -1,4 +1,4 @@
-// Categories, workspaces and people: an admin sets them up, and support staff help one person.
+// Categories, workspaces and people: an admin sets them up, and support staff help people.
 const assert = require("node:assert/strict");
 const { checkScreen, signIn, switchToNewUser, watchForInjection } = require("./page-checks.cjs");
 
@@ -261,6 +261,99 @@ async function changesPreferences(stage) {
   assert.doesNotMatch(page.url(), /auth0/);
 }
 
+async function broadcastToFile({ url, api, KEY }, notification, rows) {
+  const { id } = await api("POST", "/v1/broadcasts", { name: "Autumn sale", notification });
+  const headers = { authorization: `Bearer ${KEY}`, "content-type": "text/csv" };
+  const upload = await fetch(`${url}/v1/broadcasts/${id}/audience`, { method: "PUT", headers, body: rows.join("\n") });
+  assert(upload.ok, await upload.text());
+  await api("POST", `/v1/broadcasts/${id}/start`);
+}
+
+const outboxOf = async ({ api }, address) => (await api("GET", `/v1/outbox?to=${address}`)).messages;
+
+async function stopsMarketingButNotLoginCodes(stage) {
+  const { page, api, send, until, open, enter, click, confirm } = stage;
+  const dialog = dialogOf(stage);
+  const email = "noa@example.com";
+  const offer = { class: "marketing", content: { subject: "Autumn sale", text: "Half price." } };
+  await api("PUT", "/v1/recipients/noa", { name: "Noa Falk", email });
+  await open("recipients");
+  await enter("Search recipients", "falk");
+  await click("Noa Falk");
+  await click("Preferences");
+  await press(rowOf(stage, /^News and offers/), "Change");
+  await field(dialog, "Channels apply to").selectOption("row");
+  await field(dialog, "Email").selectOption("off");
+  await confirm("ticket 3");
+  await rowOf(stage, /^News and offers.* Email set to off for this row only/).waitFor();
+  await rowOf(stage, /^Comments.* Email on/).waitFor();
+  await press(rowOf(stage, /^News and offers/), "Change");
+  assert.equal(await field(dialog, "Channels apply to").inputValue(), "row");
+  await field(dialog, "Channels apply to").selectOption("class");
+  await stage.picture("preference-scope");
+  await confirm("ticket 3");
+  await rowOf(stage, /^News and offers.* Email set to off for the class and its categories/).waitFor();
+  await rowOf(stage, /^Comments.* Email off/).waitFor();
+  await stage.picture("preference-stored");
+
+  await send({ ...offer, category: "comments", to: { email }, reference: "by-address" });
+  await broadcastToFile(stage, offer, ["email", email, "oli@example.com"]);
+  await until("the other row is sent", async () => (await outboxOf(stage, "oli@example.com")).length);
+  await click("History");
+  await rowOf(stage, "by-address").filter({ hasText: "Suppressed" }).waitFor();
+  await rowOf(stage, "Suppressed").nth(1).waitFor();
+
+  await click("Stop email to this address");
+  await dialog.getByText(/Email to n…@example.com will stop. Still sent: .*codes/i).waitFor();
+  await checkScreen(stage, "stop-email");
+  await confirm("ticket 4");
+  await rowOf(stage, /n…@example.com Unsubscribe/).waitFor();
+  await api("POST", "/v1/codes", { recipient: "noa", purpose: "login", channels: ["email"] });
+  await until("the code is sent", async () => (await outboxOf(stage, email)).length);
+  const [message, ...others] = await outboxOf(stage, email);
+  assert.match(JSON.stringify(message), /\d{6} is your sign-in code/);
+  assert.deepEqual(others, []);
+  await rowOf(stage, "One-time code").waitFor();
+  await stage.picture("history-by-address");
+}
+
+async function stopsEmailToAnUnknownAddress(stage) {
+  const { page, api, send, open, enter, click, act, sees } = stage;
+  const email = "pia@example.com";
+  await open("recipients");
+  await enter("Search recipients", email);
+  await click("Open as a recipient id");
+  await click("Preferences");
+  await sees("This address has no preferences");
+  assert.equal(await page.getByRole("button", { name: /^(Change|Set quiet hours)$/ }).count(), 0);
+  await act("Stop email to this address", "ticket 5");
+  await rowOf(stage, /p…@example.com Unsubscribe/).waitFor();
+  await stage.picture("unknown-address");
+  const id = await send({ class: "marketing", to: { email }, content: { subject: "Sale", text: "Sale" } });
+  assert.equal((await api("GET", `/v1/notifications/${id}`)).state, "suppressed");
+
+  await open("suppressions");
+  await enter("Whole email address", email);
+  await click("Stop email to this address");
+  await dialogOf(stage).getByText("is already stopped").waitFor();
+  await press(dialogOf(stage), "Cancel");
+  assert.equal(await page.getByRole("button", { name: "Add suppression" }).count(), 0);
+}
+
+async function addsASuppression(stage) {
+  const { api, open, click, confirm } = stage;
+  const dialog = dialogOf(stage);
+  await open("suppressions");
+  await click("Add suppression");
+  await field(dialog, "Address").fill("quinn@example.com");
+  await field(dialog, "Category (optional)").fill("comments");
+  await stage.picture("add-suppression");
+  await confirm("ticket 6");
+  await rowOf(stage, /q…@example.com Unsubscribe: comments/).waitFor();
+  const { data } = await api("POST", "/v1/suppressions/check", { channel: "email", address: "quinn@example.com" });
+  assert.equal(data.length, 1);
+}
+
 /** With a mock Slack, which accepts any token. */
 async function settings(listening) {
   const slack = require("node:http").createServer((_, response) => {
@@ -288,14 +381,20 @@ require("./stage.cjs")(async (stage) => {
   await pagesThroughRecipients(stage);
   await searchesByName(stage);
   await changesPreferences(stage);
+  await stopsMarketingButNotLoginCodes(stage);
+  await stopsEmailToAnUnknownAddress(stage);
   await assertNoInjection();
   await stage.signOut();
   await signIn(stage.page, "ada@shop.test", stage.PASSWORD);
+  await addsASuppression(stage);
   await stage.open("audit");
+  await rowOf(stage, /ada@shop.test Added a suppression .* ticket 6 20/).waitFor();
+  await rowOf(stage, /sam Stopped email to noa .* ticket 4 200/).waitFor();
+  await rowOf(stage, /sam Stopped email to an address .*p…@example.com ticket 5 200/).waitFor();
   await rowOf(stage, `sam Resubscribed ${ID} in workspace acme to comments`).waitFor();
   await rowOf(
     stage,
-    /sam Changed the preferences of auth0.* in workspace acme .*inbox\W+false.*weekly.* ticket 2 200/,
+    /sam Changed the preferences of auth0.* in workspace acme .*weekly.*row_only.*inbox\W+false.* ticket 2 200/,
   ).waitFor();
   await rowOf(stage, "Connected brand acme to Slack").waitFor();
   await stage.picture("preference-audit");

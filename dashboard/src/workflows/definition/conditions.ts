@@ -30,7 +30,10 @@ export const FACTS = new Map([
   ["throttled", ["was over its limit", "was within its limit"]],
 ]);
 
+export const ATTRIBUTES = "recipient.attributes.";
+
 export interface Rule {
+  /** An attribute's name follows a dot here, even if the expression needs brackets around it. */
   variable: string;
   operator: Operator;
   /** As in the expression, so text has its quotes. */
@@ -46,7 +49,7 @@ export interface Rules {
 
 const UNQUOTED = String.raw`-?(?:0|[1-9]\d{0,14})(?:\.\d+)?|true|false`;
 const LITERAL = String.raw`(?<literal>"(?:[^"\\]|\\["\\])*"|'[^'\\]*'|${UNQUOTED})`;
-const VARIABLE = String.raw`(?<variable>(?:data|recipient|steps)\.[\w.]*|actor|brand|count)`;
+const VARIABLE = String.raw`(?<variable>recipient\.attributes\["[^"\\]+"\]|(?:data|recipient|steps)\.[\w.]*|actor|brand|count)`;
 const OPTIONAL = String.raw`(?:\s*\|\s*default\((?:""|'')\))?`;
 const GUARDS = String.raw`(?<guards>(?:[\w.]+ is (?:defined and|undefined or) )+)`;
 const RULE_PATTERNS = [
@@ -64,7 +67,7 @@ export function parseRules(condition: string): Rules | undefined {
     const match = RULE_PATTERNS.map((pattern) => pattern.exec(rest)).find(Boolean);
     if (!match?.groups) return undefined;
     const { variable = "", negation, operator = String(!negation), literal, source, joiner, guards } = match.groups;
-    const rule = { variable, operator: operator as Operator, literal, source };
+    const rule = { variable: variable.replace(/\["(.*)"\]$/s, ".$1"), operator: operator as Operator, literal, source };
     if (guards && guards !== guardsOf(rule)) return undefined;
     rules.push(rule);
     if (joiner) joiners.add(joiner);
@@ -74,6 +77,10 @@ export function parseRules(condition: string): Rules | undefined {
 }
 
 export const takesValue = (operator: Operator): boolean => operator !== "true" && operator !== "false";
+
+/** The name of the recipient's attribute that a rule reads, which is empty until the user has typed one. */
+export const attributeOf = ({ variable }: Rule): string | undefined =>
+  variable.startsWith(ATTRIBUTES) ? variable.slice(ATTRIBUTES.length) : undefined;
 
 /** The part of a variable below the data of the trigger or of a step. */
 const DATA_FIELD = /(?<=^(steps\.\w+\.)?data\.).*/;
@@ -92,7 +99,14 @@ function formatRule(rule: Rule): string {
   return guards ? `(${guards}${formatTest(rule)})` : formatTest(rule);
 }
 
-function formatTest({ variable, operator, literal = '""' }: Rule): string {
+function formatVariable(rule: Rule): string {
+  const name = attributeOf(rule);
+  return name && !/^[a-z_]\w*$/i.test(name) ? `recipient.attributes["${name}"]` : rule.variable;
+}
+
+function formatTest(rule: Rule): string {
+  const { operator, literal = '""' } = rule;
+  const variable = formatVariable(rule);
   if (!takesValue(operator)) return operator === "true" ? variable : `not ${variable}`;
   // Comparing missing data is an error, unless it has a default.
   const isOptional = DATA_FIELD.test(variable) && !/[<>]/.test(operator);

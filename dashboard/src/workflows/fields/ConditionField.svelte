@@ -1,10 +1,13 @@
 <!-- Builds a condition from rules, or edits it as text. -->
 <script lang="ts">
   import Plus from "@lucide/svelte/icons/plus";
+  import { listAttributes } from "../../api/attributes";
+  import { can } from "../../shell/session.svelte";
   import Button from "../../ui/Button.svelte";
   import Fieldset from "../../ui/Fieldset.svelte";
+  import { Resource } from "../../ui/resource.svelte";
   import Segmented from "../../ui/Segmented.svelte";
-  import { formatRules, parseRules, type Rules } from "../definition/conditions";
+  import { attributeOf, formatRules, parseRules, type Rules } from "../definition/conditions";
   import type { FieldProps } from "./binding";
   import RuleRow from "./RuleRow.svelte";
   import { newRule, type Subject } from "./subjects";
@@ -19,6 +22,11 @@
   let prefersText = $state(false);
   const parsed = $derived(parseRules(value));
   const lacksField = $derived(parsed?.rules.some(({ variable }) => variable.endsWith(".")));
+  const needsAttributes = $derived(
+    (can("edit") || can("broadcast")) && !!parsed?.rules.some((rule) => attributeOf(rule) !== undefined),
+  );
+  // Rules can be written without suggestions, so a failure to load them is not shown.
+  const attributes = new Resource(async () => (needsAttributes ? listAttributes() : undefined));
 
   const change = (changes: Partial<Rules>) => parsed && onchange(formatRules({ ...parsed, ...changes }));
 
@@ -45,6 +53,7 @@
         label="Rule {index + 1}"
         {rule}
         {subjects}
+        attributes={attributes.value}
         onchange={(next) => change({ rules: rules.with(index, next) })}
         onremove={() => change({ rules: rules.toSpliced(index, 1) })}
       />

@@ -1,0 +1,52 @@
+<!-- The rule that selected stored recipients, and the first few people that it found. -->
+<script lang="ts">
+  import { listSamplePeople, type AudienceRule, type SamplePerson } from "../api/broadcasts";
+  import Card from "../ui/Card.svelte";
+  import { plural } from "../ui/format";
+  import Load from "../ui/Load.svelte";
+  import Table from "../ui/Table.svelte";
+  import { describeCondition } from "../workflows/definition/conditions";
+  import Sentence from "../workflows/Sentence.svelte";
+
+  let { id, rule, rows }: { id: string; rule: AudienceRule; rows: number } = $props();
+
+  const conditions = $derived([
+    ...(rule.topic ? [`they subscribe to the topic “${rule.topic}”`] : []),
+    ...Object.entries(rule.attributes ?? {}).map(([name, value]) => `the recipient’s ${name} is “${value}”`),
+    ...(rule.if ? [describeCondition(rule.if)] : []),
+  ]);
+
+  const attributeNames = (people: SamplePerson[]) => people[0]?.attributes.map(({ name }) => name) ?? [];
+</script>
+
+<Card plain title="Audience">
+  <p>
+    <b>{plural(rows, "recipient")}.</b>
+    {#if conditions.length}<Sentence text="Selected if {conditions.join(', and ')}." />
+    {:else}All recipients were selected.{/if}
+  </p>
+  <Load from={() => listSamplePeople(id)}>
+    {#snippet children(people)}
+      {#if people.length}
+        <Table label="Sample people" columns={["For example", "Address", ...attributeNames(people)]} rows={people}>
+          {#snippet row({ recipient, name, email, phone, attributes })}
+            <td>
+              {name ?? recipient}{#if name}<small>{recipient}</small>{/if}
+            </td>
+            <td>{email ?? phone ?? "–"}</td>
+            {#each attributes as { value, hidden }, index (index)}
+              <td class={{ muted: value === null }}>{value ?? (hidden ? "Hidden" : "Not set")}</td>
+            {/each}
+          {/snippet}
+        </Table>
+      {/if}
+    {/snippet}
+  </Load>
+</Card>
+
+<style>
+  p,
+  td {
+    overflow-wrap: anywhere;
+  }
+</style>

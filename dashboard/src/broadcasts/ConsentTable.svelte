@@ -1,0 +1,78 @@
+<!-- Each value of a file's consent columns, and whether its rows are sent. With `onanswer`, the user can decide that. -->
+<script lang="ts">
+  import type { ConsentEffect, ConsentValue } from "../api/broadcasts";
+  import Badge from "../ui/Badge.svelte";
+  import Card from "../ui/Card.svelte";
+  import { formatNumber } from "../ui/format";
+  import Select from "../ui/Select.svelte";
+  import Table from "../ui/Table.svelte";
+
+  interface Props {
+    values: ConsentValue[];
+    /** The answers that the server has not applied yet, by key. */
+    pending?: Record<string, ConsentEffect>;
+    onanswer?: (key: string, effect: ConsentEffect) => void;
+  }
+
+  let { values, pending = {}, onanswer }: Props = $props();
+
+  const MEANINGS: Record<ConsentValue["meaning"], string> = {
+    subscribed: "Subscribed",
+    neutral: "No opt-out",
+    unsubscribed: "Unsubscribed",
+    bounced: "Bounced",
+    complained: "Reported spam",
+    unknown: "Not understood",
+  };
+  const EFFECTS = [
+    { value: "send", label: "Send" },
+    { value: "skip", label: "Skip" },
+  ] as const;
+  const UNANSWERED = { value: "", label: "Choose…" } as const;
+
+  const isRequiredClass = $derived(
+    values.some(
+      ({ meaning, effect }) => effect === "send" && ["unsubscribed", "bounced", "complained"].includes(meaning),
+    ),
+  );
+</script>
+
+<Card
+  plain
+  title="Consent in the file"
+  description={isRequiredClass
+    ? "This class is required, so these columns skip nobody."
+    : "A row is sent only if none of its values is set to Skip."}
+>
+  <Table
+    label="Consent values"
+    columns={["Column", "Value", { label: "Rows", align: "end" }, "Read as", { label: "Effect", width: "150px" }]}
+    rows={values}
+  >
+    {#snippet row({ column, value, key, rows, meaning, effect, undecided })}
+      {const choice = $derived(pending[key] ?? (undecided ? "" : effect))}
+      <td class="text">{column}</td>
+      <td class="text">{value}</td>
+      <td>{formatNumber(rows)}</td>
+      <td>
+        {#if undecided}<Badge tone="warning">{MEANINGS.unknown}</Badge>{:else}{MEANINGS[meaning]}{/if}
+      </td>
+      <td>
+        {#if onanswer && !isRequiredClass}
+          <Select
+            aria-label="Rows whose {column} is {value}"
+            aria-invalid={!choice}
+            options={choice ? EFFECTS : [UNANSWERED, ...EFFECTS]}
+            bind:value={() => choice, (answer) => answer && onanswer(key, answer)}
+          />
+        {:else}{effect === "send" ? "Send" : "Skip"}{/if}
+      </td>
+    {/snippet}
+  </Table>
+</Card>
+
+<style>
+  .text {
+    overflow-wrap: anywhere;
+  }
+</style>
