@@ -11,6 +11,7 @@ mod expr_kinds;
 mod literals;
 pub(crate) mod origins;
 mod references;
+mod syntax_hints;
 
 use std::collections::BTreeSet;
 
@@ -159,12 +160,14 @@ impl GrammarError {
             "unexpected end of comment" => comments::unclosed_comment_error(text),
             message => {
                 let column = error.range().map_or(0, |range| position_at(text, range.start).1);
-                let hint = if message == "unexpected character" {
-                    " in a tag; retype any pasted curly quotes or no-break spaces"
-                } else {
-                    ""
+                let message = match error.range().and_then(|range| syntax_hints::for_error_at(text, range.start)) {
+                    Some(hint) => format!("{message}; {hint}"),
+                    None if message == "unexpected character" => {
+                        format!("{message} in a tag; retype any pasted curly quotes or no-break spaces")
+                    }
+                    None => message.to_owned(),
                 };
-                Self { line: error.line().unwrap_or(0), message: format!("{message}{hint}"), column }
+                Self { line: error.line().unwrap_or(0), message, column }
             }
         }
     }

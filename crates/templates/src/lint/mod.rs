@@ -1,6 +1,7 @@
 //! Template lint. Finds wording that is wrong if a message arrives twice, data that describes a change instead of a
 //! state, and missing parts.
 
+mod placeholders;
 mod query_values;
 mod translations;
 mod unescaped;
@@ -112,6 +113,7 @@ pub(crate) fn lint_template(
     linter.check_wording();
     linter.check_unsafe_values();
     linter.check_query_values();
+    linter.check_placeholders();
     linter.report_style_notes();
     linter.report_layout_problem();
     linter.check_variables();
@@ -224,6 +226,16 @@ impl TemplateLinter<'_> {
         }
         for (path, line, message) in findings {
             self.add_finding(LintLevel::Warning, "unencoded_value", (&path, line), message);
+        }
+    }
+
+    fn check_placeholders(&mut self) {
+        let mut findings = Vec::new();
+        for (path, text) in self.rendered_files() {
+            findings.extend(placeholders::find_unfilled(text).into_iter().map(|finding| (path.clone(), finding)));
+        }
+        for (path, (line, message)) in findings {
+            self.add_finding(LintLevel::Warning, "unfilled_placeholder", (&path, line), message);
         }
     }
 

@@ -7,13 +7,14 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 
 use mrml::prelude::parser::{ParserOptions, WarningKind};
 use mrml::prelude::render::RenderOptions;
 
 use super::PreprocessedHtml;
 use super::blocks::check_block_nesting;
-use super::markup::{HtmlToken, StartTag, tokenize_html};
+use super::markup::{HtmlToken, StartTag, html_comment_len, tokenize_html};
 use super::mjml_subset::MjmlSubset;
 use super::source::{MappedSource, SourceLocation};
 use super::structure::{attribute_at, describe_parse_error, find_tags_as_attributes, parse_structure};
@@ -163,6 +164,19 @@ fn unknown_attribute_message(text: &str, offset: usize) -> String {
     }
 }
 
+fn comment_ranges(text: &str) -> Vec<Range<usize>> {
+    let mut comments = Vec::new();
+    let mut position = 0;
+    while let Some(distance) = text[position..].find("<!--")
+        && let Some(length) = html_comment_len(&text[position + distance..])
+    {
+        let start = position + distance;
+        position = start + length;
+        comments.push(start..position);
+    }
+    comments
+}
+
 /// Reports a template tag that MJML did not preserve. A statement must appear exactly once and in order; a value at
 /// least once, and always between the same two statements as in the source.
 fn find_displaced_tags(masked: &MaskedText, html: &str, source: &MappedSource) -> Vec<PageError> {
@@ -181,11 +195,17 @@ fn find_displaced_tags(masked: &MaskedText, html: &str, source: &MappedSource) -
         statements_seen +=
             usize::from(matches!(masked.tags()[placeholder.tag_index].kind, TemplateTagKind::Statement(_)));
     }
+    let comments = comment_ranges(&masked.text);
+    let is_in_comment = |offset: usize| {
+        let next_comment = comments.get(comments.partition_point(|comment| comment.end <= offset));
+        next_comment.is_some_and(|comment| comment.contains(&offset))
+    };
     let mut errors = Vec::new();
     for (index, tag) in masked.tags().iter().enumerate() {
         let is_statement = matches!(tag.kind, TemplateTagKind::Statement(_));
         let message = match occurrences[index] {
             _ if tag.kind == TemplateTagKind::CommentOrRaw => continue,
+            0 if !is_statement && is_in_comment(masked.placeholder_offset(index)) => continue,
             0 => {
                 "MJML drops this tag; tags are allowed in text, in attributes that are output unchanged, and \
                  between the elements of a body, section or column"
@@ -267,6 +287,13 @@ mod tests {
             (source_line("if a < b"), source_line("{{ name }}"), source_line("x|link"), source_line("{{ x }}")),
             (5, 5, 6, 8)
         );
+    }
+
+    #[test]
+    fn a_value_in_a_comment_that_mjml_drops_is_ignored() {
+        let text = format!("<!-- Needs {{{{ other }}}} -->\n{}", page("<mj-text>Hello {{ name }}</mj-text>"));
+        let compiled = compile_page(&text, &[]).unwrap();
+        assert!(compiled.text.contains("Hello {{ name }}") && !compiled.text.contains("{{ other }}"));
     }
 
     #[test]

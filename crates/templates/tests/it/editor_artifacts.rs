@@ -111,3 +111,25 @@ fn minified_css_parsed_as_a_template_comment_is_reported_with_advice() {
         assert!(html.contains("#main{width:100%}"), "{html}");
     }
 }
+
+#[test]
+fn a_syntax_error_names_its_likely_cause() {
+    for (html, expected) in [
+        ("<p>{{ name|default(&quot;there&quot;) }}</p>", "`&quot;` is HTML escaping"),
+        ("&amp; {{ a }} {% if boxes &gt; 1 %}b{% endif %}", "`&gt;` is HTML escaping"),
+        ("<p>{{#if name}}Hello {{name}}{{/if}}</p>", "`{% if name %}"),
+        ("<p>{{ name|default(“there”) }} &amp;</p>", "curly quotes"),
+    ] {
+        let errors = load_errors(&[("t/meta.toml", META), ("t/html.html", html)]);
+        assert!(errors.iter().any(|error| error.contains(expected)), "{html}: {errors:?}");
+    }
+}
+
+#[test]
+fn the_linter_warns_of_placeholders_that_stay_in_the_email() {
+    let html = "<p>Hello *|FNAME|*</p>\n<a href=\"https://shop.example/%7B%7Border%7D%7D\">Your order</a>";
+    let catalog = single_template(&[("subject.txt", "s"), ("html.html", html)]);
+    let findings = belfry_templates::lint::lint_catalog(&catalog, &Default::default());
+    let placeholders = findings.iter().filter(|finding| finding.rule == "unfilled_placeholder");
+    assert_eq!(placeholders.map(|finding| finding.line).collect::<Vec<_>>(), [1, 2]);
+}
