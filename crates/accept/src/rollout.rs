@@ -20,6 +20,8 @@ use super::submission::Refusal;
 pub(super) fn render_rules(format: &FormatGate) -> RenderRules {
     if !format.all_nodes_support(StoreFormat::V0_3) {
         RenderRules::V1
+    } else if format.is_known_to_allow(StoreFormat::V0_5) {
+        RenderRules::V4
     } else if format.is_known_to_allow(StoreFormat::V0_4) {
         RenderRules::V3
     } else {

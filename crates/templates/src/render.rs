@@ -439,6 +439,7 @@ impl<'a> TemplateRenderer<'a> {
             is_slack: path.ends_with(SLACK),
             is_right_to_left: is_right_to_left(file_locale),
             is_json_part: is_json(path),
+            rules,
             text_length,
         };
         let environment = match &self.cells {

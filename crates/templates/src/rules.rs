@@ -21,10 +21,13 @@ pub enum RenderRules {
     /// Generated text keeps URLs whole, tracking honours other senders' marks, and values are fitted to the limits of
     /// Slack and WhatsApp. Needs store format 0.4.
     V3,
+    /// `currency` rounds only when asked to, and generated text leaves out everything that is hidden. Needs store format
+    /// 0.5.
+    V4,
 }
 
 impl RenderRules {
-    pub const CURRENT: Self = Self::V3;
+    pub const CURRENT: Self = Self::V4;
 
     #[must_use]
     pub fn is_default(&self) -> bool {

@@ -192,6 +192,9 @@ pub async fn publish(
     if let Some(feature) = candidate.version.newer_feature() {
         api.require_format(StoreFormat::V0_3, feature).await?;
     }
+    if let Some(argument) = candidate.version.newer_argument() {
+        api.require_format(StoreFormat::V0_5, argument).await?;
+    }
     let replaced = record.publications.first().filter(|_| record.live_version() != Some(&version));
     attempt.undo_only(&api, replaced.map(|publication| publication.at).as_slice()).await?;
     let change = Change { author: audit.author(&auth.key), expected: expected.as_condition() };

@@ -36,7 +36,7 @@ async fn messages_keep_the_first_rendering_rules_until_the_older_nodes_are_gone(
         Value::Null
     );
     drop(monitor);
-    assert_eq!(stored_inputs(&app, &app.send("after", &request).await).await["source"]["template"]["rules"], "v3");
+    assert_eq!(stored_inputs(&app, &app.send("after", &request).await).await["source"]["template"]["rules"], "v4");
 }
 
 #[tokio::test]

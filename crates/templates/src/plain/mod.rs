@@ -8,6 +8,7 @@ mod links;
 mod long_words;
 pub(crate) mod sandboxed;
 mod urls;
+mod visibility;
 
 use html2text::config;
 
@@ -18,6 +19,7 @@ use links::PlainTextDecorator;
 use long_words::{LongWords, sanitize_markers};
 pub use sandboxed::{add_text_part, is_simple};
 use urls::ProtectedWords;
+use visibility::Visibility;
 
 /// Line width, as is usual for plain-text email.
 const LINE_WIDTH: usize = 76;
@@ -39,7 +41,9 @@ pub(crate) fn convert(html: &str, rules: RenderRules) -> Option<String> {
         return None;
     }
     let wrapped = if rules >= RenderRules::V3 {
-        let (simplified, _) = HtmlSimplifier { keeps_urls: true, ..HtmlSimplifier::default() }.simplify(html);
+        let visibility = (rules >= RenderRules::V4).then(Visibility::default);
+        let (simplified, _) =
+            HtmlSimplifier { keeps_urls: true, visibility, ..HtmlSimplifier::default() }.simplify(html);
         let (protected_html, words) = ProtectedWords::extract(&simplified)?;
         words.restore(&lay_out_without_loss(&protected_html)?)?
     } else {
@@ -104,6 +108,8 @@ fn simplified_tag_name(name: &str) -> Option<&'static str> {
 const INVISIBLE_ELEMENTS: [&str; 5] = ["style", "script", "title", "template", "textarea"];
 /// Further blocks, whose text would otherwise be joined to a URL before it.
 const OTHER_BLOCKS: [&str; 5] = ["aside", "dd", "dt", "figcaption", "nav"];
+/// Blocks whose text is joined to its neighbours' before [`RenderRules::V4`].
+const RARE_BLOCKS: [&str; 6] = ["details", "dl", "fieldset", "form", "legend", "summary"];
 
 #[derive(Default)]
 struct HtmlSimplifier {
@@ -115,6 +121,8 @@ struct HtmlSimplifier {
     /// For each open table, whether it is only for layout. A layout table's cells are rendered as blocks, because text
     /// columns would split links across lines.
     table_is_layout: Vec<bool>,
+    /// `None` before [`RenderRules::V4`], when `hidden_element` does its job.
+    visibility: Option<Visibility>,
     /// The name of the hidden element being skipped, and how many elements of that name are open.
     hidden_element: Option<(String, usize)>,
 }
@@ -138,7 +146,7 @@ impl HtmlSimplifier {
     }
 
     fn push_text(&mut self, text: &str) {
-        if self.hidden_element.is_none() {
+        if self.hidden_element.is_none() && !self.visibility.as_ref().is_some_and(Visibility::is_hidden) {
             let text = self.extract_long_words(text);
             self.output.push_str(&text);
         }
@@ -156,11 +164,20 @@ impl HtmlSimplifier {
         match input.as_bytes().get(1) {
             Some(b'!' | b'?') => input.split_once('>').map_or("", |(_, after)| after),
             Some(b'/' | b'a'..=b'z' | b'A'..=b'Z') => {
-                let Some((tag, after)) = parse_tag(input) else { return "" };
+                let Some((tag, after)) = parse_tag(input, self.visibility.is_some()) else { return "" };
                 let is_invisible = !tag.is_end && INVISIBLE_ELEMENTS.contains(&tag.name.as_str());
-                let after = if is_invisible { skip_past_end_tag(after, &tag.name) } else { after };
-                self.handle_tag(&tag);
-                after
+                if !is_invisible {
+                    self.handle_tag(&tag);
+                    return after;
+                }
+                let rest = skip_past_end_tag(after, &tag.name);
+                if let Some(visibility) = &mut self.visibility
+                    && tag.name == "style"
+                    && find_attribute(tag.attributes, "media").is_none_or(|media| matches!(media, "all" | "screen"))
+                {
+                    visibility.read_style_sheet(&after[..after.len() - rest.len()]);
+                }
+                rest
             }
             _ => {
                 self.push_text("&lt;");
@@ -170,6 +187,9 @@ impl HtmlSimplifier {
     }
 
     fn handle_tag(&mut self, tag: &HtmlTag<'_>) {
+        if self.visibility.as_mut().is_some_and(|visibility| !visibility.admit(tag)) {
+            return;
+        }
         if let Some((name, depth)) = &mut self.hidden_element {
             if *name == tag.name {
                 *depth = if tag.is_end { *depth - 1 } else { *depth + 1 };
@@ -179,7 +199,9 @@ impl HtmlSimplifier {
             }
             return;
         }
-        let other_block = (self.keeps_urls && OTHER_BLOCKS.contains(&tag.name.as_str())).then_some("div");
+        let is_other_block = self.keeps_urls && OTHER_BLOCKS.contains(&tag.name.as_str())
+            || self.visibility.is_some() && RARE_BLOCKS.contains(&tag.name.as_str());
+        let other_block = is_other_block.then_some("div");
         let Some(name) = simplified_tag_name(&tag.name).or(other_block) else { return };
         let name = self.effective_tag(name, tag);
         match name {
@@ -193,7 +215,9 @@ impl HtmlSimplifier {
                     self.close_to_depth(depth_index);
                 }
             }
-            _ if is_hidden(tag.attributes) => self.hidden_element = Some((tag.name.clone(), 1)),
+            _ if self.visibility.is_none() && is_hidden(tag.attributes) => {
+                self.hidden_element = Some((tag.name.clone(), 1))
+            }
             _ => self.open_element(name, tag.attributes),
         }
     }
@@ -251,13 +275,14 @@ impl HtmlSimplifier {
 }
 
 /// Parses the tag at the start of `input` and returns it with the remaining input, or `None` if it is unterminated.
-fn parse_tag(input: &str) -> Option<(HtmlTag<'_>, &str)> {
+/// With `quotes_follow_equals`, a quote elsewhere is an ordinary character, as it is for a browser.
+fn parse_tag(input: &str, quotes_follow_equals: bool) -> Option<(HtmlTag<'_>, &str)> {
     let is_end = input[1..].starts_with('/');
     let tag_content = &input[1 + usize::from(is_end)..];
     let mut quote = None;
-    let end = tag_content.bytes().position(|byte| match (quote, byte) {
+    let end = tag_content.bytes().enumerate().position(|(offset, byte)| match (quote, byte) {
         (None, b'>') => true,
-        (None, b'"' | b'\'') => {
+        (None, b'"' | b'\'') if !quotes_follow_equals || tag_content[..offset].trim_end().ends_with('=') => {
             quote = Some(byte);
             false
         }

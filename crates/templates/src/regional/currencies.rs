@@ -10,6 +10,10 @@ use super::decimals::{format_number, round};
 use crate::locales::maximize;
 
 const DEFAULT_PLACES: i16 = 2;
+/// An amount with this many significant digits may be the result of floating-point arithmetic.
+const FLOAT_DIGITS: i16 = 15;
+/// Floating-point error is smaller than this decimal place.
+const FLOAT_ERROR_PLACES: i16 = 8;
 
 /// Values by the name of their line and their key.
 static DATA: LazyLock<HashMap<(&str, &str), &str>> = LazyLock::new(|| {
@@ -20,7 +24,39 @@ static DATA: LazyLock<HashMap<(&str, &str), &str>> = LazyLock::new(|| {
     entries.collect()
 });
 
-/// Formats an amount in the currency `code` (ISO 4217), by default with that currency's decimal places.
+/// Returns the decimal places of the currency's minor unit in ISO 4217. Prices in some currencies, such as COP and HUF,
+/// are usually written with fewer.
+pub fn iso_places(code: &str) -> i16 {
+    match code {
+        "BIF" | "CLP" | "DJF" | "GNF" | "ISK" | "JPY" | "KMF" | "KRW" | "PYG" | "RWF" | "UGX" | "UYI" | "VND"
+        | "VUV" | "XAF" | "XOF" | "XPF" => 0,
+        "BHD" | "IQD" | "JOD" | "KWD" | "LYD" | "OMR" | "TND" => 3,
+        "CLF" | "UYW" => 4,
+        _ => DEFAULT_PLACES,
+    }
+}
+
+fn usual_places(code: &str) -> i16 {
+    DATA.get(&("places", code)).and_then(|places| places.parse().ok()).unwrap_or(DEFAULT_PLACES)
+}
+
+/// Returns the decimal places that show the whole amount: the usual ones, the minor unit's, or as many as it has.
+/// Floating-point error, as in 0.30000000000000004, is not part of the amount.
+pub fn exact_places(amount: &Decimal, code: &str) -> i16 {
+    let mut amount = amount.clone();
+    if amount.absolute.nonzero_magnitude_start() - amount.absolute.nonzero_magnitude_end() + 1 >= FLOAT_DIGITS {
+        let mut rounded = amount.clone();
+        round(&mut rounded, FLOAT_ERROR_PLACES);
+        // Rounding removes only error if it leaves a run of zeros.
+        if -rounded.absolute.nonzero_magnitude_end() <= FLOAT_ERROR_PLACES / 2 {
+            amount = rounded;
+        }
+    }
+    let needed = -amount.absolute.nonzero_magnitude_end();
+    [usual_places(code), iso_places(code)].into_iter().find(|places| *places >= needed).unwrap_or(needed)
+}
+
+/// Formats an amount in the currency `code` (ISO 4217, in upper case), by default with that currency's decimal places.
 ///
 /// # Errors
 /// If the code is not three letters.
@@ -28,10 +64,9 @@ pub fn format(mut amount: Decimal, code: &str, places: Option<i16>, locale: &str
     if code.len() != 3 || !code.bytes().all(|byte| byte.is_ascii_alphabetic()) {
         return Err("the currency must be a three-letter code such as EUR");
     }
-    let code = code.to_ascii_uppercase();
     let line_names = line_names(locale);
     let look_up = |key: &str| line_names.iter().find_map(|name| DATA.get(&(name.as_str(), key)).copied());
-    let places = places.or_else(|| DATA.get(&("places", code.as_str()))?.parse().ok()).unwrap_or(DEFAULT_PLACES);
+    let places = places.unwrap_or_else(|| usual_places(code));
     round(&mut amount, places);
     let is_negative = amount.sign == Sign::Negative && !amount.absolute.is_zero();
     let patterns = look_up("pattern").unwrap_or_default();
@@ -40,7 +75,7 @@ pub fn format(mut amount: Decimal, code: &str, places: Option<i16>, locale: &str
         (None, true) => format!("-{patterns}"),
         (None, false) => patterns.to_owned(),
     };
-    let symbol = look_up(&code).unwrap_or(&code);
+    let symbol = look_up(code).unwrap_or(code);
     // A letter does not touch a digit: `$5`, but `CHF 5`.
     if symbol.ends_with(char::is_alphabetic) {
         pattern = pattern.replace("¤#", "¤\u{a0}#");

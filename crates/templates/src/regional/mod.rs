@@ -12,9 +12,10 @@ mod plurals;
 use std::sync::Arc;
 
 use icu_locale_core::Locale;
-use minijinja::value::{Kwargs, Object, Value};
+use minijinja::value::{Kwargs, Object, Value, ValueKind};
 use minijinja::{Environment, Error, State};
 
+use crate::RenderRules;
 use crate::language::data_free_error;
 use crate::strict_filters::ensure_defined;
 use crate::text_filters::TextLength;
@@ -27,6 +28,8 @@ pub use dates::{INVALID_STYLE_MESSAGE, STYLES, time_zone_names};
 const REGION_GLOBAL: &str = "belfry region";
 /// Error message for an invalid number of decimal places.
 pub const INVALID_PLACES_MESSAGE: &str = "the number of decimal places must be between 0 and 20";
+/// The argument of `currency` for an amount in cents or the like.
+pub const MINOR_UNITS: &str = "minor_units";
 /// Units of the template engine's work budget (fuel) charged for each call of these filters.
 const FUEL_PER_CALL: u64 = 50;
 
@@ -43,6 +46,7 @@ pub struct RegionalSettings {
     pub is_json_part: bool,
     pub is_right_to_left: bool,
     pub text_length: TextLength,
+    pub rules: RenderRules,
 }
 
 impl Object for RegionalSettings {}
@@ -72,10 +76,8 @@ pub fn register(env: &mut Environment<'static>) {
     env.add_filter("percent", |state: &State, value: Value, places: Option<i64>| {
         format_number(state, &value, places, decimals::format_percent)
     });
-    env.add_filter("currency", |state: &State, value: Value, code: Value, places: Option<i64>| {
-        ensure_defined(state, &code)?;
-        let code = code.as_str().unwrap_or_default();
-        format_number(state, &value, places, |amount, places, locale| currencies::format(amount, code, places, locale))
+    env.add_filter("currency", |state: &State, value: Value, code: Value, places: Option<i64>, kwargs: Kwargs| {
+        format_currency(state, &value, &code, places, &kwargs)
     });
     env.add_filter("plural", plurals::plural);
 }
@@ -153,6 +155,40 @@ fn format_number(
     ensure_defined(state, value)?;
     let number = decimals::parse(value).map_err(data_free_error)?;
     Ok(region.adapt_to_channel(format(number, places, &region.language).map_err(data_free_error)?))
+}
+
+fn format_currency(
+    state: &State,
+    value: &Value,
+    code: &Value,
+    places: Option<i64>,
+    kwargs: &Kwargs,
+) -> Result<String, Error> {
+    ensure_defined(state, code)?;
+    let code = code.as_str().unwrap_or_default().to_ascii_uppercase();
+    let minor_places = match kwargs.has(MINOR_UNITS) {
+        true => minor_unit_places(&kwargs.get::<Value>(MINOR_UNITS)?, &code)?,
+        false => None,
+    };
+    kwargs.assert_all_used()?;
+    let keeps_amount = minor_places.is_some() || region(state).is_some_and(|region| region.rules >= RenderRules::V4);
+    format_number(state, value, places, |mut amount, places, locale| {
+        if let Some(minor_places) = minor_places {
+            amount.multiply_pow10(-minor_places);
+            amount.absolute.trim_start();
+        }
+        let places = places.or_else(|| keeps_amount.then(|| currencies::exact_places(&amount, &code)));
+        currencies::format(amount, &code, places, locale)
+    })
+}
+
+/// Returns how many of an amount's last digits are decimal places, or `None` if it is not in minor units.
+fn minor_unit_places(argument: &Value, code: &str) -> Result<Option<i16>, Error> {
+    if argument.kind() == ValueKind::Bool {
+        return Ok(argument.is_true().then(|| currencies::iso_places(code)));
+    }
+    let places = i64::try_from(argument.clone()).ok().and_then(checked_places);
+    places.map(Some).ok_or_else(|| data_free_error("`minor_units` must be true, false or a number from 0 to 20"))
 }
 
 fn checked_places(places: i64) -> Option<i16> {

@@ -115,6 +115,16 @@ impl TemplateVersion {
             .or_else(|| files.files.keys().find_map(|path| newer_part(path)))
     }
 
+    /// Returns an argument of a filter in this template that version 0.4 cannot render.
+    #[must_use]
+    pub fn newer_argument(&self) -> Option<&'static str> {
+        let argument = crate::regional::MINOR_UNITS;
+        let is_passed = |text: &str| text.split(argument).skip(1).any(|after| after.trim_start().starts_with('='));
+        let files = self.clone().into_compiled_files();
+        let is_used = files.template_sources().any(|(_, text)| uses_filter(text, "currency") && is_passed(text));
+        is_used.then_some(argument)
+    }
+
     /// Returns a copy without the hints for the editor, which are not part of the stored format.
     pub(super) fn to_stored(&self) -> Self {
         let mut stored = self.clone();

@@ -83,7 +83,7 @@ fn null_is_a_value_in_json_but_not_a_word_in_its_strings() {
 fn a_message_accepted_under_the_first_rules_renders_as_it_did() {
     let catalog = single_template(&[("text.txt", "{{ text > 100 }} {{ nothing|string }} {{ day|date('short') }}")]);
     let stored = serde_json::to_string(&template_inputs(&catalog, "t", Some("en-GB"), DATA)).unwrap();
-    let inputs = RenderInputs::from_stored(&stored.replace(r#","rules":"v3""#, "")).unwrap();
+    let inputs = RenderInputs::from_stored(&stored.replace(r#","rules":"v4""#, "")).unwrap();
     assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Chat).unwrap()), "true None 4/3/27");
 }
 
@@ -165,7 +165,22 @@ fn filters_format_for_the_readers_language_and_region() {
         ("'-1234.5'|currency('usd')", "en", "-$1,234.50"),
         ("exact|currency('USD')", "en-CA", "US$19.90"),
         ("exact|currency('CHF')", "en", "CHF 19.90"),
-        ("1234.5|currency('JPY')", "en", "¥1,235"),
+        ("1234.5|currency('JPY')", "en", "¥1,234.5"),
+        ("'1234.56'|currency('COP')", "en", "COP 1,234.56"),
+        ("'1234.5'|currency('HUF')", "en", "HUF 1,234.50"),
+        ("'1200.00'|currency('COP')", "en", "COP 1,200"),
+        ("'1.799'|currency('EUR')", "en", "€1.799"),
+        ("'0.000000001'|currency('EUR')", "en", "€0.000000001"),
+        ("'0.30000000000000004'|currency('EUR')", "en", "€0.30"),
+        ("'19.899999999999999'|currency('EUR')", "en", "€19.90"),
+        ("0|currency('EUR')", "en", "€0.00"),
+        ("5|currency('usd', minor_units=true)", "en", "$0.05"),
+        ("5|currency('USD', minor_units=false)", "en", "$5.00"),
+        ("123456|currency('COP', minor_units=true)", "en", "COP 1,234.56"),
+        ("1200|currency('JPY', minor_units=true)", "en", "¥1,200"),
+        ("1250|currency('KWD', minor_units=true)", "en", "KWD 1.250"),
+        ("50000|currency('ISK', minor_units=2)", "en", "ISK 500"),
+        ("1999|currency('USD', 0, minor_units=true)", "en", "$20"),
         ("text|currency('SEK', 0)", "sv", "10 kr"),
         ("1|plural('# file', '# files')", "en", "1 file"),
         ("1200|plural('# file', '# files')", "en", "1,200 files"),
@@ -182,6 +197,21 @@ fn filters_format_for_the_readers_language_and_region() {
     ] {
         assert_eq!(evaluate(expression, locale).as_deref(), Ok(expected), "{expression}");
     }
+}
+
+#[test]
+fn an_invalid_currency_argument_fails_the_render() {
+    for arguments in ["minor_units=word", "minor_units=21", "minor=true"] {
+        assert!(evaluate(&format!("5|currency('USD', {arguments})"), "en").is_err(), "{arguments}");
+    }
+}
+
+#[test]
+fn an_amount_that_was_accepted_under_earlier_rules_is_still_rounded() {
+    let catalog = single_template(&[("text.txt", "{{ 1234.5|currency('JPY') }}")]);
+    let stored = serde_json::to_string(&template_inputs(&catalog, "t", None, DATA)).unwrap();
+    let inputs = RenderInputs::from_stored(&stored.replace(r#""rules":"v4""#, r#""rules":"v3""#)).unwrap();
+    assert_eq!(body_text(&render(&catalog, &inputs, ChannelKind::Chat).unwrap()), "¥1,235");
 }
 
 #[test]
