@@ -7,7 +7,7 @@ use belfry_core::ports::mail_receipts::RecipientStatus;
 use super::diagnostic::{FailureCause, diagnose};
 use super::header_block::HeaderBlock;
 use super::phrases::{Phrases, Words};
-use super::status::{BounceVerdict, classify_bounce, failure_codes};
+use super::status::{BounceVerdict, classify_bounce, failure_codes, is_mailbox_code};
 
 /// Maximum bytes read from a notice.
 const MAX_NOTICE_BYTES: usize = 16 * 1024;
@@ -75,6 +75,10 @@ static MAIL_COMMAND: Phrases = Phrases::new(&["(?:after|reply to) (?:pipelined )
 static RCPT_COMMAND: Phrases =
     Phrases::new(&["rcpt (?:to|command|host)|(?:after|for|to) rcpt", "no valid recipients|does not like recipient"]);
 static DATA_COMMAND: Phrases = Phrases::new(&["(?:end of|after|final|reply to|like our|command) data"]);
+
+static REPLY_CODE: Phrases = Phrases::new(&["[45][0-5][0-9]"]);
+/// Words of a paragraph that lists what might have happened.
+static SPECULATION: Phrases = Phrases::new(&["may|might|possibl[ey]|perhaps|common|reasons|causes"]);
 
 /// The text that a mail system wrote itself, without anything that it quotes from the returned email.
 pub(super) struct Notice<'a> {
@@ -162,8 +166,41 @@ impl<'a> Notice<'a> {
 }
 
 fn bounce_status(recipient: Option<&str>, text: &str) -> RecipientStatus {
-    let status = classify_bounce(verdict_from_text(text), &[text]);
+    let text = relevant_text(text, recipient, &[text]);
+    let status = classify_bounce(verdict_from_text(&text), &[&text]);
     RecipientStatus { recipient: recipient.map(|address| Address(address.to_owned())), status }
+}
+
+/// Returns the part of a notice that can decide a bounce. If `reports` have a status code for a missing mailbox, only
+/// the paragraphs about this failure can contradict it, and not a footer or general advice.
+pub(super) fn relevant_text(text: &str, recipient: Option<&str>, reports: &[&str]) -> String {
+    if !reports.iter().any(|report| failure_codes(report).iter().any(is_mailbox_code)) {
+        return text.to_owned();
+    }
+    let lines: Vec<&str> = text.lines().collect();
+    let paragraphs = lines.split(|line| !line.contains(char::is_alphanumeric)).filter(|lines| !lines.is_empty());
+    let mut relevant = String::new();
+    let mut is_introduced = false;
+    for paragraph in paragraphs.map(|lines| lines.join("\n")) {
+        let is_relevant = is_introduced || describes_failure(&paragraph, recipient);
+        if is_relevant {
+            relevant.extend([paragraph.as_str(), "\n"]);
+        }
+        let words = Words::from_prose(&paragraph);
+        is_introduced = paragraph.trim_end().ends_with(':') && !SPECULATION.occur_in(&words);
+    }
+    relevant
+}
+
+/// Whether a paragraph names the recipient, quotes a server, or states that the mailbox is full.
+fn describes_failure(paragraph: &str, recipient: Option<&str>) -> bool {
+    let words = Words::from_prose(paragraph);
+    recipient.is_some_and(|recipient| tokens(paragraph).any(|token| token.eq_ignore_ascii_case(recipient)))
+        || !failure_codes(paragraph).is_empty()
+        || [&REPLY_CODE, &MAIL_COMMAND, &RCPT_COMMAND, &DATA_COMMAND, &FORWARDED_TEXT]
+            .into_iter()
+            .any(|phrases| phrases.occur_in(&words))
+        || diagnose(paragraph) == Some(FailureCause::MailboxFull) && !SPECULATION.occur_in(&words)
 }
 
 /// Splits the lines into one entry per recipient. An entry starts at a line that begins with an address. All such lines

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::MARK_HEADER;
 use super::events::parse_ses;
 use super::header_block::HeaderBlock;
-use super::notice::{Notice, NoticeOrigin, verdict_from_text};
+use super::notice::{Notice, NoticeOrigin, relevant_text, verdict_from_text};
 use super::status::classify_bounce;
 
 /// Maximum bytes of an email that are parsed. The report and the original's headers precede the original's body.
@@ -146,6 +146,8 @@ fn parse_recipient_statuses(blocks: &[HeaderBlock], notice: &Notice<'_>) -> Vec<
                 let explanation = if recipients.len() == 1 { notice.text() } else { notice.text_about(address) };
                 // A notice often lists every possible cause, so the server's diagnostic is preferred.
                 let (status, diagnostic) = (fields.get("status"), fields.get("diagnostic-code"));
+                let explanation = relevant_text(explanation, Some(address), &[status, diagnostic]);
+                let explanation = explanation.as_str();
                 let verdict = verdict_from_text(&[status, diagnostic, explanation].join("\n"));
                 classify_bounce(verdict, &[status, if diagnostic.is_empty() { explanation } else { diagnostic }])
             }

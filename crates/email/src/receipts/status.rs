@@ -90,7 +90,6 @@ fn is_mailbox_missing(
     cause: Option<FailureCause>,
     text: &str,
 ) -> bool {
-    let is_mailbox_code = |code: &EnhancedStatusCode| matches!((code.subject, code.detail), (1, 1 | 6 | 10));
     let has_mailbox_code = codes.iter().any(is_mailbox_code);
     match (verdict, cause) {
         (BounceVerdict::Forwarded, _) => false,
@@ -105,6 +104,11 @@ fn is_mailbox_missing(
         // Some relays report every 550 as 5.1.1, so the remote server's own code must agree.
         _ => has_mailbox_code && codes.iter().filter(|code| is_specific_code(code)).all(is_mailbox_code),
     }
+}
+
+/// Whether a code says that the mailbox does not exist.
+pub(super) const fn is_mailbox_code(code: &EnhancedStatusCode) -> bool {
+    matches!((code.subject, code.detail), (1, 1 | 6 | 10))
 }
 
 fn has_code(codes: &[EnhancedStatusCode], subject: u16, detail: u16) -> bool {

@@ -19,6 +19,8 @@ struct Score {
     correct_count: u32,
     /// Emails whose verdict matches the collection's unadjusted label. The collection labels delay warnings as bounces.
     exact_match_count: u32,
+    hard_count: u32,
+    rightly_suppressed_count: u32,
     wrongly_suppressed_count: u32,
 }
 
@@ -65,17 +67,22 @@ fn real_bounces_get_the_expected_verdict_and_suppress_no_good_address() {
             score.email_count += 1;
             score.correct_count += u32::from(actual == expected);
             score.exact_match_count += u32::from(actual == listed_verdict);
+            score.hard_count += u32::from(expected == "hard");
+            score.rightly_suppressed_count += u32::from(actual == "hard" && expected == "hard");
             score.wrongly_suppressed_count += u32::from(actual == "hard" && expected != "hard");
         }
     }
     for (dataset, score) in &scores {
         println!(
-            "{dataset}: {} emails, {} correct ({:.1} %), {} ({:.1} %) if delay warnings are misses, {} wrongly suppressed",
+            "{dataset}: {} emails, {} correct ({:.1} %), {} ({:.1} %) if delay warnings are misses, \
+             {} of {} hard bounces suppressed, {} wrongly suppressed",
             score.email_count,
             score.correct_count,
             score.percent(score.correct_count),
             score.exact_match_count,
             score.percent(score.exact_match_count),
+            score.rightly_suppressed_count,
+            score.hard_count,
             score.wrongly_suppressed_count
         );
     }

@@ -78,7 +78,12 @@ fn a_diagnostic_that_contradicts_the_status_prevents_suppression() {
         ("Sorry.", "smtp; 550 5.2.1 no", "recipient_refused"),
         ("Sorry.", "smtp; 550 5.1.1 account disabled", "recipient_refused"),
         ("The inbox is full.", "smtp; 550 5.1.1 user unknown", "try_later"),
-        ("We do not accept spam.", "", "policy_refused"),
+        ("We do not accept spam.", "", "no_such_recipient"),
+        ("ann@example.com failed.\n\n____\nWe check all mail for viruses and spam.", "", "no_such_recipient"),
+        ("The mailbox may be full or missing.", "smtp; 550 5.1.1 user unknown", "no_such_recipient"),
+        ("ann@example.com does not accept spam.", "", "policy_refused"),
+        ("The server said:\n\nWe do not accept spam.", "", "policy_refused"),
+        ("Sorry.\n\n550 Your host\nis on a blocklist", "", "policy_refused"),
         ("550 user unknown (in reply to MAIL FROM command)", "smtp; 550 user unknown", "policy_refused"),
     ] {
         let expected = format!("ann@example.com {expected}");
@@ -95,6 +100,20 @@ fn user_unknown_without_a_code_suppresses_only_in_reply_to_rcpt() {
     ] {
         let expected = format!("ann@example.com {expected}");
         assert_eq!(summarise_report(notice, "5.0.0", "smtp; 550 no such user"), expected, "{notice}");
+    }
+}
+
+#[test]
+fn a_footer_does_not_contradict_the_code_in_a_bounce_without_a_report() {
+    let body = format!("{UNKNOWN_MAILBOX_BODY}\n--\nWe check all mail for viruses and spam.");
+    assert_eq!(summarise_email(DAEMON_HEADERS, &body), "ann@example.com no_such_recipient");
+}
+
+#[test]
+fn other_words_for_an_unknown_user_suppress_in_reply_to_rcpt() {
+    for words in ["that is not a known user here", "unrecognized recipient", "no mailbox by that name"] {
+        let actual = summarise_report("(in reply to RCPT TO command)", "5.0.0", &format!("smtp; 550 {words}"));
+        assert_eq!(actual, "ann@example.com no_such_recipient", "{words}");
     }
 }
 
