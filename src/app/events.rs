@@ -178,7 +178,7 @@ pub(super) fn validate_route_expressions(config: &Config) -> Vec<ConfigProblem> 
     for (name, route) in &config.routes {
         if let Some(Err(message)) = route.condition.as_deref().map(check_event_condition) {
             let key = format!("routes.{name}.if");
-            problems.push(ConfigProblem { origin: config.origin(&key), key, message });
+            problems.push(ConfigProblem { origin: config.origin(&key), key, message, missing_key: None });
         }
         let recipient_mappings =
             route.to.iter().map(|(key, expression_text)| (format!("to.{key}"), expression_text.as_str()));
@@ -191,6 +191,7 @@ pub(super) fn validate_route_expressions(config: &Config) -> Vec<ConfigProblem> 
                 origin: config.origin(&key),
                 key,
                 message,
+                missing_key: None,
             }));
         }
     }

@@ -117,7 +117,7 @@ pub fn build_partial_alert_plan(config: &Config) -> (AlertPlan, Vec<ConfigProble
                     "alerts.to.{name}.address{}",
                     if target_config.address_file.is_some() { "_file" } else { "" }
                 );
-                problems.push(ConfigProblem { origin: config.origin(&key), key, message });
+                problems.push(ConfigProblem { origin: config.origin(&key), key, message, missing_key: None });
             }
         }
     }

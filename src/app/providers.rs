@@ -19,7 +19,7 @@ use belfry_providers::outbox::OutboxProvider;
 use tokio::sync::mpsc;
 
 use super::outbox_warnings::OutboxUses;
-use crate::config::{Config, ConfigErrors, ConfigProblem, ProviderConfig};
+use crate::config::{Config, ConfigErrors, ConfigProblem, Origin, ProviderConfig};
 
 /// Builds the runtime [`Policy`], including its providers. Holds the provider state that must survive a reload.
 pub struct ProviderFactory {
@@ -67,7 +67,13 @@ impl ProviderFactory {
                 }
                 Err(error) => {
                     let key = format!("providers.{name}.{}", error.key);
-                    problems.push(ConfigProblem { origin: config.origin(&key), key, message: error.problem });
+                    let is_stored = config.origin(&format!("providers.{name}.kind")) == Origin::Stored;
+                    problems.push(ConfigProblem {
+                        origin: config.origin(&key),
+                        key,
+                        message: error.into_message(is_stored),
+                        missing_key: None,
+                    });
                 }
             }
         }

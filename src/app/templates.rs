@@ -12,6 +12,7 @@ pub(super) fn load_templates(config: &Config) -> Result<TemplateCatalog, ConfigE
         key: PATH_KEY.to_owned(),
         origin: config.origin(PATH_KEY),
         message: describe_template_error(config, error),
+        missing_key: None,
     };
     let catalog = TemplateCatalog::load_with_built_in(&config.templates.path)
         .map_err(|errors| ConfigErrors { problems: errors.iter().map(to_problem).collect() })?;
@@ -57,7 +58,7 @@ fn missing_template_problems(config: &Config, catalog: &TemplateCatalog) -> Vec<
         config.routes.iter().map(|(route, route_config)| (format!("routes.{route}.template"), &route_config.template));
     let to_problem = |(key, name): (String, &String)| {
         let message = format!("template \"{name}\" does not exist; available templates: {}", template_names.join(", "));
-        ConfigProblem { origin: config.origin(&key), key, message }
+        ConfigProblem { origin: config.origin(&key), key, message, missing_key: None }
     };
     cap_references
         .chain(route_references.filter(|(_, name)| !name.is_empty()))

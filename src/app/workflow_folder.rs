@@ -12,7 +12,12 @@ const PATH_KEY: &str = "workflows.path";
 /// ignored once the node has loaded workflows from it (`is_in_use`), so that a faulty edit cannot silently remove them.
 pub(super) fn load_workflows(config: &Config, is_in_use: bool) -> Result<WorkflowFolder, ConfigErrors> {
     let classes: Vec<&str> = config.classes.keys().map(String::as_str).collect();
-    let to_problem = |message| ConfigProblem { key: PATH_KEY.to_owned(), origin: config.origin(PATH_KEY), message };
+    let to_problem = |message| ConfigProblem {
+        key: PATH_KEY.to_owned(),
+        origin: config.origin(PATH_KEY),
+        message,
+        missing_key: None,
+    };
     let may_be_unrelated = !is_in_use && matches!(config.origin(PATH_KEY), Origin::Default);
     let load = if may_be_unrelated { WorkflowFolder::load_unless_unrelated } else { WorkflowFolder::load };
     load(&config.workflows.path, &classes)

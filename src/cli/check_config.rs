@@ -91,7 +91,7 @@ fn setting_json(setting: &EffectiveSetting) -> serde_json::Value {
 }
 
 fn errors_json(errors: &ConfigErrors) -> serde_json::Value {
-    let problem_json = |ConfigProblem { key, origin, message }: &ConfigProblem| {
+    let problem_json = |ConfigProblem { key, origin, message, .. }: &ConfigProblem| {
         let (key, origin) = (legacy_key(key), origin.to_string());
         json!({ "key": key, "problem": message, "from": origin })
     };

@@ -83,9 +83,6 @@ impl Config {
                 }
                 None => report(&key, format!("unknown provider \"{provider}\"; define [providers.{provider}]")),
             }
-            if target.address.is_none() && target.address_file.is_none() {
-                report(&format!("to.{name}"), "missing key \"address\" or \"address_file\"".into());
-            }
         }
         problems
     }

@@ -146,6 +146,6 @@ impl AliasResolver {
         let first_origin_note = if first_origin == origin { String::new() } else { format!(" in {first_origin}") };
         let message =
             format!("is set under both of its names, \"{first_name}\"{first_origin_note} and \"{name}\"; use only one");
-        Some(ConfigProblem { key: key.to_owned(), origin: origin.clone(), message })
+        Some(ConfigProblem { key: key.to_owned(), origin: origin.clone(), message, missing_key: None })
     }
 }

@@ -106,18 +106,22 @@ pub(super) fn validate(config: &Config, has_problem: &dyn Fn(&str) -> bool) -> V
     all_problems
 }
 
+/// Returns the key that the cap lacks, given its other keys.
+pub(super) fn missing_key(cap: &CapConfig) -> Option<super::MissingKey> {
+    matches!((cap.per, cap.digits), (CapDimensionConfig::Prefix, None)).then(|| super::MissingKey {
+        name: "digits".to_owned(),
+        hint: format!(": the prefix length, from 1 to {}", Cap::MAX_PREFIX_DIGITS),
+    })
+}
+
 /// Returns (key within the cap's section, error message) pairs. An empty key means the whole section.
 fn validate_cap(name: &str, cap: &CapConfig) -> Vec<(&'static str, String)> {
     let mut problems = Vec::new();
     match (cap.per, cap.digits) {
-        (CapDimensionConfig::Prefix, None) => {
-            let message = format!("missing key \"digits\": the prefix length, from 1 to {}", Cap::MAX_PREFIX_DIGITS);
-            problems.push(("", message));
-        }
         (CapDimensionConfig::Recipient | CapDimensionConfig::Address | CapDimensionConfig::Scope, Some(_)) => {
             problems.push(("digits", "is only valid with per = \"prefix\"".into()));
         }
-        (CapDimensionConfig::Prefix, Some(_))
+        (CapDimensionConfig::Prefix, _)
         | (CapDimensionConfig::Recipient | CapDimensionConfig::Address | CapDimensionConfig::Scope, None) => {}
     }
     if cap.per == CapDimensionConfig::Prefix

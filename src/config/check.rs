@@ -6,11 +6,10 @@ use belfry_core::text::duration::ConfigDuration;
 use belfry_core::text::origin::{INVALID_ORIGINS_MESSAGE, is_origin_or_wildcard};
 use belfry_core::text::suggestions::closest_match;
 use belfry_domain::ChannelKind;
-use belfry_provider_kit::setting::ConfigError;
 use belfry_store_redis::client::{RedisClientSettings, check_ca_file};
 use hyper::Uri;
 
-use super::problem::{ConfigProblem, Origin};
+use super::problem::{ConfigProblem, MissingKey, Origin};
 use super::sections::{EnvironmentConfig, RedisConfig};
 use super::{ChannelConfig, Config, HttpConfig, ProviderConfig, caps, class, rate_limits, route_rules, routes};
 
@@ -63,6 +62,7 @@ pub(super) fn check(
     {
         validator.report(&key, message);
     }
+    validator.check_required_keys(config);
     for (key, message) in config.codes.validate().into_iter().chain(config.validate_events()) {
         validator.report(&key, message);
     }
@@ -86,7 +86,28 @@ impl ConfigValidator<'_> {
             key: key.to_owned(),
             origin: (self.origin_of)(origin_key),
             message: message.into(),
+            missing_key: None,
         });
+    }
+
+    /// Reports the keys that are required only for some values of other keys.
+    fn check_required_keys(&mut self, config: &Config) {
+        for (name, cap) in &config.caps {
+            let Some(missing_key) = caps::missing_key(cap) else { continue };
+            let table = format!("caps.{name}");
+            self.problems.push(ConfigProblem::for_missing_key(&table, (self.origin_of)(&table), missing_key));
+        }
+        for (name, target) in &config.alerts.to {
+            if target.address.is_none() && target.address_file.is_none() {
+                let key = format!("alerts.to.{name}");
+                self.problems.push(ConfigProblem {
+                    origin: (self.origin_of)(&key),
+                    key,
+                    message: "missing key \"address\" or \"address_file\"".to_owned(),
+                    missing_key: Some(MissingKey { name: "address".to_owned(), hint: String::new() }),
+                });
+            }
+        }
     }
 
     /// Whether a problem is already known at `key` or below it.
@@ -263,10 +284,11 @@ impl ConfigValidator<'_> {
                 "the built-in outbox does not support a rate limit; set it on an outbox provider with another name",
             );
         }
-        for ConfigError { key, problem } in provider.settings.validate() {
-            let key = format!("{prefix}.{key}");
+        let is_stored = (self.origin_of)(&format!("{prefix}.kind")) == Origin::Stored;
+        for error in provider.settings.validate() {
+            let key = format!("{prefix}.{}", error.key);
             if !self.has_problem(&key) {
-                self.report(&key, problem);
+                self.report(&key, error.into_message(is_stored));
             }
         }
     }

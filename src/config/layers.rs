@@ -166,7 +166,12 @@ fn read_overrides(
     for name in sources.env.keys() {
         let Some(text) = sources.variable(name) else { continue };
         let mut report = |message: String| {
-            problems.push(ConfigProblem { key: String::new(), origin: Origin::Env(name.clone()), message });
+            problems.push(ConfigProblem {
+                key: String::new(),
+                origin: Origin::Env(name.clone()),
+                message,
+                missing_key: None,
+            });
         };
         let Some(key_suffix) = name.strip_prefix(ENV_PREFIX) else {
             match variables::classify_variable(name) {
@@ -192,7 +197,7 @@ fn read_file(path: &Path, problems: &mut Vec<ConfigProblem>) -> Option<Layer> {
         Ok(text) => parse_toml(&mut layer, &text, problems),
         Err(error) => {
             let message = format!("cannot be read: {error}");
-            problems.push(ConfigProblem { key: String::new(), origin: layer.origin, message });
+            problems.push(ConfigProblem { key: String::new(), origin: layer.origin, message, missing_key: None });
             return None;
         }
     }
@@ -206,7 +211,12 @@ fn parse_toml(layer: &mut Layer, text: &str, problems: &mut Vec<ConfigProblem>) 
             // Avoid the error's `Display` output: it quotes the line, which may contain a secret.
             let line = error.span().map_or(0, |span| text[..span.start.min(text.len())].matches('\n').count() + 1);
             let message = format!("line {line} is not valid TOML: {}", error.message().trim().replace('\n', ", "));
-            problems.push(ConfigProblem { key: String::new(), origin: layer.origin.clone(), message });
+            problems.push(ConfigProblem {
+                key: String::new(),
+                origin: layer.origin.clone(),
+                message,
+                missing_key: None,
+            });
             return;
         }
     }
@@ -226,6 +236,7 @@ fn remove_invalid_names(layer: &mut Layer, path: &mut Vec<String>, problems: &mu
                 key: path[..path.len() - 1].join("."),
                 origin: layer.origin.clone(),
                 message,
+                missing_key: None,
             });
             if let Some(parent_table) = table_at_path_mut(&mut layer.tree, &path[..path.len() - 1]) {
                 parent_table.remove(&name);

@@ -70,7 +70,7 @@ pub use maintenance::{ArchiveConfig, ReconcileConfig};
 pub use oidc::OidcConfig;
 pub use otp::CodesConfig;
 pub use platform::FROM_ENV_VAR;
-pub use problem::{ConfigErrors, ConfigProblem, Origin};
+pub use problem::{ConfigErrors, ConfigProblem, MissingKey, Origin};
 pub use provider::ProviderConfig;
 pub use registry::{PROVIDER_KINDS, RegisteredKind};
 pub use route_rules::ClassRoute;

@@ -40,7 +40,7 @@ impl Platform {
     pub fn read(sources: &ConfigSources, overrides: &mut Vec<Override>, problems: &mut Vec<ConfigProblem>) -> Self {
         let mut report = |variable: &str, message: &str| {
             let origin = Origin::Env(variable.into());
-            problems.push(ConfigProblem { key: String::new(), origin, message: message.into() });
+            problems.push(ConfigProblem { key: String::new(), origin, message: message.into(), missing_key: None });
         };
         let value_of = |name: &str| sources.env.get(name).map(|value| value.trim()).filter(|value| !value.is_empty());
         let has_redis_url = value_of(REDIS_URL).is_some();

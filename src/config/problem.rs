@@ -33,6 +33,22 @@ pub struct ConfigProblem {
     pub key: String,
     pub origin: Origin,
     pub message: String,
+    /// Set if the problem is that the table at `key` lacks a required key.
+    pub missing_key: Option<MissingKey>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MissingKey {
+    pub name: String,
+    /// Text that follows the key's name in a message, starting with its punctuation; may be empty.
+    pub hint: String,
+}
+
+impl ConfigProblem {
+    pub(super) fn for_missing_key(table: &str, origin: Origin, missing_key: MissingKey) -> Self {
+        let message = format!("missing key \"{}\"{}", missing_key.name, missing_key.hint);
+        Self { key: table.to_owned(), origin, message, missing_key: Some(missing_key) }
+    }
 }
 
 impl fmt::Display for ConfigProblem {

@@ -66,7 +66,7 @@ pub(super) fn read_provider(
     layers::remove(&mut reader.tree, &rate_limit_key);
     let kind_names: Vec<&str> = registry.iter().map(|kind| kind.name).collect();
     let Some(kind_name) = kind_name else {
-        reader.report(key, format!("missing key \"kind\": expected one of {}", kind_names.join(", ")));
+        reader.report_missing_key(key, "kind", format!(": expected one of {}", kind_names.join(", ")));
         return None;
     };
     let Some(kind) = registry.iter().find(|kind| kind.name == kind_name) else {

@@ -9,7 +9,7 @@ use figment::value::{Dict, Value};
 use serde::de::DeserializeOwned;
 
 use super::layers::{ConfigSources, Layers, find, insert, remove};
-use super::problem::{ConfigProblem, Origin};
+use super::problem::{ConfigProblem, MissingKey, Origin};
 
 pub(super) struct ConfigReader {
     pub layers: Layers,
@@ -36,7 +36,12 @@ impl ConfigReader {
 
     pub fn report(&mut self, key: &str, message: impl Into<String>) {
         let origin = self.layers.origin(key).unwrap_or(Origin::Default);
-        self.problems.push(ConfigProblem { key: key.to_owned(), origin, message: message.into() });
+        self.problems.push(ConfigProblem { key: key.to_owned(), origin, message: message.into(), missing_key: None });
+    }
+
+    pub fn report_missing_key(&mut self, table: &str, name: &str, hint: String) {
+        let origin = self.layers.origin(table).unwrap_or(Origin::Default);
+        self.problems.push(ConfigProblem::for_missing_key(table, origin, MissingKey { name: name.to_owned(), hint }));
     }
 
     /// Reports and removes top-level keys that are not known sections.
@@ -111,10 +116,8 @@ impl ConfigReader {
                 if !self.reported_keys.insert(missing_key.clone()) {
                     return false;
                 }
-                self.report(
-                    &key,
-                    format!("missing key \"{name}\"{}{}", missing_key_hint(name), self.class_name_suggestion(&key)),
-                );
+                let hint = format!("{}{}", missing_key_hint(name), self.class_name_suggestion(&key));
+                self.report_missing_key(&key, name, hint);
                 // Insert a placeholder so that the remaining problems are found too.
                 insert(&mut self.tree, &missing_key, Value::from(""))
             }

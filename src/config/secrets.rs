@@ -21,7 +21,12 @@ pub(super) fn read_bootstrap_key(sources: &ConfigSources, problems: &mut Vec<Con
         return Some(SecretString::from(key));
     }
     let message = "expected 32 to 128 visible ASCII characters".into();
-    problems.push(ConfigProblem { key: BOOTSTRAP_KEY_ENV_VAR.into(), origin: Origin::Default, message });
+    problems.push(ConfigProblem {
+        key: BOOTSTRAP_KEY_ENV_VAR.into(),
+        origin: Origin::Default,
+        message,
+        missing_key: None,
+    });
     None
 }
 
@@ -150,6 +155,10 @@ impl SectionSecretLoader<'_> {
             let mut loader = SectionSecretLoader { section, origin_of: self.origin_of, problems: &mut *self.problems };
             return loader.load_password(key, password, file);
         }
+        // Deployment templates set a variable to nothing when they have no value for it.
+        if matches!((self.origin_of)(&format!("{}.{key}", self.section)), Origin::Env(_)) {
+            password.take_if(|password| password.expose_secret().is_empty());
+        }
         self.reject_inline_secret(key, password.as_ref());
         if let Some(path) = file {
             self.reject_if_set_twice(key, password.is_some());
@@ -217,7 +226,12 @@ impl SectionSecretLoader<'_> {
 
     fn report(&mut self, key: &str, message: &str) {
         let key = format!("{}.{key}", self.section);
-        self.problems.push(ConfigProblem { origin: (self.origin_of)(&key), key, message: message.to_owned() });
+        self.problems.push(ConfigProblem {
+            origin: (self.origin_of)(&key),
+            key,
+            message: message.to_owned(),
+            missing_key: None,
+        });
     }
 }
 
@@ -256,5 +270,21 @@ impl SecretLoader for ProviderSecretLoader<'_> {
             let origin = (self.section_loader.origin_of)(&key);
             self.hidden_keys.push((key, origin));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::{Config, ConfigSources};
+
+    #[test]
+    fn an_empty_password_variable_counts_as_unset() {
+        let load = |url: &str| {
+            let settings = [("KIND", "smtp"), ("URL", url), ("FROM", "shop@example.com"), ("PASSWORD", "")];
+            let env = settings.map(|(key, value)| (format!("BELFRY__PROVIDERS__MAIN__{key}"), value.to_owned()));
+            Config::load(&ConfigSources { file: None, env: env.into() }).err().map(|errors| errors.to_string())
+        };
+        assert_eq!(load("smtp://localhost"), None);
+        assert!(load("smtp://ann@localhost").unwrap().contains("no password is set"));
     }
 }

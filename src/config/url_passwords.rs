@@ -25,6 +25,7 @@ pub(super) fn extract_passwords(overrides: &mut Vec<Override>, problems: &mut Ve
                 message:
                     "must have \"/\", \"?\" and \"#\" in its password, and any \"@\" after its host, percent-encoded"
                         .into(),
+                missing_key: None,
             }),
         }
         setting.text = url;

@@ -28,7 +28,17 @@ pub fn parse_p256_key(text: &str) -> Result<(EcdsaKeyPair, PrivatePkcs8KeyDer<'s
 /// # Errors
 /// As for [`parse_p256_key`].
 pub fn parse_pkcs8_key(text: &str) -> Result<PrivatePkcs8KeyDer<'static>, String> {
-    PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes()).map_err(|_| describe_invalid_key(text))
+    let parse = |pem: &str| PrivatePkcs8KeyDer::from_pem_slice(pem.as_bytes()).ok();
+    parse(text).or_else(|| parse(&restore_line_breaks(text)?)).ok_or_else(|| describe_invalid_key(text))
+}
+
+/// Forms and environment variables often remove a key's line breaks, or turn them into spaces.
+fn restore_line_breaks(text: &str) -> Option<String> {
+    const BEGIN: &str = "-----BEGIN PRIVATE KEY-----";
+    const END: &str = "-----END PRIVATE KEY-----";
+    let (body, _) = text.split_once(BEGIN)?.1.split_once(END)?;
+    let body: String = body.split_whitespace().collect();
+    Some(format!("{BEGIN}\n{body}\n{END}\n"))
 }
 
 /// Describes what was supplied instead of a private key, as far as that can be recognised.
@@ -41,6 +51,8 @@ pub(super) fn describe_invalid_key(text: &str) -> String {
         format!("contains a key in a legacy format instead of PKCS#8 (BEGIN PRIVATE KEY); {CONVERT_HINT}")
     } else if contains("BEGIN PRIVATE KEY") && contains("\\n") {
         format!("contains a literal \\n instead of line breaks; {EXPECTED}, on separate lines")
+    } else if contains("BEGIN PRIVATE KEY") && !text.trim().contains('\n') {
+        format!("contains a private key without its line breaks; {EXPECTED}, on separate lines")
     } else if contains("BEGIN PRIVATE KEY") {
         format!("contains a corrupt or truncated private key; {EXPECTED}")
     } else if contains("BEGIN PUBLIC KEY") {
@@ -50,7 +62,7 @@ pub(super) fn describe_invalid_key(text: &str) -> String {
     } else if contains("BEGIN OPENSSH PRIVATE KEY") {
         format!("contains an SSH key; {EXPECTED}")
     } else if text.trim_start().starts_with('/') && text.lines().count() == 1 {
-        "is a path, not the file's contents; use the setting that ends in _file".to_owned()
+        "is a path, not the file's contents; in a configuration file, use the setting that ends in _file".to_owned()
     } else {
         format!("contains no private key; {EXPECTED}")
     }
@@ -89,6 +101,15 @@ mod tests {
         for (alg, kind) in [(&rcgen::PKCS_ECDSA_P384_SHA384, "P-384"), (&rcgen::PKCS_ED25519, "Ed25519")] {
             let expected = format!("contains the wrong type of key ({kind}); expected a P-256 key");
             assert_eq!(error_message(&generate_key(alg)), expected);
+        }
+    }
+
+    #[test]
+    fn a_key_that_lost_its_line_breaks_is_read() {
+        let key = generate_key(&rcgen::PKCS_ECDSA_P256_SHA256);
+        for separator in [" ", ""] {
+            let (_, der) = parse_p256_key(&key.replace('\n', separator)).unwrap();
+            assert_eq!(der.secret_pkcs8_der(), parse_pkcs8_key(&key).unwrap().secret_pkcs8_der());
         }
     }
 

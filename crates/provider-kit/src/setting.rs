@@ -15,10 +15,25 @@ pub struct ConfigError {
     /// The key within `[providers.<name>]`.
     pub key: &'static str,
     pub problem: String,
+    /// Replaces `problem` for a stored provider, which has no keys that name files.
+    stored_problem: Option<String>,
+}
+
+impl ConfigError {
+    /// Sets the wording for a stored provider. Needed if `problem` recommends a key that ends in `_file`.
+    #[must_use]
+    pub fn when_stored(self, problem: impl Into<String>) -> Self {
+        Self { stored_problem: Some(problem.into()), ..self }
+    }
+
+    #[must_use]
+    pub fn into_message(self, is_stored: bool) -> String {
+        self.stored_problem.filter(|_| is_stored).unwrap_or(self.problem)
+    }
 }
 
 pub fn config_error(key: &'static str, problem: impl Into<String>) -> ConfigError {
-    ConfigError { key, problem: problem.into() }
+    ConfigError { key, problem: problem.into(), stored_problem: None }
 }
 
 /// Returns an error for each count or duration that is zero.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::BuildCheck;
 use super::keys::{self, Allowlist};
 use crate::config::reader::is_valid_name;
-use crate::config::{Config, ConfigProblem};
+use crate::config::{Config, ConfigProblem, MissingKey};
 
 const DEFAULT_DKIM_SELECTOR: &str = "belfry";
 
@@ -72,7 +72,10 @@ impl Config {
                 Err(ChangeError::Conflict(format!("{key} is in use. Without it, {other}: {message}.")))
             }
             Some(_) => {
-                Err(ChangeError::Invalid(problems.iter().map(|problem| to_field_problem(key, problem)).collect()))
+                let values = changed.values(&dotted_key);
+                Err(ChangeError::Invalid(
+                    problems.iter().map(|problem| to_field_problem(key, values, problem)).collect(),
+                ))
             }
         }
     }
@@ -104,7 +107,7 @@ impl Config {
         }
         problems.extend(self.overridden_keys(key, &values).into_iter().map(|(overridden, origin)| {
             let message = format!("is read-only, because {origin} sets it");
-            to_field_problem(key, &super::stored_problem(overridden, message))
+            to_field_problem(key, Some(&values), &super::stored_problem(overridden, message))
         }));
         if !problems.is_empty() {
             return Err(ChangeError::Invalid(problems));
@@ -232,18 +235,17 @@ fn pointer(dotted_key: &str) -> String {
 }
 
 /// Points to the entry's field. A problem elsewhere in the configuration is reported for the entry as a whole.
-fn to_field_problem(key: &EntryKey, problem: &ConfigProblem) -> FieldProblem {
-    // The validation is written for the file, where a secret is set by its `_file` key.
-    let is_about_file_key = problem.message.starts_with("names a file");
-    let message = problem.message.replace("_file", "");
-    let missing_key = message.strip_prefix("missing key \"").and_then(|rest| rest.split_once('"'));
+fn to_field_problem(key: &EntryKey, values: Option<&Values>, problem: &ConfigProblem) -> FieldProblem {
+    let message = problem.message.clone();
+    let was_given = |suffix: &str| values.and_then(|values| keys::get(values, suffix.strip_prefix('.')?)).is_some();
     let suffix =
         problem.key.strip_prefix(&key.to_string()).filter(|suffix| suffix.is_empty() || suffix.starts_with('.'));
-    let (field, detail) = match (suffix, missing_key) {
+    let (field, detail) = match (suffix, &problem.missing_key) {
         (None, _) => (String::new(), format!("{}: {message}", problem.key)),
         (Some(""), _) if key.section.is_single_value() => (".value".into(), message),
-        (Some(suffix), Some((name, hint))) => (format!("{suffix}.{name}"), format!("is required{hint}")),
-        (Some(suffix), None) if is_about_file_key => (suffix.to_owned(), message),
+        (Some(suffix), Some(MissingKey { name, hint })) => (format!("{suffix}.{name}"), format!("is required{hint}")),
+        (Some(suffix), None) if was_given(suffix) => (suffix.to_owned(), message),
+        // Validation reports a secret under its `_file` key, which a stored entry does not have.
         (Some(suffix), None) => (suffix.strip_suffix("_file").unwrap_or(suffix).to_owned(), message),
     };
     FieldProblem::new(field.strip_prefix('.').map(pointer).unwrap_or_default(), detail)

@@ -267,7 +267,7 @@ impl ValidEntries<'_> {
 }
 
 fn stored_problem(key: String, message: impl Into<String>) -> ConfigProblem {
-    ConfigProblem { key, origin: Origin::Stored, message: message.into() }
+    ConfigProblem { key, origin: Origin::Stored, message: message.into(), missing_key: None }
 }
 
 /// Checked whenever settings are applied, and not only when they are written, because another version may have written them.

@@ -53,6 +53,15 @@ fn sendgrid(changes: &Value) -> Value {
 }
 
 #[test]
+fn advice_names_the_key_that_can_be_stored() {
+    let values = json!({"kind": "smtp", "url": "smtp://ann@localhost", "from": "shop@example.com"});
+    let error = Installation::new("").change("providers.a", &values).unwrap_err();
+    assert_eq!(error, "/url includes a user name but no password is set; set password\n");
+    let error = Installation::new("").change("channels.email", &json!({"providers": ["my_file"]})).unwrap_err();
+    assert!(error.contains("\"my_file\""), "{error}");
+}
+
+#[test]
 fn a_problem_names_its_field() {
     let key = json!({"api_key": "secret"});
     for (entry, values, expected) in [
@@ -84,6 +93,11 @@ fn a_problem_names_its_field() {
         ("providers.a", json!({"kind": "chat", "origins": {"slack": []}}), "/origins can be set only in"),
         ("channels.email", json!({"providers": ["a"]}), "/providers unknown provider \"a\""),
         ("environments.staging", json!({}), " is empty"),
+        (
+            "caps.daily",
+            json!({"per": "prefix", "limit": 1, "window": "1d", "on_limit": "defer"}),
+            "/digits is required: the prefix length",
+        ),
         ("classes.news", json!({"priority": "low"}), "/guarantee is required"),
         ("classes.marketing", json!({"track": ["views"]}), "/track "),
         ("http.public_url", json!({"value": "example.com"}), "/value expected a URL"),

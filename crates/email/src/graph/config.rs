@@ -67,7 +67,10 @@ impl GraphConfig {
         }
         let path = match mailbox.as_str() {
             "me" if self.oauth2.uses_refresh_token() => "me".to_owned(),
-            "me" => return Err(config_error("mailbox", "can be \"me\" only with oauth2.refresh_token_file")),
+            "me" => {
+                let error = config_error("mailbox", "can be \"me\" only with oauth2.refresh_token_file");
+                return Err(error.when_stored("can be \"me\" only with oauth2.refresh_token"));
+            }
             _ => {
                 let encoded: String = form_urlencoded::byte_serialize(mailbox.as_bytes()).collect();
                 format!("users/{}", encoded.replace("%40", "@"))

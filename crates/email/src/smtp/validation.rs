@@ -49,7 +49,8 @@ fn server_errors(config: &SmtpConfig) -> Vec<ConfigError> {
     let mut errors = Vec::new();
     // If `password_file` is set but no password was loaded, the read error has already been reported.
     if url_info.has_user && config.password.is_none() && config.password_file.is_none() && config.oauth2.is_none() {
-        errors.push(config_error("url", "includes a user name but no password is set; set password_file"));
+        let error = config_error("url", "includes a user name but no password is set; set password_file");
+        errors.push(error.when_stored("includes a user name but no password is set; set password"));
     }
     if !url_info.has_user && config.password.is_some() {
         errors.push(config_error("url", "has no user name although a password is set; use smtp://user@host:587"));

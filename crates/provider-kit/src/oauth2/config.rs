@@ -60,8 +60,9 @@ impl OAuth2Config {
             errors.push(config_error("oauth2.client_id", "must not be empty"));
         }
         if !self.uses_refresh_token() && self.client_secret.is_none() && self.client_secret_file.is_none() {
-            errors
-                .push(config_error("oauth2.client_secret_file", "is required unless oauth2.refresh_token_file is set"));
+            let error =
+                config_error("oauth2.client_secret_file", "is required unless oauth2.refresh_token_file is set");
+            errors.push(error.when_stored("is required unless oauth2.refresh_token is set"));
         }
         if self.scope.as_ref().is_some_and(|scope| scope.trim().is_empty()) {
             errors.push(config_error("oauth2.scope", "must not be empty; remove it to use the default"));

@@ -205,12 +205,9 @@ fn parse_certificate_auth(
 
 fn parse_apple_id(key: &'static str, id: Option<&str>) -> Result<String, ConfigError> {
     const FORMAT_HINT: &str = "ten upper-case letters and digits, as shown on Apple's developer site";
-    let id = id.ok_or_else(|| {
-        config_error(
-            key,
-            format!("is missing: {FORMAT_HINT} (or set certificate_file to authenticate with a certificate)"),
-        )
-    })?;
+    let missing =
+        |other_key: &str| format!("is missing: {FORMAT_HINT} (or set {other_key} to authenticate with a certificate)");
+    let id = id.ok_or_else(|| config_error(key, missing("certificate_file")).when_stored(missing("certificate")))?;
     if id.len() != 10 || !id.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit()) {
         return Err(config_error(key, format!("must be {FORMAT_HINT}")));
     }

@@ -107,7 +107,7 @@ fn describe_non_json(text: &str, line: usize) -> String {
     } else if text.contains("BEGIN PRIVATE KEY") && !text.starts_with('{') {
         "is only a private key".to_owned()
     } else if is_single_word && text.starts_with('/') {
-        "is a path, not the file's contents (use service_account_file)".to_owned()
+        "is a path, not the file's contents (in a configuration file, use service_account_file)".to_owned()
     } else {
         format!("is not JSON in the expected format (line {line})")
     }

@@ -36,7 +36,7 @@ impl ProviderKind for WebhookConfig {
             return Err(format!("provider {name} blocks this address: {reason}"));
         }
         if self.keys.is_none() {
-            return Err(format!("requires a signing key in providers.{name}.keys_file"));
+            return Err(format!("requires a signing key in providers.{name}.keys_file, or in its stored keys"));
         }
         Ok(())
     }
