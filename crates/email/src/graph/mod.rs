@@ -17,7 +17,7 @@ use bytes::Bytes;
 use http::header::AUTHORIZATION;
 use http::{Request, Uri};
 
-use crate::http_api::{ApiEmail, Classification, EmailApi, limits, request};
+use crate::http_api::{ApiEmail, Checked, Classification, EmailApi, limits, request};
 use crate::receipts::config::ReceiptsKind;
 
 /// Maximum size of an email. Graph limits a request to 4 MB, and the request is the base64 of the whole email.
@@ -57,13 +57,13 @@ impl EmailApi for GraphApi {
         classify::classify(response)
     }
 
-    async fn probe(&self, client: &HttpsClient) -> Result<(), String> {
+    async fn probe(&self, client: &HttpsClient) -> Result<Checked, String> {
         self.tokens.get(None).await.map_err(|error| ProviderCheckError::from(error).to_string())?;
         self.tokens.source().check_refresh_token_saved()?;
         let response = request::query(self, client, request::get(self.user_uri.clone())).await?;
         if classify::lacks_directory_permission(&response) {
-            return Ok(());
+            return Ok(Checked::Except("that the mailbox exists"));
         }
-        request::require_success(self, &response)
+        request::require_success(self, &response).map(|()| Checked::Fully)
     }
 }

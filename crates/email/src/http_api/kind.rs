@@ -14,8 +14,8 @@ use belfry_provider_kit::kind::{
 use belfry_provider_kit::setting::{CA_SETTING, ConfigError, config_error, zero_value_errors};
 use serde::{Deserialize, Serialize};
 
-use super::EmailApi;
 use super::provider::EmailApiProvider;
+use super::{Checked, EmailApi};
 use crate::mime::MailSender;
 use crate::receipts::MailReceipts;
 use crate::receipts::config::{ReceiptsConfig, ReceiptsKind};
@@ -135,7 +135,11 @@ impl<C: EmailApiConfig> ProviderKind for EmailApiKind<C> {
     async fn probe(&self, context: &BuildContext<'_>) -> Result<String, String> {
         let provider = self.build_provider(context).map_err(|error| error.to_string())?;
         let url = self.0.common().url;
-        let status = describe_probe_result(&url, provider.api.probe(&provider.client).await)?;
+        let result = provider.api.probe(&provider.client).await;
+        let mut status = describe_probe_result(&url, result.as_ref().map(|_| ()))?;
+        if let Ok(Checked::Except(subject)) = result {
+            status = format!("{status}, but they cannot check {subject}");
+        }
         if let Some(mailbox) = provider.receipts.as_ref().and_then(MailReceiptSource::mailbox) {
             mailbox
                 .open_session()
@@ -159,7 +163,7 @@ impl CommonSettings<'_> {
         })
     }
 
-    fn parse_sender(&self) -> Result<MailSender, ConfigError> {
+    pub(crate) fn parse_sender(&self) -> Result<MailSender, ConfigError> {
         if self.from.contains(char::is_control) {
             return Err(config_error("from", "must not contain line breaks or other control characters"));
         }

@@ -76,5 +76,12 @@ pub trait EmailApi: Send + Sync + 'static {
     ///
     /// # Errors
     /// Describes the problem; see [`request::query`] and [`request::require_success`].
-    async fn probe(&self, client: &HttpsClient) -> Result<(), String>;
+    async fn probe(&self, client: &HttpsClient) -> Result<Checked, String>;
+}
+
+/// How much a successful probe could check.
+pub enum Checked {
+    Fully,
+    /// The credentials may not read something that decides whether emails arrive. Completes "cannot check".
+    Except(&'static str),
 }

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use http::{Request, Uri};
 
 use crate::http_api::request::{self, ApiKey};
-use crate::http_api::{ApiEmail, Classification, EmailApi, limits};
+use crate::http_api::{ApiEmail, Checked, Classification, EmailApi, limits};
 use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
 
@@ -65,20 +65,23 @@ impl EmailApi for MailgunApi {
         classify::classify(response)
     }
 
-    async fn probe(&self, client: &HttpsClient) -> Result<(), String> {
+    async fn probe(&self, client: &HttpsClient) -> Result<Checked, String> {
         let response = request::query(self, client, request::get(self.domain_uri.clone())).await?;
         if matches!(response.status.as_u16(), 401 | 403) {
             // A send-only key may call only the send endpoint, so post an empty form there: 400 means a valid key.
             let empty_form = request::post(self.send_uri.clone(), FORM_CONTENT_TYPE, Vec::new());
             let response = request::query(self, client, empty_form).await?;
-            return if response.status == 400 { Ok(()) } else { request::require_success(self, &response) };
+            if response.status != 400 {
+                request::require_success(self, &response)?;
+            }
+            return Ok(Checked::Except("that the domain is verified"));
         }
         request::require_success(self, &response)?;
         match response.json()["domain"]["state"].as_str() {
             Some(state @ ("unverified" | "disabled")) => {
                 Err(format!("the API key is valid, but the domain is {state}"))
             }
-            _ => Ok(()),
+            _ => Ok(Checked::Fully),
         }
     }
 }

@@ -75,13 +75,13 @@ impl EmailApiConfig for PostmarkConfig {
 
     fn build_api(&self, _context: &BuildContext<'_>) -> Result<PostmarkApi, ConfigError> {
         let stream = self.parse_stream()?;
-        let probe_path = stream.map_or_else(|| "/server".to_owned(), |stream| format!("/message-streams/{stream}"));
         Ok(PostmarkApi {
             key: self.parse_key()?,
             stream: stream.map(str::to_owned),
             send_uri: self.uri("/email")?,
             search_uri: self.uri("/messages/outbound")?,
-            probe_uri: self.uri(&probe_path)?,
+            server_uri: self.uri("/server")?,
+            stream_uri: stream.map(|stream| self.uri(&format!("/message-streams/{stream}"))).transpose()?,
         })
     }
 }

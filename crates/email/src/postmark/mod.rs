@@ -16,7 +16,7 @@ use http::{Request, Uri};
 use serde_json::Value;
 
 use crate::http_api::request::{self, ApiKey};
-use crate::http_api::{ApiEmail, Classification, EmailApi};
+use crate::http_api::{ApiEmail, Checked, Classification, EmailApi};
 use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
 use crate::receipts::events::is_valid_provider_ref;
@@ -27,7 +27,8 @@ pub struct PostmarkApi {
     stream: Option<String>,
     send_uri: Uri,
     search_uri: Uri,
-    probe_uri: Uri,
+    server_uri: Uri,
+    stream_uri: Option<Uri>,
 }
 
 #[async_trait]
@@ -73,9 +74,18 @@ impl EmailApi for PostmarkApi {
         }
     }
 
-    async fn probe(&self, client: &HttpsClient) -> Result<(), String> {
-        let response = request::query(self, client, request::get(self.probe_uri.clone())).await?;
-        request::require_success(self, &response)
+    async fn probe(&self, client: &HttpsClient) -> Result<Checked, String> {
+        let response = request::query(self, client, request::get(self.server_uri.clone())).await?;
+        request::require_success(self, &response)?;
+        // A sandbox server reports every email as delivered, so no later check would notice.
+        if response.json()["DeliveryType"].as_str().is_some_and(|kind| kind.eq_ignore_ascii_case("sandbox")) {
+            return Err("the token is valid, but its server is a sandbox, which delivers no email".to_owned());
+        }
+        if let Some(uri) = &self.stream_uri {
+            let response = request::query(self, client, request::get(uri.clone())).await?;
+            request::require_success(self, &response)?;
+        }
+        Ok(Checked::Fully)
     }
 }
 

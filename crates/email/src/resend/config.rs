@@ -71,7 +71,12 @@ impl EmailApiConfig for ResendConfig {
     }
 
     fn build_api(&self, _context: &BuildContext<'_>) -> Result<ResendApi, ConfigError> {
-        Ok(ResendApi { key: self.parse_key()?, send_uri: self.uri("/emails")?, domains_uri: self.uri("/domains")? })
+        Ok(ResendApi {
+            key: self.parse_key()?,
+            send_uri: self.uri("/emails")?,
+            domains_uri: self.uri("/domains")?,
+            domain: self.common().parse_sender()?.address.ascii_domain().to_owned(),
+        })
     }
 }
 

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use http::{Request, Uri};
 
 use crate::http_api::request::{self, ApiKey};
-use crate::http_api::{ApiEmail, Classification, EmailApi};
+use crate::http_api::{ApiEmail, Checked, Classification, EmailApi};
 use crate::receipts::config::ReceiptsKind;
 
 /// A `[providers.<name>]` of kind `sendgrid`.
@@ -49,14 +49,14 @@ impl EmailApi for SendGridApi {
         classify::classify(response)
     }
 
-    async fn probe(&self, client: &HttpsClient) -> Result<(), String> {
+    async fn probe(&self, client: &HttpsClient) -> Result<Checked, String> {
         let response = request::query(self, client, request::get(self.scopes_uri.clone())).await?;
         request::require_success(self, &response)?;
         match response.json()["scopes"].as_array() {
             Some(scopes) if !scopes.iter().any(|scope| scope == "mail.send") => {
                 Err("the API key is valid but lacks the Mail Send permission".to_owned())
             }
-            _ => Ok(()),
+            _ => Ok(Checked::Fully),
         }
     }
 }

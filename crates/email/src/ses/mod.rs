@@ -16,7 +16,7 @@ use bytes::Bytes;
 use http::{Request, Uri};
 use serde_json::{Value, json};
 
-use crate::http_api::{ApiEmail, Classification, EmailApi, limits, request};
+use crate::http_api::{ApiEmail, Checked, Classification, EmailApi, limits, request};
 use crate::receipts::MARK_METADATA_KEY;
 use crate::receipts::config::ReceiptsKind;
 use crate::receipts::sns::is_valid_aws_name;
@@ -83,13 +83,13 @@ impl EmailApi for SesApi {
         classify::classify(response)
     }
 
-    async fn probe(&self, client: &HttpsClient) -> Result<(), String> {
+    async fn probe(&self, client: &HttpsClient) -> Result<Checked, String> {
         // Load the credentials first to get the detailed error, which a send outcome does not include.
         self.signer.credentials().await.map_err(|error| error.to_string())?;
         let response = request::query(self, client, request::get(self.account_uri.clone())).await?;
         // A send-only role cannot read the account, but "access denied" proves that SES accepted the signature.
         if classify::is_access_denied(&response) {
-            return Ok(());
+            return Ok(Checked::Except("whether the account is in the sandbox"));
         }
         request::require_success(self, &response)?;
         let account = response.json();
@@ -97,7 +97,7 @@ impl EmailApi for SesApi {
             (None, _) => Err("the response is not from Amazon SES; check url".to_owned()),
             (Some(false), _) => Err("sending is disabled for the account in this region".to_owned()),
             (_, Some(false)) => Err(SANDBOX_PROBLEM.to_owned()),
-            _ => Ok(()),
+            _ => Ok(Checked::Fully),
         }
     }
 }
