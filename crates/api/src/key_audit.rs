@@ -95,6 +95,33 @@ impl KeyAudit {
         Box::pin(self.run_itemized(api, key, summaries.as_slice(), action, success_status)).await
     }
 
+    /// Like [`Self::run`], for an action that learns what it changes only as it runs. Writes an entry also for a
+    /// dashboard user, and completes it with the summary of the result.
+    pub(crate) async fn run_summarized<T: Send>(
+        &self,
+        api: &Api,
+        key: &ApiKey,
+        action: impl Future<Output = Result<T, Problem>> + Send,
+        summarize: impl FnOnce(&T) -> String + Send,
+        success_status: impl FnOnce(&T) -> StatusCode + Send,
+    ) -> Result<T, Problem> {
+        let Some(admin) = &self.admin else { return action.await };
+        let mut audit = PendingAudit::begin(api, admin, self.new_entry(admin, key, "")).await?;
+        let result = action.await;
+        if let Ok(outcome) = &result {
+            audit.entry.action = self.new_entry(admin, key, &summarize(outcome)).action;
+        }
+        let status = result.as_ref().map_or_else(|problem| problem.code.status(), success_status);
+        audit.finish(status).await;
+        result
+    }
+
+    fn new_entry(&self, admin: &Admin, key: &ApiKey, summary: &str) -> LogLine {
+        let reason = if self.user.is_some() { "" } else { key.name.as_deref().unwrap_or("API key") };
+        let description = format!("{} in {}/{} {summary}", self.action, key.tenant, key.environment);
+        admin.new_log_line(self.author(key), description.trim_end(), reason)
+    }
+
     /// Like [`Self::run`], for an action whose request does not show what it changes. Writes an entry for each
     /// summary, also for a dashboard user.
     pub(crate) async fn run_itemized<T: Send>(
@@ -106,12 +133,9 @@ impl KeyAudit {
         success_status: impl FnOnce(&T) -> StatusCode + Send,
     ) -> Result<T, Problem> {
         let Some(admin) = &self.admin else { return action.await };
-        let reason = if self.user.is_some() { "" } else { key.name.as_deref().unwrap_or("API key") };
         let mut audits = Vec::new();
         for summary in summaries {
-            let description = format!("{} in {}/{} {summary}", self.action, key.tenant, key.environment);
-            let entry = admin.new_log_line(self.author(key), description.trim_end(), reason);
-            audits.push(PendingAudit::begin(api, admin, entry).await?);
+            audits.push(PendingAudit::begin(api, admin, self.new_entry(admin, key, summary)).await?);
         }
         let result = action.await;
         let status = result.as_ref().map_or_else(|problem| problem.code.status(), success_status);

@@ -2,6 +2,8 @@
 
 pub(crate) mod alerts;
 mod entry_key;
+mod newer_keys;
+mod outcome;
 pub(crate) mod providers;
 pub mod views;
 
@@ -26,6 +28,7 @@ use crate::request::body::parse_json;
 use crate::request::precondition::Precondition;
 use crate::state::{Api, SharedApi};
 pub use entry_key::{EntryKey, Section};
+use outcome::ChangeOutcome;
 use views::{SettingForm, SettingView, SettingWarning, SettingsView};
 
 /// Enough for a certificate chain and its key.
@@ -166,9 +169,9 @@ pub(crate) async fn put(
     let values: Values = serde_json::from_str(parse_json(&body.bytes)?.source().as_str())
         .map_err(|_| Problem::invalid(vec![FieldProblem::new("", "must be an object")]))?;
     let write = change(&api, &key, Some(values), Some(&precondition));
-    let to_status = |is_new: &bool| if *is_new { StatusCode::CREATED } else { StatusCode::OK };
-    let is_new = audit.run(&api, &auth.key, "", write, to_status).await?;
-    Ok((to_status(&is_new), Json(find_entry(&api, &key).await?)))
+    let outcome =
+        audit.run_summarized(&api, &auth.key, write, ChangeOutcome::summary, ChangeOutcome::put_status).await?;
+    Ok((outcome.put_status(), Json(find_entry(&api, &key).await?)))
 }
 
 /// Delete a setting
@@ -192,20 +195,21 @@ pub(crate) async fn remove(
     key: EntryKey,
 ) -> Result<StatusCode, Problem> {
     require_editable(&api, &auth)?;
-    audit.run(&api, &auth.key, "", change(&api, &key, None, None), |_| StatusCode::NO_CONTENT).await?;
+    let write = change(&api, &key, None, None);
+    audit.run_summarized(&api, &auth.key, write, ChangeOutcome::summary, |_| StatusCode::NO_CONTENT).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Validates a change against the stored settings and stores it if they are still the same. Returns whether the entry
-/// was not stored before.
+/// Validates a change against the stored settings and stores it if they are still the same.
 async fn change(
     api: &Api,
     key: &EntryKey,
     values: Option<Values>,
     precondition: Option<&Precondition>,
-) -> Result<bool, Problem> {
+) -> Result<ChangeOutcome, Problem> {
+    let dotted_key = key.to_string();
     let vault = &api.platform.vault;
-    let revision = |settings: &StoredSettings| settings.entries.get(&key.to_string()).map(|entry| entry.revision);
+    let revision = |settings: &StoredSettings| settings.entries.get(&dotted_key).map(|entry| entry.revision);
     for _ in 0..MAX_ATTEMPTS {
         let stored = api.call_store("settings", api.deps.settings.load()).await?;
         let changed =
@@ -214,7 +218,7 @@ async fn change(
                 ChangeError::Conflict(detail) => Problem::new(Code::InvalidState, detail),
             })?;
         match (revision(&stored), revision(&changed), precondition) {
-            (None, None, _) => return Ok(true),
+            (None, None, _) => return Ok(ChangeOutcome::new(None, None)),
             (Some(_), None, _) => require_unused(api, key, &changed).await?,
             (old, Some(new), Some(precondition)) if !precondition.allows(old.as_ref(), &new) => {
                 return Err(Precondition::failure());
@@ -224,12 +228,16 @@ async fn change(
         // An older node would send without the settings.
         api.require_format(StoreFormat::V0_4, "settings").await?;
         if matches!(key.section, Section::Outbox | Section::AlertTargets) {
-            api.require_format(StoreFormat::V0_5, &key.to_string()).await?;
+            api.require_format(StoreFormat::V0_5, &dotted_key).await?;
+        }
+        let provider = changed.values(&dotted_key).filter(|_| key.section == Section::Providers);
+        if let Some(newer_key) = provider.and_then(newer_keys::find_newer_key) {
+            api.require_format(StoreFormat::V0_5, &newer_key).await?;
         }
         if api.call_store("settings", changed.replace(&stored, vault)).await? {
             api.deps.settings.roll_out().await;
             store_deadline::renew();
-            return Ok(revision(&stored).is_none());
+            return Ok(ChangeOutcome::new(stored.values(&dotted_key), changed.values(&dotted_key)));
         }
     }
     Err(Problem::new(Code::StoreUnavailable, "Too many settings are being changed at once. Try again."))

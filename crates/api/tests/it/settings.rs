@@ -79,3 +79,16 @@ async fn a_tenants_admin_key_can_use_no_settings_route() {
         assert_eq!(request.json(&json!({})).send().await.status, 403, "{path}");
     }
 }
+
+#[tokio::test]
+async fn an_audit_entry_names_the_changed_keys_but_not_their_values() {
+    let app = crate::test_dashboard::dashboard_app().await;
+    let admin = app.sign_in(belfry_admin::users::Role::Admin).await;
+    for (api_key, status) in [("first-secret", 201), ("second-secret", 200)] {
+        let request = admin.request(Method::PUT, "/v1/settings/providers/main");
+        assert_eq!(request.json(&json!({"kind": "resend", "api_key": api_key})).send().await.status, status);
+    }
+    let entries = app.audit_entries().await.join("\n");
+    assert!(entries.contains(" changed=api_key,kind|") && entries.contains(" changed=api_key|"), "{entries}");
+    assert!(!entries.contains("-secret"), "{entries}");
+}
