@@ -142,6 +142,7 @@ pub(super) fn plan_notification(
             brand: submission.inputs.brand.map(|brand| brand.id),
             category: submission.category,
             requested_expires_at,
+            provider_test: None,
             skipped_channels: submission.skipped_channels,
         },
     };

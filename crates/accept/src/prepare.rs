@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use belfry_core::policy::{Policy, Route};
 use belfry_core::ports::deliveries::NewNotification;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::notification::{Fingerprint, WorkflowOrigin};
 use belfry_domain::timeline::EntryPoint;
 use belfry_domain::workflow::Waiter;
@@ -22,9 +23,6 @@ use super::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES, RenderGroup};
 use super::stored_recipients::RequestContext;
 use super::submission::{Refusal, Submission, ValidationContext, validate_in_any_region, validate_request};
 use super::{Candidate, IntakeService, rollout};
-
-/// Short, so that a failed test neither arrives unexpectedly nor keeps its provider from being deleted.
-const PROVIDER_TEST_EXPIRY: Duration = Duration::from_secs(120);
 
 /// Where a request that Belfry has built comes from, which decides its id.
 pub enum DerivedIntent<'a> {
@@ -181,12 +179,17 @@ impl IntakeService {
         let mut policy =
             Policy::clone(&(self.platform.policy)()).with_only_route(channel, Route::unrestricted(provider));
         for class in policy.classes.values_mut() {
-            class.expiry = PROVIDER_TEST_EXPIRY;
+            class.expiry = Notification::PROVIDER_TEST_EXPIRY;
         }
         // A test waits for no digest and escalates to no other channel.
         policy.rules.clear();
         let validation = self.validation_context(&policy, context, self.platform.clock.now());
-        self.validate_and_plan((id, arrival.via), validation, arrival, node, None).await
+        let mut candidate = self.validate_and_plan((id, arrival.via), validation, arrival, node, None).await;
+        if let Ok(Some(planned)) = &mut candidate.plan {
+            planned.notification.provider_test =
+                self.platform.format.is_known_to_allow(StoreFormat::V0_5).then_some(true);
+        }
+        candidate
     }
 
     pub(super) async fn prepare_copy(
@@ -267,7 +270,13 @@ impl IntakeService {
         let deliveries = plan_deliveries(&submission, id, arrival.via, context);
         let hashes = std::mem::take(&mut submission.content_hashes);
         let messages = std::mem::take(&mut submission.messages).into_iter().zip(hashes);
-        let planned = plan_notification(submission, deliveries, id, arrival, fingerprint, context);
+        let mut planned = plan_notification(submission, deliveries, id, arrival, fingerprint, context);
+        // Otherwise a caller's message with this group could pass for a test that version 0.4 stored.
+        if planned.notification.group.as_deref() == Some(Notification::PROVIDER_TEST_GROUP)
+            && self.platform.format.is_known_to_allow(StoreFormat::V0_5)
+        {
+            planned.notification.provider_test = Some(false);
+        }
         if self.worker.get().is_none()
             || !planned.attachments.is_empty()
             || planned.inputs.len() > MAX_NOTIFICATION_BYTES

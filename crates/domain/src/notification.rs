@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -93,10 +94,30 @@ pub struct Notification {
     /// The channels that a `partial` request named and that got no delivery. Needs store format 0.4.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub skipped_channels: SkippedChannels,
+    /// Whether this is the test of a provider. Set only with [`Self::PROVIDER_TEST_GROUP`] and store format 0.5, so read
+    /// it through [`Self::is_provider_test`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provider_test: Option<bool>,
 }
 
 impl Notification {
     pub const MAX_EVENT_ID_BYTES: usize = 255;
+    /// The `group` of a provider's test, by which version 0.4 recognises it. A caller can use the same group.
+    pub const PROVIDER_TEST_GROUP: &str = "belfry:provider-test";
+    /// Short, so that a failed test neither arrives unexpectedly nor keeps its provider from being deleted.
+    pub const PROVIDER_TEST_EXPIRY: Duration = Duration::from_secs(120);
+
+    /// Whether this is the test of a provider, which never moves to another provider. A test that was stored before
+    /// format 0.5 has the group, and an expiry that its request did not ask for.
+    #[must_use]
+    pub fn is_provider_test(&self) -> bool {
+        self.provider_test.unwrap_or_else(|| {
+            self.group.as_deref() == Some(Self::PROVIDER_TEST_GROUP)
+                && self.class == "transactional"
+                && self.expires_at == self.created_at.plus(Self::PROVIDER_TEST_EXPIRY)
+                && !self.fingerprint.field_hashes.contains_key("/expires_at")
+        })
+    }
 
     #[must_use]
     pub fn category(&self) -> &str {

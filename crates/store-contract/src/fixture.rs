@@ -72,6 +72,7 @@ pub fn intent_for(harness: &Harness, key: &str, tenant: &str, delivery_count: us
         message_id_version: Default::default(),
         category: None,
         requested_expires_at: None,
+        provider_test: None,
         skipped_channels: [].into(),
         brand: None,
     };

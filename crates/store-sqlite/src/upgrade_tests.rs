@@ -238,6 +238,7 @@ pub(super) fn new_notification(key: &str, recipient: Option<&str>) -> NewNotific
         message_id_version: Default::default(),
         category: None,
         requested_expires_at: None,
+        provider_test: None,
         skipped_channels: [].into(),
         brand: None,
     };

@@ -46,6 +46,23 @@ fn failover_after_an_unknown_outcome_depends_on_the_class() {
 }
 
 #[test]
+fn a_callers_group_does_not_turn_off_failover() {
+    let runtime = Runtime::new().unwrap();
+    let provider_a = HttpStub::start(&runtime);
+    let provider_b = HttpStub::start(&runtime);
+    // With this class and expiry, the message looks like a provider's test that version 0.4 stored.
+    let config = two_provider_config(&provider_a.url, &provider_b.url) + "[classes.transactional]\nexpiry = '120s'\n";
+    on_both_stores(&config, |server| {
+        let mut request = sms_request("transactional", ANN_PHONE, "Hello");
+        request["group"] = "belfry:provider-test".into();
+        let id = server.send("k", &request);
+        provider_a.next_request().respond(408, &json!({}));
+        provider_b.next_request().respond(200, &json!({}));
+        assert_eq!(expect_final_state(server, &id, "accepted")["provider"], "b");
+    });
+}
+
+#[test]
 fn deliveries_behind_an_open_circuit_fail_over() {
     let runtime = Runtime::new().unwrap();
     let provider_b = HttpStub::start(&runtime);

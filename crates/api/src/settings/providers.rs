@@ -7,8 +7,8 @@ use belfry_accept::DerivedIntent;
 use belfry_accept::plan::{Arrival, derive_notification_id};
 use belfry_accept::references::References;
 use belfry_accept::response::AcceptOutcome;
-use belfry_core::policy::routing::PROVIDER_TEST_GROUP;
 use belfry_domain::ChannelKind;
+use belfry_domain::notification::Notification;
 use belfry_domain::timeline::EntryPoint;
 use belfry_request::json::RawJson;
 use belfry_request::object::{RequestObject as _, request};
@@ -88,7 +88,8 @@ pub(crate) async fn send_test(
     let to_notification = |ProviderTest { to, content }: ProviderTest<'_>, _: &mut _| {
         let to_value = |json: RawJson<'_>| serde_json::from_str::<Value>(json.as_str()).ok();
         Some(json!({
-            "class": "transactional", "channels": [channel.name()], "group": PROVIDER_TEST_GROUP, "to": to_value(to?),
+            "class": "transactional", "channels": [channel.name()], "to": to_value(to?),
+            "group": Notification::PROVIDER_TEST_GROUP,
             "content": content.and_then(to_value).unwrap_or_else(|| default_content(channel, &entry.name)),
         }))
     };

@@ -9,8 +9,6 @@ use crate::message::{Address, RenderedContent};
 pub const SLACK_APP: &str = "slack_app";
 /// The [`Route::app`] of the chat provider for all other addresses.
 pub const OTHER_CHAT_APPS: &str = "chat";
-/// The `group` of a provider's test message, which never moves to another provider.
-pub const PROVIDER_TEST_GROUP: &str = "belfry:provider-test";
 
 impl DeviceScope<'_> {
     /// Lets a chat address, or its mask, select a provider as a device's app does.

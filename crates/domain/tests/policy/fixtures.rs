@@ -89,6 +89,7 @@ pub(crate) fn notification(class: &Class) -> Notification {
         message_id_version: Default::default(),
         category: None,
         requested_expires_at: None,
+        provider_test: None,
         skipped_channels: [].into(),
         brand: None,
         collapse: None,

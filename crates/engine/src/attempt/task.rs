@@ -5,7 +5,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use belfry_core::observe::TelemetryEvent;
-use belfry_core::policy::routing::{PROVIDER_TEST_GROUP, RouteSubject};
+use belfry_core::policy::routing::RouteSubject;
 use belfry_core::policy::{ConfiguredProvider, DeviceScope, Policy};
 use belfry_core::ports::deliveries::{Claim, Owner};
 use belfry_domain::admission::{AdmissionVerdict, check_expiry_and_stop_requests};
@@ -60,7 +60,7 @@ async fn run(
     let class = configured_class.map_or_else(|| Cow::Owned(engine.class_of(&claim.delivery)), Cow::Borrowed);
     let class = class_for_provider(class, provider);
     let subject = RouteSubject::from_notification(&claim.notification);
-    let is_provider_test = claim.notification.group.as_deref() == Some(PROVIDER_TEST_GROUP);
+    let is_provider_test = claim.notification.is_provider_test();
     let is_held = is_held(&policy, &claim);
     let is_off_route = !is_provider_test && policy.is_off_route(&claim.delivery, subject);
     let must_reroute = !is_held && (provider.is_none() || is_off_route);

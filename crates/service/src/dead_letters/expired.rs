@@ -1,6 +1,5 @@
 //! Decides whether an expired delivery is still true, and can be sent without a forbidden second copy.
 
-use belfry_core::policy::routing::PROVIDER_TEST_GROUP;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::delivery::StateName;
 use belfry_domain::redrive::RedriveVerdict;
@@ -58,7 +57,7 @@ fn is_outdated(notification: &Notification, class: &Class, now: UnixMs) -> bool 
     // A request's own fields are the better evidence, because the class's expiry may have changed since.
     let fields = &notification.fingerprint.field_hashes;
     let is_plain_request = matches!(notification.entry_point, EntryPoint::Http | EntryPoint::Batch)
-        && notification.group.as_deref() != Some(PROVIDER_TEST_GROUP)
+        && !notification.is_provider_test()
         && fields.contains_key("/class");
     fields.contains_key("/expires_at") || !is_plain_request && notification.has_custom_expiry(class)
 }

@@ -83,6 +83,8 @@ struct StoredNotification<'a> {
     requested_expires_at: Option<i64>,
     #[b(30)]
     skipped_channels: Option<Vec<(&'a str, &'a str)>>,
+    #[n(31)]
+    provider_test: Option<bool>,
 }
 
 #[derive(Encode, Decode)]
@@ -170,6 +172,7 @@ pub fn encode_notification_body(notification: &Notification, out: &mut Vec<u8>) 
         workflow: notification.workflow.as_deref().map(StoredWorkflowOrigin::new),
         brand: notification.brand.as_deref(),
         category: notification.category.as_deref(),
+        provider_test: notification.provider_test,
         requested_expires_at: notification.requested_expires_at.map(|at| at.0),
         skipped_channels: encode_skipped_channels(&notification.skipped_channels),
         message_id_version: match notification.message_id_version {
@@ -228,6 +231,7 @@ pub fn decode_notification_body(body: &[u8], fingerprint: String) -> Result<Noti
         workflow: stored.workflow.map(StoredWorkflowOrigin::decode).transpose()?,
         brand: to_owned(stored.brand),
         category: to_owned(stored.category),
+        provider_test: stored.provider_test,
         requested_expires_at: stored.requested_expires_at.map(UnixMs),
         skipped_channels: decode_skipped_channels(stored.skipped_channels)?,
         message_id_version: match stored.message_id_version {

@@ -84,6 +84,7 @@ fn sample_new_notification() -> NewNotification {
         message_id_version: Default::default(),
         category: None,
         requested_expires_at: None,
+        provider_test: None,
         skipped_channels: [].into(),
         brand: None,
     };
