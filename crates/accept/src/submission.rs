@@ -264,7 +264,7 @@ pub(super) async fn validate_in_any_region<'a>(
         let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
         context.add_links(class, category.as_deref(), &mut inputs, &slots);
         if let Some(hashes) = validator.render_content_hashes(class, &mut inputs, &slots, is_digest_class).await {
-            return Ok(Submission {
+            return validator.finish(Submission {
                 class,
                 category,
                 inputs,
@@ -273,8 +273,8 @@ pub(super) async fn validate_in_any_region<'a>(
                 skipped_devices,
                 skipped_channels: selection.skipped,
                 content_hashes: hashes,
-                messages: validator.messages,
-                capable_routes: validator.capable_routes,
+                messages: Vec::new(),
+                capable_routes: Vec::new(),
                 scope,
                 reference,
                 group,
@@ -323,6 +323,7 @@ struct RequestValidator<'c, 'n, 'a> {
     problems: Problems,
     messages: Vec<RenderedContent>,
     capable_routes: Vec<(ChannelKind, Vec<Route>)>,
+    is_hidden_in_browsers: bool,
 }
 
 impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
@@ -332,7 +333,27 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         context: ValidationContext<'c>,
         problems: Problems,
     ) -> Self {
-        Self { request, node, context, problems, capable_routes: Vec::new(), messages: Vec::new() }
+        Self {
+            request,
+            node,
+            context,
+            problems,
+            capable_routes: Vec::new(),
+            messages: Vec::new(),
+            is_hidden_in_browsers: false,
+        }
+    }
+
+    /// Applies what rendering has found to a valid request.
+    fn finish(self, mut submission: Submission<'c>) -> Result<Submission<'c>, Refusal> {
+        submission.messages = self.messages;
+        submission.capable_routes = self.capable_routes;
+        if self.is_hidden_in_browsers
+            && let Some(problem) = push::leave_out_browsers(&mut submission, self.context.format)
+        {
+            return Err(Refusal { too_old: false, transient: true, errors: vec![problem] });
+        }
+        Ok(submission)
     }
 
     /// Returns the class, and the category if it is not the class.
@@ -398,6 +419,7 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         let mut message_bytes = 0;
         let mut inspect = |index: usize, message: RenderedContent| {
             has_unread_badge |= matches!(&message, RenderedContent::Push { settings, .. } if settings.has_unread_badge);
+            self.is_hidden_in_browsers |= push::is_hidden_in_browser(&slots[index], &message);
             unsupported_problem = unsupported_problem.take().or_else(|| push::check_addressing(&inputs.to, &message));
             if unsupported_problem.is_none() {
                 match provider_limits::check_content(&context, &class.name, inputs, &slots[index], &message) {

@@ -3,6 +3,7 @@
 mod announcements;
 mod app_inboxes;
 mod apps;
+mod browsers;
 mod devices;
 mod expo;
 mod fixture;

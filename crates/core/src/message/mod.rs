@@ -215,7 +215,7 @@ pub enum PushType {
 #[serde(default)]
 pub struct PushSettings {
     pub urgency: Urgency,
-    /// APNs only.
+    /// For APNs. A web push is `Background` if a browser would display nothing, and is then not sent.
     pub push_type: PushType,
     /// Whether the payload's badge stands for the recipient's unread count, which is filled in before the first call.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use belfry_core::message::{Address, OutgoingMessage, RenderedContent, Urgency};
+use belfry_core::message::{Address, OutgoingMessage, PushType, RenderedContent, Urgency};
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::{self, CallContext, Provider};
 use belfry_domain::UnixMs;
@@ -95,6 +95,10 @@ impl WebPushProvider {
         let RenderedContent::Push { payload, settings } = &outgoing.message else {
             return Err(Reason::with_detail(ReasonCode::RenderFailed, "the message is not a push notification"));
         };
+        // New notifications select no browser for such a push, but an earlier release may have accepted one.
+        if settings.push_type == PushType::Background {
+            return Err(Reason::with_detail(ReasonCode::NotSupported, "the push displays nothing in a browser"));
+        }
         let malformed_token_reason =
             |error: ParseSubscriptionError| Reason::with_detail(ReasonCode::TokenMalformed, error.to_string());
         let subscription =

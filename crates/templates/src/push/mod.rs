@@ -102,7 +102,13 @@ pub fn build_payload(push: &Json, channel: ChannelKind, format: PushFormat) -> R
             let message = fcm::build_message(&push);
             (message.to_string(), Some(fcm::counted_bytes(&message, format)), MAX_FCM_BYTES)
         }
-        ChannelKind::WebPush => (web_push::build_plaintext(&push).to_string(), None, MAX_WEB_PUSH_BYTES),
+        ChannelKind::WebPush => {
+            let plaintext = web_push::build_plaintext(&push);
+            if !web_push::is_displayed(&push, &plaintext) {
+                settings.push_type = PushType::Background;
+            }
+            (plaintext.to_string(), None, MAX_WEB_PUSH_BYTES)
+        }
         ChannelKind::Expo => {
             let message = expo::build_message(&push);
             (message.to_string(), Some(expo::counted_bytes(&message)), MAX_EXPO_BYTES)

@@ -108,6 +108,24 @@ fn an_invisible_push_is_a_background_push_of_normal_urgency() {
 }
 
 #[test]
+fn a_web_push_that_displays_nothing_is_a_background_push() {
+    for (push, expected) in [
+        (r#"{"badge":3}"#, PushType::Background),
+        (r#"{"badge_from":"unread"}"#, PushType::Background),
+        (r#"{"sound":"ding","data":{"a":"1"},"web_push":{}}"#, PushType::Background),
+        (r#"{"silent":true,"web_push":{"data":{"a":"1"}}}"#, PushType::Background),
+        (r#"{"apns":{"aps":{"alert":"T"}}}"#, PushType::Background),
+        (r#"{"title":"T","web_push":{"title":null}}"#, PushType::Background),
+        (r#"{"body_key":"B","badge":3}"#, PushType::Alert),
+        (r#"{"title":"T","web_push":{"silent":true}}"#, PushType::Alert),
+        (r#"{"silent":true,"web_push":{"title":"T"}}"#, PushType::Alert),
+        (r#"{"web_push":{"notification":{"title":"T"}}}"#, PushType::Alert),
+    ] {
+        assert_eq!(build(&json(push), WebPush).unwrap().settings.push_type, expected, "{push}");
+    }
+}
+
+#[test]
 fn payload_size_counts_utf8_bytes_and_non_ascii_text_is_not_escaped() {
     let push_with_title = |length: usize| json(&format!(r#"{{"title":"{}"}}"#, "你".repeat(length)));
     let apns_payload = build(&push_with_title(800), Apns).unwrap().payload;
