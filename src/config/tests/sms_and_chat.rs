@@ -11,6 +11,8 @@ use super::{ConfigDir, keys_at, serde_keys, uncommented_defaults};
 const TWILIO_CONFIG: &str = "kind = 'twilio'\naccount_sid = 'AC00000000000000000000000000000001'\nauth_token_file = FILE\n\
                       from = 'Shop'\ncountries = ['SE']\nsenders = [{ from = '12345', classes = ['code'] }]\n\
                       [channels.sms]\nproviders = ['p']";
+const API_KEY_CONFIG: &str = "kind = 'twilio'\naccount_sid = 'AC00000000000000000000000000000001'\nfrom = 'Shop'\n\
+     countries = ['SE']\napi_key_sid = 'SK00000000000000000000000000000001'\napi_key_secret_file = FILE";
 const HTTP_SMS_CONFIG: &str = "kind = 'http_sms'\nurl = 'https://example.com/send'\nfrom = 'Shop'\ncountries = ['*']\n\
                          idempotency_window = '1h'\nheaders = { Key = '{id}' }\nbody = { to = '{to}', text = '{text}' }";
 const RECEIPTS_CONFIG: &str = "kind = 'http_sms'\nurl = 'https://example.com/send'\nfrom = 'Shop'\ncountries = ['*']\n\
@@ -33,6 +35,7 @@ fn defaults_file_lists_every_key() {
         assert!(known_keys.remove(secret_key) && known_keys.remove("ca") && known_keys.insert("kind".into()));
         // Only WhatsApp takes this key of the shared Twilio settings.
         known_keys.remove("content_url");
+        known_keys.remove("api_key_secret");
         assert_eq!(keys_at(&uncommented_defaults(), path), known_keys);
     }
 }
@@ -55,6 +58,13 @@ fn invalid_settings_are_reported_under_their_key() {
         (TWILIO_CONFIG, "'Shop'", "'The corner shop'", "from"),
         (TWILIO_CONFIG, "'SE'", "'UK'", "countries"),
         (TWILIO_CONFIG, "'code'", "'cod'", "senders"),
+        (API_KEY_CONFIG, "'SK", "'AC", "api_key_sid"),
+        (API_KEY_CONFIG, "api_key_sid", "# api_key_sid", "api_key_sid"),
+        (API_KEY_CONFIG, "api_key_secret_file = FILE", "", "api_key_secret_file"),
+        (API_KEY_CONFIG, "from =", "stop_keywords = ['Start']\nfrom =", "stop_keywords"),
+        (HTTP_SMS_CONFIG, "from =", "stop_keywords = ['stopp']\nfrom =", "replies"),
+        (HTTP_SMS_CONFIG, "from =", "validity = { min = '5s', max = '1h' }\nfrom =", "validity"),
+        (HTTP_SMS_CONFIG, "to =", "ttl = '{validity_seconds}', to =", "idempotency_window"),
         (HTTP_SMS_CONFIG, "https:", "http:", "url"),
         (HTTP_SMS_CONFIG, "/send", "/{to}", "url"),
         (HTTP_SMS_CONFIG, "{text}", "{txt}", "body"),

@@ -36,6 +36,7 @@ fn start_with_recipe_and(name: &str, public_key: Option<&[u8]>, more_config: &st
     if let Some(token_file) = provider["replies"].get_mut("token_file") {
         *token_file = "{dir}/token".into();
     }
+    provider.as_table_mut().unwrap().insert("stop_keywords".into(), vec!["arrêt"].into());
     if let Some(public_key) = public_key {
         provider["receipts"]["public_key"] = STANDARD.encode(public_key).into();
     }
@@ -66,6 +67,7 @@ fn vonage_receipts_are_authenticated_by_the_reference() {
     assert_eq!(request.headers["authorization"], "Basic k3y");
     let fields = ["to", "from", "text", "type"].map(|name| form[name].as_str());
     assert_eq!(fields, ["46701234567", "46700000001", "Hej 🎉", "unicode"]);
+    assert!((3_600_000..=259_200_000).contains(&form["ttl"].parse::<u64>().unwrap()));
     assert!(form["callback"].len() <= 100 && form["client-ref"].len() <= 100);
     request.respond(200, &json!({"message-count": "1", "messages": [{"status": "0", "message-id": "0A01"}]}));
     assert_eq!(expect_final_state(&server, &id, "accepted")["provider_ref"], "0A01");
@@ -146,6 +148,7 @@ fn every_authentic_receipt_of_an_infobip_batch_is_applied() {
     let ids = ["forged", "1", "2", "3"].map(|key| {
         let id = server.send(key, &sms_request("receipt", ANN_PHONE, "Hello"));
         let request = stub.next_request();
+        assert!(request.json()["messages"][0]["options"]["validityPeriod"]["amount"].is_u64());
         let reference = request.json()["messages"][0]["webhooks"]["callbackData"].take();
         results.push(json!({"messageId": key, "status": {"groupName": "DELIVERED"}, "callbackData": reference}));
         request.respond(200, &json!({"messages": [{"messageId": key, "status": {"groupName": "PENDING"}}]}));
@@ -170,6 +173,7 @@ fn plivo_and_sinch_deliver() {
         let id = server.send("k", &sms_request("receipt", ANN_PHONE, "Hello"));
         let request = stub.next_request();
         let body = request.json();
+        assert!(body["message_expiry"] == 10_799 || body["expire_at"].is_string(), "{body}");
         request.respond(201, &response);
         assert_eq!(expect_final_state(&server, &id, "accepted")["provider_ref"], "m1");
         let receipt = match name {
@@ -180,6 +184,66 @@ fn plivo_and_sinch_deliver() {
         assert_eq!(post_receipt(&server, body[url_field].as_str().unwrap(), &[], receipt), 204);
         expect_final_state(&server, &id, "delivered");
     }
+}
+
+#[test]
+fn a_telnyx_spam_block_bounces_and_an_unregistered_sender_holds_later_messages() {
+    let key = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
+    let (server, stub) = start_with_recipe("telnyx", Some(key.public_key().as_ref()));
+    for (code, state) in [("40003", "bounced"), ("40010", "failed")] {
+        let id = server.send(code, &sms_request("receipt", ANN_PHONE, "Hello"));
+        let request = stub.next_request();
+        let url = request.json()["webhook_url"].as_str().unwrap().to_owned();
+        request.respond(200, &json!({"data": {"id": code}}));
+        expect_final_state(&server, &id, "accepted");
+        let payload = json!({"id": code, "from": {"phone_number": "+46700000001"}, "errors": [{"code": code}],
+            "to": [{"phone_number": ANN_PHONE, "status": "delivery_failed"}]});
+        post_signed(&server, &url, &key, json!({"data": {"payload": payload}}).to_string());
+        expect_final_state(&server, &id, state);
+    }
+    wait_until("the circuit is open", Duration::from_secs(60), || {
+        server.get("/readyz?verbose").to_string().contains("(sender_refused)").then_some(())
+    });
+    wait_for_state(&server, &server.send("held", &sms_request("receipt", ANN_PHONE, "Hello")), "deferred");
+    stub.assert_no_requests();
+}
+
+#[test]
+fn a_sinch_receipt_is_classified_by_its_code_and_then_by_its_status() {
+    let (server, stub) = start_with_recipe("sinch", None);
+    for (status, code, state) in [("Aborted", 402, "bounced"), ("Deleted", 11, "bounced"), ("Aborted", 413, "failed")] {
+        let key = code.to_string();
+        let id = server.send(&key, &sms_request("receipt", ANN_PHONE, "Hello"));
+        let request = stub.next_request();
+        let body = request.json();
+        request.respond(201, &json!({"id": key}));
+        expect_final_state(&server, &id, "accepted");
+        let receipt =
+            json!({"batch_id": key, "status": status, "code": code, "client_reference": body["client_reference"]});
+        assert_eq!(post_receipt(&server, body["callback_url"].as_str().unwrap(), &[], receipt.to_string()), 204);
+        assert!(expect_final_state(&server, &id, state).to_string().contains(&format!("error {code}")));
+    }
+    stub.assert_no_requests();
+}
+
+#[test]
+fn an_infobip_message_that_may_have_arrived_is_not_resent() {
+    let (server, stub) = start_with_recipe("infobip", None);
+    let id = server.send("k", &sms_request("receipt", ANN_PHONE, "Hello"));
+    let request = stub.next_request();
+    let reference = request.json()["messages"][0]["webhooks"]["callbackData"].take();
+    request.respond(200, &json!({"messages": [{"messageId": "m1", "status": {"groupName": "PENDING"}}]}));
+    expect_final_state(&server, &id, "accepted");
+    let url = format!("{PUBLIC_URL}/v1/receipts/infobip");
+    for (group, name, state) in
+        [("EXPIRED", "EXPIRED_DLR_UNKNOWN", "accepted"), ("DELIVERED", "DELIVERED_TO_HANDSET", "delivered")]
+    {
+        let receipt =
+            json!({"messageId": "m1", "status": {"groupName": group, "name": name}, "callbackData": reference});
+        assert_eq!(post_receipt(&server, &url, &[], json!({"results": [receipt]}).to_string()), 204);
+        assert_eq!(server.get(&format!("/v1/notifications/{id}"))["deliveries"][0]["state"], state);
+    }
+    stub.assert_no_requests();
 }
 
 /// Returns Ann's reply as the provider `name` posts it. `second` is also its id.
@@ -239,11 +303,17 @@ fn each_recipe_publishes_a_reply_once_by_its_id() {
 #[test]
 fn a_stop_holds_without_a_stored_message_until_an_authentic_later_start() {
     let key = Ed25519KeyPair::from_seed_unchecked(&[7; 32]).unwrap();
-    for name in ["vonage", "telnyx", "plivo", "infobip", "sinch"] {
+    for (name, stop) in [
+        ("vonage", "Stop"),
+        ("telnyx", "STOP 🛑"),
+        ("plivo", "Opt-out"),
+        ("infobip", "Stop, thanks"),
+        ("sinch", "Arret"),
+    ] {
         let (server, stub) = start_with_recipe(name, (name == "telnyx").then(|| key.public_key().as_ref()));
         let url = format!("{PUBLIC_URL}/v1/receipts/{name}?token={TOKEN}");
         let reply = |body| post_signed(&server, &url, &key, body);
-        reply(inbound(name, "Stop", 2));
+        reply(inbound(name, stop, 2));
         assert_eq!(post_receipt(&server, &format!("{url}x"), &[], inbound(name, "START", 3)), 403);
         reply(inbound(name, "START", 3).replace("46700000001", "46700000002"));
         // Plivo's recipe has no time.

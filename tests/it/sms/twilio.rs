@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::programs::python;
 use belfry_test_support::redis::RedisServer;
@@ -9,7 +11,7 @@ use belfry_test_support::wait::wait_until;
 use serde_json::json;
 
 use super::twilio_app::{
-    ACCOUNT_SID, AUTH_TOKEN, CODE_SENDER, MAIN_SENDER, TwilioApp, callback_url, compute_signature,
+    ACCOUNT_SID, API_KEY_SECRET, AUTH_TOKEN, CODE_SENDER, MAIN_SENDER, TwilioApp, callback_url, compute_signature,
 };
 use super::{ANN_PHONE, expect_final_state, sms_request};
 
@@ -51,6 +53,28 @@ fn the_request_matches_twilios_own_library() {
     });
     assert!(library_process.wait().unwrap().success());
     assert_eq!(captured_requests[0], captured_requests[1]);
+}
+
+#[test]
+fn an_api_key_authenticates_requests_while_the_auth_token_verifies_callbacks() {
+    const KEY_SID: &str = "SK00000000000000000000000000000002";
+    let app = TwilioApp::start(None);
+    let settings = format!("api_key_sid = '{KEY_SID}'\napi_key_secret_file = '{{dir}}/key'\nmax_segments");
+    let config = app.config.replace("max_segments", &settings);
+    let error = app.server.try_reload(&config.replace("auth_token_file", "# ")).unwrap_err();
+    assert!(format!("{error:#}").contains("auth_token_file: is required with http.public_url"), "{error:#}");
+
+    app.server.reload(&config);
+    let id = app.server.send("k", &sms_request("receipt", ANN_PHONE, "Hello"));
+    let request = app.twilio.next_request();
+    let login = STANDARD.encode(format!("{KEY_SID}:{API_KEY_SECRET}"));
+    assert_eq!(request.headers["authorization"], format!("Basic {login}"));
+    assert!(request.request_line.contains(ACCOUNT_SID));
+    let request_form = request.form();
+    request.respond(201, &json!({"sid": "SM1", "status": "queued"}));
+    expect_final_state(&app.server, &id, "accepted");
+    app.report_status(&request_form, "SM1", "delivered", "");
+    expect_final_state(&app.server, &id, "delivered");
 }
 
 #[test]
@@ -130,7 +154,7 @@ fn stop_and_start_apply_to_one_sender_only() {
     with_each_store(|app| {
         app.send_and_accept("SM1", "receipt");
         app.reply_from_ann(CODE_SENDER, "Don’t stop");
-        app.reply_from_ann(MAIN_SENDER, " Stop\n");
+        app.reply_from_ann(MAIN_SENDER, "Opt out!");
         assert_eq!(app.send_and_accept("SM2", "code").1["From"], CODE_SENDER);
         app.reply_from_ann(CODE_SENDER, "START");
         expect_final_state(

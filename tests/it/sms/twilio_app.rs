@@ -12,6 +12,7 @@ use crate::server::LiveServer;
 
 pub(super) const ACCOUNT_SID: &str = "AC00000000000000000000000000000001";
 pub(super) const AUTH_TOKEN: &str = "the-accounts-token";
+pub(super) const API_KEY_SECRET: &str = "the-keys-secret";
 /// The public URL, as behind a reverse proxy that strips the path prefix.
 pub(super) const PUBLIC_URL: &str = "https://notify.example.com/belfry";
 pub(super) const MAIN_SENDER: &str = "+46700000001";
@@ -51,7 +52,8 @@ impl TwilioApp {
             twilio.url
         );
         let server = LiveServer::start_with(runtime, store_config, &config, |dir| {
-            std::fs::write(dir.path().join("token"), AUTH_TOKEN).unwrap()
+            std::fs::write(dir.path().join("token"), AUTH_TOKEN).unwrap();
+            std::fs::write(dir.path().join("key"), API_KEY_SECRET).unwrap();
         });
         Self { twilio, server, config }
     }

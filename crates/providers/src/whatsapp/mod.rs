@@ -13,14 +13,11 @@ use belfry_core::message::whatsapp::WhatsAppMessage;
 use belfry_domain::{Outcome, Reason, ReasonCode};
 use serde_json::Value;
 
-use crate::sms::replies::Keywords;
-
 /// Starts Twilio's WhatsApp addresses, and the senders that opt-outs are stored for.
 pub(crate) const PREFIX: &str = "whatsapp:";
 const RECEIPT_WAIT: Duration = Duration::from_secs(60);
 /// Fewer than for SMS: in a conversation, "Cancel" and "Yes" answer a question.
-const KEYWORDS: Keywords =
-    Keywords { stop: &["STOP", "STOPALL", "UNSUBSCRIBE", "OPTOUT"], start: &["START", "UNSTOP"] };
+pub(crate) const STOP_KEYWORDS: &[&str] = &["STOP", "STOPALL", "UNSUBSCRIBE", "OPTOUT"];
 
 /// Why a provider cannot send a message.
 type Unsupported = &'static str;

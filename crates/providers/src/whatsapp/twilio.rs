@@ -21,9 +21,9 @@ use serde_json::Value;
 
 use super::catalog::{Catalog, Listing};
 use super::requirements::parse_twilio_page;
-use super::{KEYWORDS, PREFIX, RECEIPT_WAIT, Unsupported, accepted, parse_message, refuse_content, with_prefix};
+use super::{PREFIX, RECEIPT_WAIT, Unsupported, accepted, parse_message, refuse_content, with_prefix};
 use crate::sms::error_kind::ErrorKind;
-use crate::sms::replies::to_e164;
+use crate::sms::replies::{Keywords, to_e164};
 use crate::sms::rules::{SmsRules, allowed_country, default_max_segments, is_messaging_service};
 use crate::sms::twilio::TwilioProvider;
 use crate::sms::twilio::callback::{SortedForm, parse_status_report};
@@ -145,7 +145,12 @@ impl TwilioWhatsApp {
     }
 }
 
-pub(crate) fn parse_event(query: &SortedForm, form: SortedForm, rules: &SmsRules) -> Option<CallbackEvent> {
+pub(crate) fn parse_event(
+    query: &SortedForm,
+    form: SortedForm,
+    rules: &SmsRules,
+    keywords: &Keywords,
+) -> Option<CallbackEvent> {
     let text = form.inbound_text();
     let strip = |(name, value): (String, String)| (name, value.trim_start_matches(PREFIX).to_owned());
     let form = SortedForm(form.0.into_iter().map(strip).collect());
@@ -161,7 +166,7 @@ pub(crate) fn parse_event(query: &SortedForm, form: SortedForm, rules: &SmsRules
         let from = form.get("From")?;
         let phone_number = to_e164(from).map(Address);
         let user_id = user_id.or_else(|| phone_number.is_none().then(|| from.to_owned()));
-        return KEYWORDS.parse(&texts, InboundMessage { phone_number, user_id, senders, sent_at: None, text });
+        return keywords.parse(&texts, InboundMessage { phone_number, user_id, senders, sent_at: None, text });
     }
     let mut report = parse_status_report(query, &form, rules)?;
     report.recipient_ids = form.get("To").and_then(to_e164).into_iter().chain(user_id).collect();

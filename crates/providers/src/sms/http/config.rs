@@ -44,6 +44,15 @@ pub struct HttpSmsConfig {
     /// How the provider forwards replies. If unset, no STOP is recorded.
     #[serde(default)]
     pub replies: Option<RepliesConfig>,
+    /// Replies that opt out, besides the built-in ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stop_keywords: Vec<String>,
+    /// Replies that opt in again, besides the built-in ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub start_keywords: Vec<String>,
+    /// The validity periods that the provider accepts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub validity: Option<ValidityLimits>,
     /// How long the provider deduplicates by `{id}`.
     #[serde(default)]
     pub idempotency_window: Option<ConfigDuration>,
@@ -70,6 +79,14 @@ pub struct HttpSmsConfig {
     pub timeouts: HttpsTimeouts,
 }
 
+/// The range of the validity period that is sent with a message.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct ValidityLimits {
+    pub min: ConfigDuration,
+    pub max: ConfigDuration,
+}
+
 /// The encoding of the request body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -85,6 +102,9 @@ pub enum BodyFormat {
 pub struct ErrorCodes {
     /// JSON pointer to the code, which may be a string or a number.
     pub pointer: String,
+    /// JSON pointer to a broader code, such as the status, which decides if the first is absent or not listed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fallback_pointer: Option<String>,
     /// The number is invalid, barred or cannot receive SMS.
     #[serde(default)]
     pub recipient: Vec<String>,
@@ -102,6 +122,9 @@ pub struct ErrorCodes {
     /// The sender is invalid or not registered.
     #[serde(default)]
     pub sender: Vec<String>,
+    /// The message may have arrived.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<String>,
 }
 
 /// `[providers.<name>.receipts]`: the format and authentication of delivery receipts.
@@ -136,6 +159,12 @@ pub struct ReceiptsConfig {
     /// JSON pointer to the provider's message id.
     pub id_pointer: String,
     pub status_pointer: String,
+    /// JSON pointer to the recipient's number. Without it, a receipt that refuses the sender holds no other message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to_pointer: Option<String>,
+    /// JSON pointer to the sender. If unset, a refusal applies to `from` and all of `senders`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from_pointer: Option<String>,
     /// The statuses that mean that the provider has accepted the message.
     #[serde(default)]
     pub accepted: Vec<String>,

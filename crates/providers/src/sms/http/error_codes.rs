@@ -39,29 +39,38 @@ impl ErrorCodes {
             (&self.rate_limited, ReasonCode::RateLimited),
             (&self.account, ReasonCode::AccountRefused),
             (&self.sender, ReasonCode::SenderRefused),
+            (&self.unconfirmed, ReasonCode::ProviderFailed),
         ];
         lists.into_iter().flat_map(|(codes, reason_code)| codes.iter().map(move |code| (code, reason_code)))
     }
 
-    /// Validates the pointer and rejects duplicate codes. Errors name the configuration key `key`.
+    fn pointers(&self) -> impl Iterator<Item = &String> {
+        std::iter::once(&self.pointer).chain(&self.fallback_pointer)
+    }
+
+    fn listed_reason(&self, code: &str) -> Option<ReasonCode> {
+        self.listed_codes().find(|(listed_code, _)| *listed_code == code).map(|(_, reason)| reason)
+    }
+
+    /// Validates the pointers and rejects duplicate codes. Errors name the configuration key `key`.
     pub(super) fn validate(&self, key: &'static str) -> Result<(), ConfigError> {
-        check_pointer(key, &self.pointer)?;
+        self.pointers().try_for_each(|pointer| check_pointer(key, pointer))?;
         match find_repeated(self.listed_codes().map(|(code, _)| code)) {
             Some(code) => Err(config_error(key, format!("lists the code \"{code}\" twice"))),
             None => Ok(()),
         }
     }
 
-    /// Returns the reason for the error in `json`; `Unrecognised` if its code is absent or not listed.
+    /// Returns the reason for the error in `json`; `Unrecognised` if its codes are absent or not listed.
     pub(super) fn reason(&self, json: &Value) -> Reason {
-        let Some(code) = text_at(json, &self.pointer) else { return Reason::new(ReasonCode::Unrecognised) };
-        let listed_reason =
-            self.listed_codes().find(|(listed_code, _)| **listed_code == code).map(|(_, reason)| reason);
-        let is_safe_to_show = listed_reason.is_some()
-            || code.len() <= MAX_UNLISTED_CODE_LEN && code.bytes().all(|byte| byte.is_ascii_alphanumeric());
+        let codes = Vec::from_iter(self.pointers().filter_map(|pointer| text_at(json, pointer)));
+        let is_safe_to_show = |code: &&String| {
+            self.listed_reason(code).is_some()
+                || code.len() <= MAX_UNLISTED_CODE_LEN && code.bytes().all(|byte| byte.is_ascii_alphanumeric())
+        };
         Reason {
-            code: listed_reason.unwrap_or(ReasonCode::Unrecognised),
-            detail: is_safe_to_show.then(|| format!("error {code}")),
+            code: codes.iter().find_map(|code| self.listed_reason(code)).unwrap_or(ReasonCode::Unrecognised),
+            detail: codes.iter().find(is_safe_to_show).map(|code| format!("error {code}")),
         }
     }
 
@@ -74,6 +83,7 @@ impl ErrorCodes {
             ReasonCode::RateLimited => throttled_outcome(retry_after, ThrottleScope::Provider, reason),
             ReasonCode::AccountRefused => credential_throttled_outcome(reason),
             ReasonCode::SenderRefused => throttled_outcome(None, ThrottleScope::Sender, reason),
+            ReasonCode::ProviderFailed => Outcome::Unknown { retry_after, reason },
             _ => return None,
         })
     }
@@ -83,6 +93,8 @@ impl ErrorCodes {
 pub(super) const fn failure_status(reason: ReasonCode) -> ReportStatus {
     match reason {
         ReasonCode::BadNumber | ReasonCode::ContentRefused => ReportStatus::Bounced,
+        // The provider passed the message on and cannot say more, so another could be a duplicate.
+        ReasonCode::ProviderFailed => ReportStatus::Accepted,
         _ => ReportStatus::Undelivered,
     }
 }

@@ -8,6 +8,7 @@ mod receipt_auth;
 mod receipts;
 mod replies;
 mod request;
+mod validity;
 
 use std::sync::Arc;
 
@@ -27,6 +28,8 @@ use self::config::HttpSmsConfig;
 use self::error_codes::{check_pointer, text_at};
 use self::receipts::{ReceiptAddress, ReceiptEndpoint, parse_form};
 use self::request::build_request;
+use self::validity::Validity;
+use super::replies::{Keywords, SMS_STOP_KEYWORDS};
 use super::rules::{PreparedSms, SmsRules, allowed_country, is_valid_message_id};
 
 const MAX_BATCH_BYTES: usize = 1024 * 1024;
@@ -36,6 +39,7 @@ pub struct HttpSmsProvider {
     config: HttpSmsConfig,
     client: HttpsClient,
     rules: SmsRules,
+    keywords: Keywords,
     receipt_endpoint: Option<ReceiptEndpoint>,
     clock: Arc<dyn Clock>,
 }
@@ -52,6 +56,7 @@ impl HttpSmsProvider {
             config: config.clone(),
             client: build_client(config)?,
             rules: SmsRules { brand_senders: context.brand_senders.sms.clone(), ..build_rules(config)? },
+            keywords: build_keywords(config)?,
             receipt_endpoint: receipt_endpoint.transpose()?.flatten(),
             clock: context.clock.clone(),
         })
@@ -60,10 +65,15 @@ impl HttpSmsProvider {
     /// Returns the configuration errors that would make [`Self::new`] fail.
     #[must_use]
     pub fn config_errors(config: &HttpSmsConfig) -> Vec<ConfigError> {
-        [validate_api_description(config).err(), build_rules(config).err(), build_client(config).err()]
-            .into_iter()
-            .flatten()
-            .collect()
+        [
+            validate_api_description(config).err(),
+            build_rules(config).err(),
+            build_keywords(config).err(),
+            build_client(config).err(),
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
     }
 
     /// Maps a response to an outcome. Only the status or error code is reported: the body may contain the phone number.
@@ -115,10 +125,11 @@ impl Provider for HttpSmsProvider {
         let endpoint = self.receipt_endpoint.as_ref();
         let is_signed = endpoint.is_some_and(|endpoint| endpoint.is_signed(callback, self.clock.now()));
         let body = serde_json::from_slice(callback.body).unwrap_or_else(|_| parse_form(callback.body));
-        let mut events = endpoint.map(|endpoint| endpoint.parse(callback, &body, is_signed)).unwrap_or_default();
+        let mut events =
+            endpoint.map(|endpoint| endpoint.parse(callback, &body, is_signed, &self.rules)).unwrap_or_default();
         // A reply can carry the reference of the message that it answers, so every callback is read both ways.
         match self.config.replies.as_ref().filter(|replies| replies.is_authentic(callback, is_signed)) {
-            Some(replies) => events.extend(replies.parse(&body, &self.rules)),
+            Some(replies) => events.extend(replies.parse(&body, &self.rules, &self.keywords)),
             None if events.is_empty() && !is_signed => return Err(UnverifiedCallbackError),
             None => {}
         }
@@ -167,8 +178,10 @@ impl Provider for HttpSmsProvider {
             Err(reason) => return Outcome::Refused { reason },
         };
         let receipt_address = self.receipt_endpoint.as_ref().map(|endpoint| endpoint.address_for(outgoing));
-        let request = build_request(&self.config, &sms, &outgoing.uuid(), &receipt_address.unwrap_or_default())
-            .expect("the request template was validated at startup");
+        let validity = Validity::new(outgoing.expires_at, self.clock.now(), self.config.validity);
+        let request =
+            build_request(&self.config, &sms, &outgoing.uuid(), &receipt_address.unwrap_or_default(), &validity)
+                .expect("the request template was validated at startup");
         match self.client.send(request, &|| call.commit()).await {
             Ok(response) => self.classify(&response, &sms),
             Err(error) => error.to_outcome(),
@@ -185,7 +198,18 @@ fn validate_api_description(config: &HttpSmsConfig) -> Result<(), ConfigError> {
     if config.receipts.is_some() && config.id_pointer.is_none() {
         return Err(config_error("id_pointer", "is required with receipts, which name the provider's message ID"));
     }
-    build_request(config, &PreparedSms { from: "", to: "", text: "" }, "", &ReceiptAddress::default()).map(drop)
+    if config.validity.is_some_and(|limits| limits.min.0 > limits.max.0) {
+        return Err(config_error("validity", "has a min that is longer than its max"));
+    }
+    let sms = PreparedSms { from: "", to: "", text: "" };
+    build_request(config, &sms, "", &ReceiptAddress::default(), &Validity::default()).map(drop)
+}
+
+fn build_keywords(config: &HttpSmsConfig) -> Result<Keywords, ConfigError> {
+    if config.replies.is_none() && !(config.stop_keywords.is_empty() && config.start_keywords.is_empty()) {
+        return Err(config_error("replies", "is required with stop_keywords and start_keywords"));
+    }
+    Keywords::new(SMS_STOP_KEYWORDS, &config.stop_keywords, &config.start_keywords)
 }
 
 fn build_rules(config: &HttpSmsConfig) -> Result<SmsRules, ConfigError> {

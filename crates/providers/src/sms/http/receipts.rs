@@ -15,7 +15,8 @@ use serde_json::Value;
 use super::config::ReceiptsConfig;
 use super::error_codes::{check_pointer, failure_status, find_repeated, text_at};
 use super::receipt_auth::Verifier;
-use crate::sms::rules::is_valid_message_id;
+use crate::sms::replies::to_e164;
+use crate::sms::rules::{SmsRules, is_valid_message_id, sender_circuit_key};
 
 const REFERENCE_PARAMETER: &str = "reference";
 
@@ -64,15 +65,21 @@ impl ReceiptEndpoint {
     }
 
     /// Returns an event for each authentic receipt in the callback.
-    pub fn parse(&self, callback: &Callback<'_>, body: &Value, is_signed: bool) -> Vec<CallbackEvent> {
+    pub fn parse(
+        &self,
+        callback: &Callback<'_>,
+        body: &Value,
+        is_signed: bool,
+        rules: &SmsRules,
+    ) -> Vec<CallbackEvent> {
         if self.verifier.is_some() && !is_signed {
             return Vec::new();
         }
         let items = items_at(body, self.config.items_pointer.as_deref());
-        items.iter().filter_map(|item| self.parse_item(callback, item)).collect()
+        items.iter().filter_map(|item| self.parse_item(callback, item, rules)).collect()
     }
 
-    fn parse_item(&self, callback: &Callback<'_>, item: &Value) -> Option<CallbackEvent> {
+    fn parse_item(&self, callback: &Callback<'_>, item: &Value, rules: &SmsRules) -> Option<CallbackEvent> {
         let mark = self.find_verified_reference(callback, item)?;
         let Some(report) = self.parse_report(item) else { return Some(CallbackEvent::Ignored) };
         Some(CallbackEvent::Report(CallbackReport {
@@ -81,10 +88,19 @@ impl ReceiptEndpoint {
             // These two serve only to record a STOP, which no receipt reports.
             environment: String::new(),
             senders: Vec::new(),
+            refused_senders: self.refused_senders(item, report.reason.code, rules),
             report,
-            refused_senders: Vec::new(),
             recipient_ids: Vec::new(),
         }))
+    }
+
+    /// Returns the circuits to open, so that the provider does not accept and drop further messages.
+    fn refused_senders(&self, item: &Value, cause: ReasonCode, rules: &SmsRules) -> Vec<String> {
+        let holds_sender = cause.is_account_or_sender_error() || cause == ReasonCode::RateLimited;
+        let to_pointer = self.config.to_pointer.as_ref().filter(|_| holds_sender);
+        let Some(to) = to_pointer.and_then(|pointer| to_e164(&text_at(item, pointer)?)) else { return Vec::new() };
+        let senders = senders_at(item, self.config.from_pointer.as_deref(), rules);
+        senders.iter().map(|sender| sender_circuit_key(sender, &to)).collect()
     }
 
     /// Returns the delivery and send that the receipt's reference identifies, if the reference's signature is valid.
@@ -121,6 +137,16 @@ pub(super) fn items_at<'a>(body: &'a Value, pointer: Option<&str>) -> &'a [Value
     pointer.and_then(|pointer| body.pointer(pointer)?.as_array()).map_or(std::slice::from_ref(body), Vec::as_slice)
 }
 
+/// Returns the sender at `pointer` if it is one of the provider's. Without a pointer, returns `from` and all `senders`.
+pub(super) fn senders_at(item: &Value, pointer: Option<&str>, rules: &SmsRules) -> Vec<String> {
+    let named = pointer.map(|pointer| text_at(item, pointer).unwrap_or_default());
+    let is_meant = |sender: &&str| match &named {
+        Some(named) => named.trim().trim_start_matches('+') == sender.trim_start_matches('+'),
+        None => *sender == rules.from || rules.senders.iter().any(|own| own.from == *sender),
+    };
+    rules.all_senders().filter(is_meant).map(str::to_owned).collect()
+}
+
 /// Converts a form to a JSON object, so that pointers apply to both formats.
 pub(super) fn parse_form(bytes: &[u8]) -> Value {
     form_urlencoded::parse(bytes).into_owned().collect()
@@ -130,6 +156,8 @@ pub(super) fn validate(config: &ReceiptsConfig) -> Result<(), ConfigError> {
     check_pointer("receipts.id_pointer", &config.id_pointer)?;
     check_pointer("receipts.status_pointer", &config.status_pointer)?;
     config.reference_pointer.iter().try_for_each(|pointer| check_pointer("receipts.reference_pointer", pointer))?;
+    config.to_pointer.iter().try_for_each(|pointer| check_pointer("receipts.to_pointer", pointer))?;
+    config.from_pointer.iter().try_for_each(|pointer| check_pointer("receipts.from_pointer", pointer))?;
     config.errors.iter().try_for_each(|errors| errors.validate("receipts.errors"))?;
     let mut items_pointer = config.items_pointer.iter().filter(|pointer| !pointer.is_empty());
     items_pointer.try_for_each(|pointer| check_pointer("receipts.items_pointer", pointer))?;

@@ -12,11 +12,9 @@ use serde_json::Value;
 use super::config::{ReceiptAuth, ReceiptsConfig, RepliesConfig};
 use super::error_codes::{check_pointer, text_at};
 use super::receipt_auth::MIN_SECRET_LEN;
-use super::receipts::{items_at, parse_form};
-use crate::sms::replies::{Keywords, SMS_STOP_KEYWORDS, to_e164};
+use super::receipts::{items_at, parse_form, senders_at};
+use crate::sms::replies::{Keywords, to_e164};
 use crate::sms::rules::SmsRules;
-
-const KEYWORDS: Keywords = Keywords { stop: SMS_STOP_KEYWORDS, start: &["START", "UNSTOP"] };
 
 impl RepliesConfig {
     pub(super) fn validate(&self, receipts: Option<&ReceiptsConfig>) -> Result<(), ConfigError> {
@@ -50,27 +48,23 @@ impl RepliesConfig {
         query["token"].as_str().is_some_and(|given| constant_time_eq(given.replace('+', " "), expected))
     }
 
-    pub(super) fn parse(&self, body: &Value, rules: &SmsRules) -> Vec<CallbackEvent> {
-        items_at(body, self.items_pointer.as_deref()).iter().filter_map(|item| self.parse_item(item, rules)).collect()
+    pub(super) fn parse(&self, body: &Value, rules: &SmsRules, keywords: &Keywords) -> Vec<CallbackEvent> {
+        let items = items_at(body, self.items_pointer.as_deref());
+        items.iter().filter_map(|item| self.parse_item(item, rules, keywords)).collect()
     }
 
-    fn parse_item(&self, item: &Value, rules: &SmsRules) -> Option<CallbackEvent> {
-        let to = self.to_pointer.as_ref().map(|pointer| text_at(item, pointer).unwrap_or_default());
-        let is_addressed = |sender: &&str| match &to {
-            Some(to) => to.trim().trim_start_matches('+') == sender.trim_start_matches('+'),
-            None => *sender == rules.from || rules.senders.iter().any(|own| own.from == *sender),
-        };
+    fn parse_item(&self, item: &Value, rules: &SmsRules, keywords: &Keywords) -> Option<CallbackEvent> {
         let body = item.pointer(&self.text_pointer)?.as_str();
         let message_id = self.id_pointer.as_ref().and_then(|pointer| text_at(item, pointer));
         let message_id = message_id.unwrap_or_else(|| item.to_string());
         let reply = InboundMessage {
             phone_number: text_at(item, &self.from_pointer).and_then(|from| to_e164(&from)).map(Address),
             user_id: None,
-            senders: rules.all_senders().filter(is_addressed).map(str::to_owned).collect(),
+            senders: senders_at(item, self.to_pointer.as_deref(), rules),
             sent_at: self.time_pointer.as_ref().and_then(|pointer| parse_time(&text_at(item, pointer)?)),
             text: InboundText::new(Some(&message_id), body, None),
         };
-        KEYWORDS.parse(&[body], reply)
+        keywords.parse(&[body], reply)
     }
 }
 

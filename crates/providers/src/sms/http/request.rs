@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::config::{BodyFormat, HttpSmsConfig};
 use super::receipts::ReceiptAddress;
+use super::validity::{PERIOD_PLACEHOLDERS, Validity};
 use crate::sms::rules::PreparedSms;
 
 /// The values of the placeholders, and which placeholders have been used.
@@ -31,7 +32,7 @@ impl Placeholders<'_> {
             let Some(((name, value), rest)) = part.split_once('}').and_then(lookup) else {
                 let known_names: Vec<String> = self.values.iter().map(|(name, _)| format!("{{{name}}}")).collect();
                 return Err(format!(
-                    "has an unknown placeholder; expected one of {} ({{secret}} requires secret_file, and \
+                    "has an unknown placeholder; expected one of {} ({{secret}} requires a secret, and \
                      {{reference}} and {{callback_url}} require receipts)",
                     known_names.join(", ")
                 ));
@@ -44,7 +45,16 @@ impl Placeholders<'_> {
 
     fn substitute_in_json(&mut self, value: &mut Value) -> Result<(), String> {
         match value {
-            Value::String(text) => self.substitute_in_text(text).map(|substituted_text| *text = substituted_text),
+            Value::String(text) => {
+                let only_name = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
+                let is_number = only_name.is_some_and(|name| PERIOD_PLACEHOLDERS.contains(&name));
+                let substituted = self.substitute_in_text(text)?;
+                *value = match substituted.parse::<u64>() {
+                    Ok(number) if is_number => number.into(),
+                    _ => substituted.into(),
+                };
+                Ok(())
+            }
             Value::Array(items) => items.iter_mut().try_for_each(|item| self.substitute_in_json(item)),
             Value::Object(items) => items.values_mut().try_for_each(|item| self.substitute_in_json(item)),
             Value::Null | Value::Bool(_) | Value::Number(_) => Ok(()),
@@ -61,6 +71,7 @@ pub(super) fn build_request(
     sms: &PreparedSms<'_>,
     idempotency_key: &str,
     receipt_address: &ReceiptAddress,
+    validity: &Validity,
 ) -> Result<Request<Bytes>, ConfigError> {
     if config.url.contains('{') {
         return Err(config_error("url", "must not contain placeholders, because URLs end up in logs"));
@@ -73,7 +84,8 @@ pub(super) fn build_request(
         used_names: BTreeSet::new(),
     };
     if config.headers.iter().any(|(name, value)| name.eq_ignore_ascii_case("authorization") && !value.contains('{')) {
-        return Err(config_error("headers", "must not contain a literal secret; use {secret} and set secret_file"));
+        let error = config_error("headers", "must not contain a literal secret; use {secret} and set secret_file");
+        return Err(error.when_stored("must not contain a literal secret; use {secret} and set secret"));
     }
     let headers =
         config.headers.iter().map(|(name, value)| parse_header(name, &placeholders.substitute_in_text(value)?));
@@ -85,6 +97,9 @@ pub(super) fn build_request(
         ("from_digits", sms.from.trim_start_matches('+')),
         ("text", sms.text),
         ("text_type", if is_gsm_text(sms.text) { "text" } else { "unicode" }),
+        ("validity_seconds", validity.seconds.as_str()),
+        ("validity_ms", validity.milliseconds.as_str()),
+        ("expires_at", validity.expires_at.as_str()),
     ]);
     if config.receipts.is_some() {
         let ReceiptAddress { reference, callback_url } = receipt_address;
@@ -114,6 +129,16 @@ fn check_required_placeholders(config: &HttpSmsConfig, used_names: &BTreeSet<&st
         return Err(config_error(
             "idempotency_window",
             "requires {id} in a header or in the body, to serve as the idempotency key",
+        ));
+    }
+    let has_period = PERIOD_PLACEHOLDERS.into_iter().any(is_used);
+    if config.validity.is_some() && !has_period && !is_used("expires_at") {
+        return Err(config_error("validity", "requires {validity_seconds}, {validity_ms} or {expires_at} in the body"));
+    }
+    if config.idempotency_window.is_some() && (has_period || config.validity.is_some()) {
+        return Err(config_error(
+            "idempotency_window",
+            "requires every attempt to have the same body; pass the expiry as {expires_at}, without validity",
         ));
     }
     match config.receipts.as_ref().map(|receipts| &receipts.reference_pointer) {

@@ -10,18 +10,19 @@ use belfry_core::ports::callback::{
     Callback, CallbackEvent, CallbackReport, InboundMessage, InboundText, UnverifiedCallbackError,
 };
 use belfry_domain::ReasonCode;
+use belfry_provider_kit::setting::ConfigError;
 use http::Uri;
 use ring::hmac;
 
 use super::classify::parse_report;
-use crate::sms::replies::{SMS_STOP_KEYWORDS, text_reply};
+use super::config::TwilioConfig;
+use crate::sms::replies::Keywords;
 use crate::sms::rules::{SmsRules, is_valid_message_id, sender_circuit_key};
 use crate::whatsapp;
 
 /// URL fragment that enables callback retries; by default Twilio only retries connection failures ("Connection
 /// overrides"). The fragment is neither sent back nor signed.
 const RETRY_FRAGMENT: &str = "#rc=5&rp=ct,rt,5xx";
-const START_KEYWORDS: [&str; 3] = ["START", "YES", "UNSTOP"];
 
 /// Form fields, sorted in the order in which they are signed.
 pub(crate) struct SortedForm(pub BTreeSet<(String, String)>);
@@ -54,11 +55,19 @@ pub(super) struct CallbackEndpoint {
     /// Taken from the configuration, never from the request, whose URL a proxy may rewrite and a forger can choose.
     url: String,
     signature_key: hmac::Key,
+    sms_keywords: Keywords,
+    whatsapp_keywords: Keywords,
 }
 
 impl CallbackEndpoint {
-    pub fn new(url: String, auth_token: &str) -> Self {
-        Self { url, signature_key: hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, auth_token.as_bytes()) }
+    pub fn new(url: String, config: &TwilioConfig) -> Result<Self, ConfigError> {
+        let signing_key = config.callback_signing_key()?;
+        Ok(Self {
+            url,
+            signature_key: hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, signing_key.as_bytes()),
+            sms_keywords: config.sms_keywords()?,
+            whatsapp_keywords: Keywords::new(whatsapp::STOP_KEYWORDS, &config.stop_keywords, &config.start_keywords)?,
+        })
     }
 
     /// Returns the status callback URL for a message. This URL is the only place where Twilio stores Belfry's ids.
@@ -80,11 +89,11 @@ impl CallbackEndpoint {
         let query = SortedForm::parse(callback.query.unwrap_or_default().as_bytes());
         // A messaging service has one URL for the replies on both channels.
         let event = if form.get("To").is_some_and(|to| to.starts_with(whatsapp::PREFIX)) {
-            whatsapp::twilio::parse_event(&query, form, rules)
+            whatsapp::twilio::parse_event(&query, form, rules, &self.whatsapp_keywords)
         } else if query.get("delivery").is_some() {
             parse_status_report(&query, &form, rules).map(CallbackEvent::Report)
         } else {
-            parse_inbound_reply(&form, rules)
+            parse_inbound_reply(&form, rules, &self.sms_keywords)
         };
         Ok(event.unwrap_or(CallbackEvent::Ignored))
     }
@@ -141,8 +150,10 @@ pub(crate) fn parse_status_report(query: &SortedForm, form: &SortedForm, rules: 
 }
 
 /// Parses an inbound message. `OptOutType` is present if the account has custom keywords.
-fn parse_inbound_reply(form: &SortedForm, rules: &SmsRules) -> Option<CallbackEvent> {
-    let keyword = form.get("OptOutType").or_else(|| form.get("Body"))?.trim().to_ascii_uppercase();
+fn parse_inbound_reply(form: &SortedForm, rules: &SmsRules, keywords: &Keywords) -> Option<CallbackEvent> {
+    let text = form.get("OptOutType").or_else(|| form.get("Body"))?;
+    // Twilio lifts its own block for exactly this word. "Yes!" more likely answers a question.
+    let text = if text.trim().eq_ignore_ascii_case("YES") { "START" } else { text };
     let reply = InboundMessage {
         phone_number: Some(Address(form.get("From")?.to_owned())),
         user_id: None,
@@ -150,8 +161,5 @@ fn parse_inbound_reply(form: &SortedForm, rules: &SmsRules) -> Option<CallbackEv
         sent_at: None,
         text: form.inbound_text(),
     };
-    if SMS_STOP_KEYWORDS.contains(&keyword.as_str()) {
-        return Some(CallbackEvent::Stop(reply));
-    }
-    if START_KEYWORDS.contains(&keyword.as_str()) { Some(CallbackEvent::Start(reply)) } else { text_reply(reply) }
+    keywords.parse(&[Some(text)], reply)
 }

@@ -3,9 +3,11 @@
 use std::path::PathBuf;
 
 use belfry_provider_kit::https::{HttpsTimeouts, common};
+use belfry_provider_kit::setting::ConfigError;
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
+use crate::sms::replies::{Keywords, SMS_STOP_KEYWORDS};
 use crate::sms::rules::{self, SmsSender};
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -13,12 +15,20 @@ use crate::sms::rules::{self, SmsSender};
 pub struct TwilioConfig {
     /// The account SID: `AC…`.
     pub account_sid: String,
-    /// File with the account's auth token, which authenticates requests and signs callbacks.
+    /// File with the account's auth token, which signs callbacks, and authenticates requests unless there is an API key.
     #[serde(default)]
     pub auth_token_file: Option<PathBuf>,
     /// Loaded from `auth_token_file` or set by an environment variable. Never printed.
     #[serde(default, skip_serializing)]
     pub auth_token: Option<SecretString>,
+    /// The SID of an API key: `SK…`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_key_sid: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_key_secret_file: Option<PathBuf>,
+    /// Loaded from `api_key_secret_file` or set by an environment variable. Never printed.
+    #[serde(default, skip_serializing)]
+    pub api_key_secret: Option<SecretString>,
     /// The default sender: a number, a short code, a name or a messaging service id.
     pub from: String,
     /// Senders for specific classes or countries. The first match takes precedence over `from`.
@@ -29,6 +39,12 @@ pub struct TwilioConfig {
     /// Maximum number of segments. A longer message is refused.
     #[serde(default = "rules::default_max_segments")]
     pub max_segments: u16,
+    /// Replies that opt out, besides the built-in ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stop_keywords: Vec<String>,
+    /// Replies that opt in again, besides the built-in ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub start_keywords: Vec<String>,
     /// Base URL. Override it for a Twilio region or another provider with the same API.
     #[serde(default = "default_url")]
     pub url: String,
@@ -46,6 +62,12 @@ pub struct TwilioConfig {
     pub connections: u16,
     #[serde(default)]
     pub timeouts: HttpsTimeouts,
+}
+
+impl TwilioConfig {
+    pub(super) fn sms_keywords(&self) -> Result<Keywords, ConfigError> {
+        Keywords::new(SMS_STOP_KEYWORDS, &self.stop_keywords, &self.start_keywords)
+    }
 }
 
 pub(crate) fn default_url() -> String {

@@ -19,6 +19,7 @@ impl ProviderKind for TwilioConfig {
     fn load_secrets(&mut self, loader: &mut dyn SecretLoader) {
         loader.load_text("ca", &mut self.ca, self.ca_file.as_deref());
         loader.load_secret("auth_token", &mut self.auth_token, self.auth_token_file.as_deref());
+        loader.load_secret("api_key_secret", &mut self.api_key_secret, self.api_key_secret_file.as_deref());
     }
 
     fn validate(&self) -> Vec<ConfigError> {
@@ -32,8 +33,18 @@ impl ProviderKind for TwilioConfig {
     }
 
     async fn probe(&self, context: &BuildContext<'_>) -> Result<String, String> {
-        let provider = TwilioProvider::new(self, None, context.clock.clone()).map_err(|error| error.to_string())?;
-        describe_probe_result(&self.url, provider.check_connection().await)
+        let build =
+            |config: &Self| TwilioProvider::new(config, None, context.clock.clone()).map_err(|error| error.to_string());
+        let provider = build(self)?;
+        let status = describe_probe_result(&self.url, provider.check_connection().await)?;
+        // With a wrong auth token, messages would go out while every receipt and STOP is refused.
+        if let Some(config) = self.without_api_key() {
+            let provider = build(&config)?;
+            let result = provider.check_connection().await;
+            result
+                .map_err(|error| format!("the API key is valid, but the auth token could not be confirmed: {error}"))?;
+        }
+        Ok(status)
     }
 
     fn sms_scope(&self) -> Option<SmsScope<'_>> {

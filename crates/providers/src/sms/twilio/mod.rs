@@ -4,14 +4,13 @@
 pub(crate) mod callback;
 mod classify;
 pub mod config;
+mod credentials;
 mod kind;
 mod message_lookup;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use belfry_core::message::{Address, OutgoingMessage};
 use belfry_core::ports::callback::{Callback, CallbackEvent, UnverifiedCallbackError};
 use belfry_core::ports::clock::Clock;
@@ -26,7 +25,6 @@ use bytes::Bytes;
 use form_urlencoded::Serializer;
 use http::header::AUTHORIZATION;
 use http::{HeaderValue, Request, Uri};
-use secrecy::ExposeSecret as _;
 use serde_json::Value;
 
 use self::callback::CallbackEndpoint;
@@ -60,17 +58,12 @@ impl TwilioProvider {
         callback_url: Option<String>,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, ConfigError> {
-        let (messages_uri, auth_token, rules, client) =
-            (build_messages_uri(config)?, require_auth_token(config)?, build_rules(config)?, build_client(config)?);
-        let authorization = format!("Basic {}", STANDARD.encode(format!("{}:{auth_token}", config.account_sid)));
-        let mut authorization = HeaderValue::try_from(authorization).expect("base64 is a valid header value");
-        authorization.set_sensitive(true);
         Ok(Self {
-            client,
-            messages_uri,
-            authorization,
-            rules,
-            callback_endpoint: callback_url.map(|url| CallbackEndpoint::new(url, auth_token)),
+            messages_uri: build_messages_uri(config)?,
+            authorization: config.authorization()?,
+            rules: build_rules(config)?,
+            client: build_client(config)?,
+            callback_endpoint: callback_url.map(|url| CallbackEndpoint::new(url, config)).transpose()?,
             clock,
         })
     }
@@ -87,7 +80,8 @@ impl TwilioProvider {
     pub fn config_errors(config: &TwilioConfig) -> Vec<ConfigError> {
         [
             build_messages_uri(config).err(),
-            require_auth_token(config).err(),
+            config.authorization().err(),
+            config.sms_keywords().err(),
             build_rules(config).err(),
             build_client(config).err(),
         ]
@@ -219,6 +213,12 @@ impl Provider for TwilioProvider {
 }
 
 fn build_messages_uri(config: &TwilioConfig) -> Result<Uri, ConfigError> {
+    if is_sid(&config.account_sid, "SK") {
+        return Err(config_error(
+            "account_sid",
+            "is an API key's SID; move it to api_key_sid, and set the AC… SID here",
+        ));
+    }
     if !is_sid(&config.account_sid, "AC") {
         return Err(config_error(
             "account_sid",
@@ -230,14 +230,6 @@ fn build_messages_uri(config: &TwilioConfig) -> Result<Uri, ConfigError> {
     }
     let url = format!("{}/2010-04-01/Accounts/{}/Messages.json", config.url.trim_end_matches('/'), config.account_sid);
     parse_secure_url(&url).map_err(|requirement| config_error("url", format!("must {requirement}")))
-}
-
-fn require_auth_token(config: &TwilioConfig) -> Result<&str, ConfigError> {
-    let token = config.auth_token.as_ref().map(|token| token.expose_secret().trim());
-    // Reject an empty token: it is also the callback signing key, so anyone could forge a signature.
-    token
-        .filter(|token| !token.is_empty())
-        .ok_or_else(|| config_error("auth_token_file", "is required: the account's auth token"))
 }
 
 fn build_rules(config: &TwilioConfig) -> Result<SmsRules, ConfigError> {

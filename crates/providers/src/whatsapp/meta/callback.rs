@@ -13,9 +13,9 @@ use serde_json::Value;
 
 use super::classify::{classify_report, holds_sender};
 use super::message_id;
-use crate::sms::replies::to_e164;
+use crate::sms::replies::{Keywords, to_e164};
 use crate::sms::rules::sender_circuit_key;
-use crate::whatsapp::{KEYWORDS, items};
+use crate::whatsapp::items;
 
 pub(super) struct CallbackEndpoint {
     signature_key: hmac::Key,
@@ -46,7 +46,7 @@ impl CallbackEndpoint {
 
 /// Returns the events about `sender`. An app's callbacks also cover its other numbers, which may belong to another
 /// installation with the same delivery ids.
-pub(super) fn parse_events(body: &[u8], number_id: &str, sender: &str) -> Vec<CallbackEvent> {
+pub(super) fn parse_events(body: &[u8], number_id: &str, sender: &str, keywords: &Keywords) -> Vec<CallbackEvent> {
     let body: Value = serde_json::from_slice(body).unwrap_or_default();
     let mut events = Vec::new();
     for change in items(&body["entry"]).flat_map(|entry| items(&entry["changes"])) {
@@ -55,13 +55,13 @@ pub(super) fn parse_events(body: &[u8], number_id: &str, sender: &str) -> Vec<Ca
             events.extend(
                 items(&value["statuses"]).filter_map(|status| parse_status(status, &value["contacts"], sender)),
             );
-            events.extend(items(&value["messages"]).filter_map(|message| parse_inbound(message, sender)));
+            events.extend(items(&value["messages"]).filter_map(|message| parse_inbound(message, sender, keywords)));
         }
     }
     events
 }
 
-fn parse_inbound(message: &Value, sender: &str) -> Option<CallbackEvent> {
+fn parse_inbound(message: &Value, sender: &str, keywords: &Keywords) -> Option<CallbackEvent> {
     let seconds = message["timestamp"].as_str().and_then(|seconds| seconds.parse::<u32>().ok());
     let first_text = |pointers: &[&str]| pointers.iter().find_map(|pointer| message.pointer(pointer)?.as_str());
     let reply = InboundMessage {
@@ -81,7 +81,7 @@ fn parse_inbound(message: &Value, sender: &str) -> Option<CallbackEvent> {
         ),
     };
     let texts = [&message["text"]["body"], &message["button"]["text"], &message["button"]["payload"]];
-    KEYWORDS.parse(&texts.map(Value::as_str), reply)
+    keywords.parse(&texts.map(Value::as_str), reply)
 }
 
 fn parse_status(update: &Value, contacts: &Value, sender: &str) -> Option<CallbackEvent> {

@@ -15,7 +15,9 @@ use secrecy::{ExposeSecret as _, SecretString};
 use serde::{Deserialize, Serialize};
 
 use super::MetaProvider;
+use crate::sms::replies::Keywords;
 use crate::sms::rules::{default_max_segments, validate_countries};
+use crate::whatsapp::STOP_KEYWORDS;
 use crate::whatsapp::catalog::Listing;
 use crate::whatsapp::requirements::parse_meta_page;
 
@@ -42,6 +44,12 @@ pub struct MetaConfig {
     pub verify_token: Option<SecretString>,
     /// Allowed destination countries as ISO 3166-1 alpha-2 codes; `["*"]` allows all.
     pub countries: Vec<String>,
+    /// Replies that opt out, besides the built-in ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stop_keywords: Vec<String>,
+    /// Replies that opt in again, besides the built-in ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub start_keywords: Vec<String>,
     /// Base URL, including the version of the Graph API.
     #[serde(default = "default_url")]
     pub url: String,
@@ -120,6 +128,10 @@ impl MetaConfig {
         require_secret("verify_token_file", self.verify_token.as_ref())
     }
 
+    pub(super) fn keywords(&self) -> Result<Keywords, ConfigError> {
+        Keywords::new(STOP_KEYWORDS, &self.stop_keywords, &self.start_keywords)
+    }
+
     pub(super) fn client(&self) -> Result<HttpsClient, ConfigError> {
         let ca = CA_SETTING.resolve(self.ca.as_deref(), self.ca_file.as_deref())?;
         common::build_client((self.connections, &self.timeouts), ca, |defaults| defaults)
@@ -157,6 +169,7 @@ impl ProviderKind for MetaConfig {
             self.app_secret().err(),
             self.verify_token().err(),
             validate_countries(&self.countries).err(),
+            self.keywords().err(),
             self.client().err(),
         ];
         errors.into_iter().flatten().collect()

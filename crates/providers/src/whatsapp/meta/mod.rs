@@ -29,6 +29,7 @@ use self::config::MetaConfig;
 use super::catalog::Catalog;
 use super::requirements::meta_name;
 use super::{RECEIPT_WAIT, accepted, items, parse_message, refuse_content, with_prefix};
+use crate::sms::replies::Keywords;
 use crate::sms::rules::{allowed_country, sender_circuit_key};
 
 const MAX_CALLBACK_BYTES: usize = 3 * 1024 * 1024;
@@ -46,6 +47,7 @@ pub struct MetaProvider {
     catalog: Catalog,
     countries: Vec<String>,
     callbacks: CallbackEndpoint,
+    keywords: Keywords,
     clock: Arc<dyn Clock>,
 }
 
@@ -65,6 +67,7 @@ impl MetaProvider {
             catalog: Catalog::new(config.template_listing()?, clock.clone()),
             countries: config.countries.clone(),
             callbacks: CallbackEndpoint::new(config.app_secret()?, config.verify_token()?),
+            keywords: config.keywords()?,
             clock,
         })
     }
@@ -208,7 +211,7 @@ impl Provider for MetaProvider {
 
     fn parse_callback(&self, callback: &Callback<'_>) -> Result<CallbackEvent, UnverifiedCallbackError> {
         self.callbacks.verify(callback)?;
-        Ok(CallbackEvent::Batch(callback::parse_events(callback.body, &self.number_id, &self.sender)))
+        Ok(CallbackEvent::Batch(callback::parse_events(callback.body, &self.number_id, &self.sender, &self.keywords)))
     }
 
     fn max_batch_bytes(&self) -> Option<usize> {
