@@ -2,12 +2,17 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
+use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::http::HeaderMap;
 use belfry_client::{Client, Error, Method, Request, State};
 use belfry_test_support::http_stub::HttpStub;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::{email_intent, fast_retry_builder};
+
+const MIB: usize = 1024 * 1024;
 
 fn accepted_body(id: &str) -> Value {
     json!({"id": id, "state": "of a newer server", "remembered_until": "2030-01-01T00:00:00Z"})
@@ -142,6 +147,55 @@ fn a_batch_retries_only_the_items_that_the_store_could_not_accept() {
         retry.respond(200, &json!({"data": [accepted_item("a")]}));
     });
     assert_eq!(results.unwrap().into_iter().map(|result| result.unwrap().id).collect::<Vec<_>>(), ["a", "b"]);
+}
+
+/// Sends an email of each size, with its index as its key, to a server that refuses bodies over `max_bytes`. Returns the
+/// requests that it accepted, and each email's id or the status of its failure.
+fn send_sizes(sizes: &[usize], max_bytes: usize) -> (Vec<String>, Vec<Result<String, u16>>) {
+    let (request_log, requests) = std::sync::mpsc::sync_channel::<String>(16);
+    let accept = move |headers: HeaderMap, body: String| async move {
+        let body: Value = serde_json::from_str(&body).unwrap();
+        let Some(items) = body["items"].as_array() else {
+            request_log.send("single".to_owned()).unwrap();
+            return accepted_body(headers["idempotency-key"].to_str().unwrap()).to_string();
+        };
+        request_log.send(format!("batch of {}", items.len())).unwrap();
+        let keys = items.iter().map(|item| item["key"].as_str().unwrap());
+        let results =
+            keys.map(|key| json!({"key": key, "status": 202, "replayed": false, "notification": accepted_body(key)}));
+        json!({"data": Vec::from_iter(results)}).to_string()
+    };
+    let runtime = Runtime::new().unwrap();
+    let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let router = Router::new().fallback(accept).layer(DefaultBodyLimit::max(max_bytes));
+    runtime.spawn(async { axum::serve(listener, router).await });
+
+    let to_item = |(index, size): (usize, &usize)| {
+        (index.to_string(), email_intent("ann@example.com").content("text", "x".repeat(*size)))
+    };
+    let items = Vec::from_iter(sizes.iter().enumerate().map(to_item));
+    let client = fast_retry_builder(&url, "api-key").build().unwrap();
+    let summarize = |result: Result<belfry_client::Accepted, Error>| {
+        result.map(|accepted| accepted.id).map_err(|error| error.problem().unwrap().status)
+    };
+    let results = runtime.block_on(client.send_batch(&items)).unwrap().into_iter().map(summarize).collect();
+    (requests.try_iter().collect(), results)
+}
+
+#[test]
+fn a_batch_is_split_by_size_and_count_and_an_oversized_item_goes_alone() {
+    let sizes = [vec![3 * MIB, 3 * MIB, 3 * MIB, 8 * MIB], vec![1; 1_001]].concat();
+    let (requests, results) = send_sizes(&sizes, 32 * MIB);
+    assert_eq!(requests, ["batch of 2", "batch of 1", "single", "batch of 1000", "batch of 1"]);
+    assert_eq!(results, Vec::from_iter((0..sizes.len()).map(|index| Ok(index.to_string()))));
+}
+
+#[test]
+fn a_batch_that_a_proxy_finds_too_large_is_halved() {
+    let (requests, results) = send_sizes(&[2_000, 1, 1], 1_000);
+    assert_eq!(requests, ["batch of 2"]);
+    assert_eq!(results, [Err(413), Ok("1".to_owned()), Ok("2".to_owned())]);
 }
 
 #[test]
