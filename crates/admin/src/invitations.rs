@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::{UnixMs, hex};
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +17,9 @@ pub const INVITATION_TTL: Duration = Duration::from_secs(7 * 86_400);
 pub(super) struct Invitation {
     token_hash: String,
     pub(super) expires_at: UnixMs,
+    /// The admin who made it. Needs store format 0.5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    invited_by: Option<String>,
 }
 
 /// The account that an invitation creates.
@@ -34,7 +38,17 @@ impl User {
 }
 
 impl Users {
-    fn invite(&mut self, invitee: &Invitee, token: &str, now: UnixMs) -> std::result::Result<(), &'static str> {
+    /// Ends the invitations of anyone who is no longer an admin, because they may have kept the link.
+    pub(super) fn end_orphaned_invitations(&mut self) {
+        let admins: Vec<String> =
+            self.0.iter().filter(|(_, user)| user.is_active_admin()).map(|(name, _)| name.clone()).collect();
+        self.0.retain(|_, user| {
+            let inviter = user.invitation.as_ref().and_then(|invitation| invitation.invited_by.as_ref());
+            inviter.is_none_or(|inviter| admins.contains(inviter))
+        });
+    }
+
+    fn invite(&mut self, invitee: &Invitee, invitation: Invitation) -> std::result::Result<(), &'static str> {
         if self.0.get(&invitee.name).is_some_and(|user| user.invitation.is_none()) {
             return Err("A user with this name already exists. Edit or remove that user instead.");
         }
@@ -42,8 +56,6 @@ impl Users {
         if self.0.len() >= MAX_USERS {
             return Err(TOO_MANY_USERS_MESSAGE);
         }
-        let invitation =
-            Invitation { token_hash: hash_token("invitation", token), expires_at: now.plus(INVITATION_TTL) };
         let mut user = User::new(invitee.role, String::new());
         user.invitation = Some(invitation);
         self.0.insert(invitee.name.clone(), user);
@@ -53,13 +65,18 @@ impl Users {
 
 impl Admin {
     /// Returns the token of a new invitation, which replaces an earlier one for that name, or the reason for refusing.
-    pub async fn invite(&self, invitee: &Invitee) -> Result<std::result::Result<String, &'static str>> {
+    pub async fn invite(&self, invitee: &Invitee, inviter: &str) -> Result<std::result::Result<String, &'static str>> {
         if let Some(reason) = self.raise_users_format().await? {
             return Ok(Err(reason));
         }
         let token = hex(&self.random_bytes());
-        let now = self.deps.clock.now();
-        Ok(self.change_users(|users| users.invite(invitee, &token, now)).await?.map(|()| token))
+        let can_store_inviter = self.deps.format.allows(StoreFormat::V0_5).await?;
+        let invitation = Invitation {
+            token_hash: hash_token("invitation", &token),
+            expires_at: self.deps.clock.now().plus(INVITATION_TTL),
+            invited_by: can_store_inviter.then(|| inviter.to_owned()),
+        };
+        Ok(self.change_users(|users| users.invite(invitee, invitation.clone())).await?.map(|()| token))
     }
 
     /// Returns `None` if the invitation was used, revoked or replaced, or has expired.

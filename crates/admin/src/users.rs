@@ -157,6 +157,10 @@ impl User {
         self.subject.is_none() && self.invitation.is_none()
     }
 
+    pub(super) fn is_active_admin(&self) -> bool {
+        self.role == Role::Admin && self.invitation.is_none()
+    }
+
     fn add_session(&mut self, token: &str, now: UnixMs) {
         self.sessions.insert(0, (hash_token("session", token), now.plus(SESSION_TTL)));
         self.sessions.truncate(MAX_SESSIONS_PER_USER);
@@ -165,7 +169,7 @@ impl User {
 
 impl Users {
     fn has_admin(&self) -> bool {
-        self.0.values().any(|user| user.role == Role::Admin && user.invitation.is_none())
+        self.0.values().any(User::is_active_admin)
     }
 
     /// Creates or updates a single sign-on user. Never takes over the name of a password user or of another subject.
@@ -246,7 +250,10 @@ impl Admin {
             .deps
             .vault
             .update(DocumentKey::from(document_key("users", "")).logged(), |users: &mut Option<Users>| {
-                update(users.get_or_insert_default())
+                let users = users.get_or_insert_default();
+                let result = update(users);
+                users.end_orphaned_invitations();
+                result
             })
             .await?;
         self.read_users().await.map(|_| result)

@@ -311,7 +311,12 @@ pub(crate) async fn list(State(api): State<SharedApi>, admin: AdminExtension) ->
 }
 
 /// Creates an invitation, and returns its token.
-pub(crate) async fn invite(State(api): State<SharedApi>, admin: AdminExtension, request: Request) -> JsonResult {
+pub(crate) async fn invite(
+    State(api): State<SharedApi>,
+    admin: AdminExtension,
+    Extension(session): Extension<Session>,
+    request: Request,
+) -> JsonResult {
     let parse = |NewInvitation { name, role }, problems: &mut Problems| {
         let role = serde_json::from_value(json!(role?))
             .map_err(|_| problems.add("/role", "must be viewer, support, editor, manager, operator or admin"))
@@ -319,7 +324,7 @@ pub(crate) async fn invite(State(api): State<SharedApi>, admin: AdminExtension, 
         Some(Invitee { name: name?, role })
     };
     let invitee = api.parse_fields(request, parse).await?;
-    let result = api.call_store("users", admin.invite(&invitee)).await?;
+    let result = api.call_store("users", admin.invite(&invitee, &session.name)).await?;
     let token = result.map_err(|reason| Problem::new(Code::InvalidState, reason))?;
     Ok(Json(json!({"name": invitee.name, "token": token})))
 }

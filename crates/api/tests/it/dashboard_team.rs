@@ -83,6 +83,24 @@ async fn an_invitation_lets_its_holder_choose_a_password_once() {
 }
 
 #[tokio::test]
+async fn an_invitation_ends_when_its_inviter_is_removed_or_demoted() {
+    let app = dashboard_app().await;
+    let admin = app.sign_in(Role::Admin).await;
+    let remove = async |name: &str| admin.post_status("/admin/api/users", json!({"name": name, "role": "none"})).await;
+    let token = invite(&app.sign_in_as("ada", Role::Admin).await, "admin").await;
+    app.sign_in_as("bob", Role::Admin).await;
+    assert_eq!(remove("bob").await, 200);
+    assert_eq!(look_up(&app, &token).await.status, 200);
+    assert_eq!(remove("ada").await, 200);
+    app.sign_in_as("ada", Role::Admin).await;
+    assert_eq!(accept(&app, &token).await, 403, "a new user of the same name does not revive it");
+
+    let token = invite(&app.sign_in_as("cat", Role::Admin).await, "admin").await;
+    app.sign_in_as("cat", Role::Viewer).await;
+    assert_eq!(accept(&app, &token).await, 403);
+}
+
+#[tokio::test]
 async fn a_replaced_revoked_or_expired_invitation_is_refused() {
     let app = dashboard_app().await;
     let admin = app.sign_in(Role::Admin).await;
@@ -129,7 +147,7 @@ async fn nothing_that_an_older_node_cannot_read_is_stored_beside_one() {
     format.rollout().attach(Arc::downgrade(&older_node));
     let node = node_with(format.clone());
     let invitee = Invitee { name: NAME.into(), role: Role::Viewer };
-    assert!(node.invite(&invitee).await.unwrap().unwrap_err().contains("Upgrade every node"));
+    assert!(node.invite(&invitee, "ada").await.unwrap().unwrap_err().contains("Upgrade every node"));
     let password = Some(PASSWORD.to_owned());
     let change = UserChange { name: NAME.into(), role: Some(Role::Manager), password, only_if_no_admin: false };
     assert!(node.change_user(change).await.unwrap().unwrap().contains("Upgrade every node"));
@@ -142,7 +160,7 @@ async fn nothing_that_an_older_node_cannot_read_is_stored_beside_one() {
     assert_eq!(Vec::from_iter(node.list_users().await.unwrap().into_keys()), ["sam"]);
 
     // Once no older node is seen, an invitation raises the format for every node.
-    assert!(node_with(new_gate()).invite(&invitee).await.unwrap().is_ok());
+    assert!(node_with(new_gate()).invite(&invitee, "ada").await.unwrap().is_ok());
     assert_eq!(format.allows(StoreFormat::V0_4).await, Ok(true));
     assert_eq!(role_by_sso().await, Role::Manager);
 }
