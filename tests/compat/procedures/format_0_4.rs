@@ -19,7 +19,7 @@ use crate::raw_store::edit_records;
 use crate::wait::wait_for;
 
 /// Each stores its kind of data in round 0, and in later rounds asserts a behaviour that depends on it.
-const KINDS: [fn(&Api, usize); 14] = [
+const KINDS: [fn(&Api, usize); 17] = [
     receipt,
     token_index,
     collapse_record,
@@ -34,6 +34,9 @@ const KINDS: [fn(&Api, usize); 14] = [
     deletion_note,
     audience_brand,
     deleted_workflow,
+    rendering_rules,
+    provider_test,
+    inviter,
 ];
 /// Text that only a receipt, a trigger's invalid profiles, a broadcast's send times, a badge, a sequence and the note of a
 /// deletion contain.
@@ -175,6 +178,7 @@ fn audience_brand(api: &Api, round: usize) {
             api.call(&format!("PUT {path}/audience"), json!({"recipients": {"topic": "studio-news"}}));
         }
     }
+    assert_eq!(api.get(&paths[round])["audience"]["recipients"], json!({"topic": "studio-news"}), "round {round}");
     api.call(&format!("POST {}/start", paths[round]), Value::Null);
     let broadcast = api.wait_for_value(&paths[round], "/state", "done");
     let found = api.get(&format!("/v1/notifications?brand=studio&group={}", expect_str(&broadcast["id"])));
@@ -205,15 +209,76 @@ fn address_index(api: &Api, round: usize) {
 
 /// Round 0 invites a manager.
 fn invitations(api: &Api, round: usize) {
-    let admin = api.with_session(&api.sign_in(&json!({"name": "admin", "password": PASSWORD})));
+    let admin = sign_in(api, "admin");
     if round == 0 {
-        let session = admin.get("/admin/api/session");
-        let admin =
-            admin.with_header("belfry-csrf", expect_str(&session["user"]["csrf"])).with_header("belfry-why", "setup");
         admin.call("POST /admin/api/invitations", json!({"name": "pam", "role": "manager"}));
     }
     let invited = admin.get("/admin/api/users")["pam"].take();
     assert!(invited["role"] == "manager" && invited["invited_until"].is_i64(), "{invited}");
+}
+
+/// Round 0 has an admin for each round invite someone. Each round removes one of those admins.
+fn inviter(api: &Api, round: usize) {
+    let admin = sign_in(api, "admin");
+    if round == 0 {
+        for number in 0..3 {
+            let name = format!("host{number}");
+            admin.call("POST /admin/api/users", json!({"name": name, "role": "admin", "password": PASSWORD}));
+            let invitee = json!({"name": format!("guest{number}"), "role": "viewer"});
+            sign_in(api, &name).call("POST /admin/api/invitations", invitee);
+        }
+    }
+    let is_invited = || admin.get("/admin/api/users")[format!("guest{round}")].is_object();
+    assert!(is_invited(), "round {round}");
+    admin.call("POST /admin/api/users", json!({"name": format!("host{round}"), "role": "none"}));
+    assert!(!is_invited(), "round {round}");
+}
+
+/// Returns a dashboard session that can make changes.
+fn sign_in(api: &Api, name: &str) -> Api {
+    let user = api.with_session(&api.sign_in(&json!({"name": name, "password": PASSWORD})));
+    let session = user.get("/admin/api/session");
+    user.with_header("belfry-csrf", expect_str(&session["user"]["csrf"])).with_header("belfry-why", "setup")
+}
+
+/// Sends a notification's first delivery again, and returns that delivery once it has been accepted.
+fn send_again(api: &Api, path: &str, after_send: usize) -> Value {
+    let id = api.wait_for_value(path, "/state", "accepted")["deliveries"][0]["id"].take();
+    let route = format!("POST /v1/deliveries/{}/send-again", expect_str(&id));
+    api.with_idempotency_key(&format!("{path}/{after_send}")).call(&route, json!({"after_send": after_send}));
+    api.wait_for_value(path, "/deliveries/0/state", "accepted")["deliveries"][0].take()
+}
+
+/// Each round renders the stored message again. Earlier rules would round its amount.
+fn rendering_rules(api: &Api, round: usize) {
+    if round == 0 {
+        api.publish_template("amount", "{{ 1234.5|currency('JPY') }}");
+    }
+    let request = json!({"class": "receipt", "to": {"email": "payer@example.com"}, "template": "amount"});
+    send_again(api, &create(api, "/v1/notifications", "amount", request), round + 1);
+    for message in api.wait_for_messages("payer@example.com", 1) {
+        assert!(message.to_string().contains("1,234.5"), "round {round}: {message}");
+    }
+}
+
+/// Round 0 stores a provider's test and, for each round, a caller's message with the same group, class and expiry. It
+/// then changes their route, which only the caller's messages follow.
+fn provider_test(api: &Api, round: usize) {
+    let to = json!({"email": "tester@example.com"});
+    let test = api.with_idempotency_key("test").call("POST /v1/settings/providers/mail/test", json!({"to": to}));
+    let request = json!({"class": "transactional", "to": to, "group": "belfry:provider-test",
+        "content": {"subject": "Hi", "text": "Hi"}});
+    let paths = ["group-0", "group-1", "group-2"].map(|key| create(api, "/v1/notifications", key, request.clone()));
+    if round == 0 {
+        for path in &paths {
+            assert_eq!(api.wait_for_value(path, "/state", "accepted")["deliveries"][0]["provider"], "mail");
+        }
+        let routes = json!([{"classes": ["transactional"], "providers": ["spare"]}]);
+        api.call("PUT /v1/settings/channels/email", json!({"routes": routes}));
+    }
+    let test_path = format!("/v1/notifications/{}", expect_str(&test["id"]));
+    assert_eq!(send_again(api, &test_path, round + 1)["provider"], "mail", "round {round}");
+    assert_eq!(send_again(api, &paths[round], 1)["provider"], "spare", "round {round}");
 }
 
 fn add_destination(api: &Api, number: usize) {
@@ -279,6 +344,9 @@ fn read_store(installation: &mut Installation, time: &str) -> String {
 }
 
 fn start_with_workflow(installation: &mut Installation) -> Api {
+    // For `provider_test`.
+    installation.append_config("[settings]\neditable = true\n[providers.spare]\nkind = 'outbox'");
+    installation.append_config("[classes.transactional]\nexpiry = '120s'");
     let config = fs::read(installation.path("belfry.toml")).unwrap();
     installation.append_config("[archive]\npath = 'archive'");
     let api = installation.start(TODAY);

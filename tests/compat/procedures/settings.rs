@@ -17,8 +17,14 @@ const PATH: &str = "/v1/settings/providers/stored";
 const ALERT_TARGET: &str = "/v1/settings/alerts.to/ops";
 const FALLBACK: &str = "/v1/settings/outbox/fallback";
 
-fn settings_of_format_0_5() -> [(&'static str, Value); 2] {
-    [(ALERT_TARGET, json!({"provider": "stored", "address": "ops@example.com"})), (FALLBACK, json!({"value": false}))]
+fn settings_of_format_0_5() -> [(&'static str, Value); 3] {
+    let gateway = json!({"kind": "http_sms", "url": "https://sms.example.com/", "from": "Shop", "countries": ["SE"],
+        "body": {"to": "{to}", "text": "{text}", "ttl": "{validity_seconds}"}});
+    [
+        (ALERT_TARGET, json!({"provider": "stored", "address": "ops@example.com"})),
+        (FALLBACK, json!({"value": false})),
+        ("/v1/settings/providers/texts", gateway),
+    ]
 }
 
 fn store_settings_of_format_0_5(api: &Api) {
@@ -58,6 +64,12 @@ fn an_upgraded_store_takes_settings_only_by_choice_and_keeps_them_through_a_rota
     for (path, values) in settings_of_format_0_5() {
         assert_eq!(api.exchange(&format!("PUT {path}"), &values)["status"], 409, "{path}");
     }
+    let meta = "description = 'A bill'\nchannels = ['email']\nlocale = 'en'\n";
+    let text = "{{ 1999|currency('EUR', minor_units=true) }}";
+    let files = json!({"files": {"meta.toml": meta, "subject.txt": "A bill", "text.txt": text}});
+    let saved = api.call("PUT /v1/templates/bill", files);
+    let refusal = api.exchange("POST /v1/templates/bill/publish", &json!({"version": saved["version"]}));
+    assert!(refusal["status"] == 409 && refusal.to_string().contains("minor_units"), "{refusal}");
     assert_eq!(api.exchange("POST /v1/redrives", &json!({"kind": "expired"}))["status"], 409);
     let cancellation = json!({"cancel_key": "paid", "sequence": 1});
     assert_eq!(api.exchange("POST /v1/workflows/order/cancel", &cancellation)["status"], 409);
