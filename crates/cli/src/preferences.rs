@@ -26,6 +26,16 @@ pub enum PreferencesCommand {
     Show(RecipientArgs),
     /// Turn a category or class on or off for a recipient; safe to repeat
     Set(SetArgs),
+    /// Turn a whole class off, even where the recipient has opted in, or restore what was there; safe to repeat
+    SetClass {
+        #[command(flatten)]
+        target: RecipientArgs,
+        /// A class, such as marketing
+        class: String,
+        /// `on` restores the earlier settings
+        #[arg(value_parser = ["on", "off"])]
+        to: String,
+    },
     /// Choose how often a recipient gets a category
     Frequency {
         #[command(flatten)]
@@ -83,6 +93,9 @@ pub struct SetArgs {
     channel: String,
     /// The recipient's choice; `default` removes it
     to: PreferenceSwitch,
+    /// For a class, change only its messages without a category, as its switch on a screen does
+    #[arg(long)]
+    row_only: bool,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -115,6 +128,8 @@ struct PreferencesResponse {
     recipient: String,
     every: BTreeMap<String, bool>,
     categories: BTreeMap<String, BTreeMap<String, bool>>,
+    #[serde(default)]
+    row_only: BTreeMap<String, BTreeMap<String, Value>>,
     changed_at: Option<String>,
     changed_by: Option<String>,
     effective_quiet_hours: Option<QuietHours>,
@@ -139,6 +154,7 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
         PreferencesCommand::Show(target)
         | PreferencesCommand::Delete(target)
         | PreferencesCommand::Set(SetArgs { target, .. })
+        | PreferencesCommand::SetClass { target, .. }
         | PreferencesCommand::Frequency { target, .. }
         | PreferencesCommand::Resubscribe { target, .. }
         | PreferencesCommand::QuietHours { target, .. } => (&target.server, &target.recipient, target.brand.as_ref()),
@@ -154,6 +170,7 @@ pub async fn run(context: &CommandContext, command: &PreferencesCommand) -> anyh
         response.error_for_status_with_flags(&argument_for_pointer)?.print(context, "preferences", to_text)
     };
     match command {
+        PreferencesCommand::SetClass { class, to, .. } => patch(json!({"class_enabled": {class: to == "on"}})).await,
         PreferencesCommand::Frequency { category, to, .. } => {
             patch(json!({"frequency": {category: (to != "default").then_some(to)}})).await
         }
@@ -219,6 +236,9 @@ impl SetArgs {
             PreferenceSwitch::Off => json!({&self.channel: false}),
             PreferenceSwitch::Default => return json!({"unset": [{"category": category, "channel": self.channel}]}),
         };
+        if self.row_only {
+            return json!({"row_only": {&self.category: switches}});
+        }
         category.map_or_else(|| json!({"every": switches}), |name| json!({"categories": {name: switches}}))
     }
 
@@ -287,6 +307,12 @@ fn format_notes(preferences: &PreferencesResponse) -> String {
             )
         },
     )));
+    for (name, row) in &preferences.row_only {
+        let describe = |(channel, value): (&String, &Value)| {
+            value.as_bool().map(|is_on| format!("{channel} {}", if is_on { "on" } else { "off" }))
+        };
+        lines.push(format!("For the row {name} only: {}", Vec::from_iter(row.iter().filter_map(describe)).join(", ")));
+    }
     if !preferences.workspaces.is_empty() {
         lines.push(format!("Workspaces with their own settings (--brand): {}", preferences.workspaces.join(", ")));
     }
@@ -306,12 +332,17 @@ fn format_cell(
     let has_choice = |channel_choices: &BTreeMap<String, bool>| {
         channel_choices.contains_key(channel) || channel_choices.contains_key("all")
     };
+    // A class's row-only setting is not its categories' own.
+    let applies = |name: &&String| {
+        **name == effective.category || preferences.row_only.get(*name).is_none_or(|row| !row.contains_key(channel))
+    };
     let is_explicit = !effective.required
         && (has_choice(&preferences.every)
             || effective
                 .class
                 .iter()
                 .chain([&effective.category])
+                .filter(applies)
                 .filter_map(|name| preferences.categories.get(name))
                 .any(has_choice));
     let (colour, label) = if *is_enabled { (Colour::Green, "on") } else { (Colour::Red, "off") };

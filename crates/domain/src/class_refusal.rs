@@ -11,7 +11,7 @@ type TogglesByName = BTreeMap<String, ChannelToggles>;
 /// What undoing the refusal of a class puts back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Refusal {
+pub struct ClassUndo {
     /// Whether it came from turning off the last switch of the class.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub implied: bool,
@@ -20,11 +20,11 @@ pub struct Refusal {
     pub follows_general: bool,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     categories: TogglesByName,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    overrides: TogglesByName,
+    #[serde(rename = "overrides", skip_serializing_if = "BTreeMap::is_empty")]
+    row_only: TogglesByName,
 }
 
-impl Refusal {
+impl ClassUndo {
     /// Records that the refusal was asked for itself, so that no other change ends it.
     pub const fn make_explicit(&mut self) {
         self.implied = false;
@@ -32,12 +32,13 @@ impl Refusal {
     }
 }
 
-fn take_opt_ins(by_name: &mut TogglesByName, names: &[&str]) -> TogglesByName {
+fn take_opt_ins<T: AsMut<ChannelToggles>>(by_name: &mut BTreeMap<String, T>, names: &[&str]) -> TogglesByName {
     let mut taken = TogglesByName::new();
-    by_name.retain(|name, toggles| {
+    by_name.retain(|name, entry| {
         if !names.contains(&name.as_str()) {
             return true;
         }
+        let toggles = entry.as_mut();
         let mut opt_ins = ChannelToggles { all: toggles.all.filter(|is_on| *is_on), ..toggles.clone() };
         opt_ins.channels.retain(|_, is_on| *is_on);
         taken.extend((!is_unset(&opt_ins)).then(|| (name.clone(), opt_ins)));
@@ -46,13 +47,13 @@ fn take_opt_ins(by_name: &mut TogglesByName, names: &[&str]) -> TogglesByName {
     taken
 }
 
-fn put_back(by_name: &mut TogglesByName, taken: TogglesByName) {
+fn put_back<T: AsMut<ChannelToggles> + Default>(by_name: &mut BTreeMap<String, T>, taken: TogglesByName) {
     for (name, earlier) in taken {
-        let toggles = by_name.entry(name).or_default();
+        let toggles = by_name.entry(name).or_default().as_mut();
         toggles.all = earlier.all.or(toggles.all);
         toggles.channels.extend(earlier.channels);
     }
-    by_name.retain(|_, toggles| !is_unset(toggles));
+    by_name.retain(|_, entry| !is_unset(entry.as_mut()));
 }
 
 impl Settings {
@@ -65,36 +66,38 @@ impl Settings {
     /// Whether a setting turns on any of `names`, which are the class and its categories.
     #[must_use]
     pub fn has_opt_in(&self, class: &str, names: &[&str]) -> bool {
-        let named = names.iter().flat_map(|name| [self.categories.get(*name), self.overrides.get(*name)]).flatten();
-        named
+        names
+            .iter()
+            .flat_map(|name| [self.categories.get(*name), self.row_only.get(*name).map(|row| &row.switches)])
+            .flatten()
             .chain((!self.refuses(class)).then_some(&self.every))
             .any(|toggles| toggles.all.iter().chain(toggles.channels.values()).any(|is_on| *is_on))
     }
 
     /// Turns a class off. `names` are the class and its categories.
-    pub fn refuse(&mut self, class: &str, names: &[&str], implied: bool) -> Refusal {
+    pub fn refuse(&mut self, class: &str, names: &[&str], implied: bool) -> ClassUndo {
         let mut categories = take_opt_ins(&mut self.categories, names);
         if self.refuses(class) {
             categories.entry(class.to_owned()).or_default().all = Some(false);
         }
         self.categories.entry(class.to_owned()).or_default().all = Some(false);
-        Refusal { implied, follows_general: false, categories, overrides: take_opt_ins(&mut self.overrides, names) }
+        ClassUndo { implied, follows_general: false, categories, row_only: take_opt_ins(&mut self.row_only, names) }
     }
 
     pub fn undo_refusal(&mut self, class: &str) {
         if let Some(toggles) = self.categories.get_mut(class) {
             toggles.all.take_if(|is_on| !*is_on);
         }
-        let refusal = self.refusals.remove(class).unwrap_or_default();
-        put_back(&mut self.categories, refusal.categories);
-        put_back(&mut self.overrides, refusal.overrides);
+        let undo = self.undo.remove(class).unwrap_or_default();
+        put_back(&mut self.categories, undo.categories);
+        put_back(&mut self.row_only, undo.row_only);
     }
 
     /// Call this on an opt-out from a category or class, so that undoing an earlier refusal does not overwrite it.
     pub fn forget_refused_opt_ins(&mut self, name: &str) {
-        for refusal in self.refusals.values_mut() {
-            take_opt_ins(&mut refusal.categories, &[name]);
-            take_opt_ins(&mut refusal.overrides, &[name]);
+        for undo in self.undo.values_mut() {
+            take_opt_ins(&mut undo.categories, &[name]);
+            take_opt_ins(&mut undo.row_only, &[name]);
         }
     }
 }

@@ -48,6 +48,7 @@ pub mod retry;
 pub mod schedule;
 mod sha256;
 pub mod step;
+mod stored_settings;
 pub mod subject;
 pub mod suppression;
 pub mod time;

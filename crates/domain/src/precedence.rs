@@ -1,6 +1,6 @@
 //! Decides which setting applies to a message. The first of these that says something decides: a required class; the
 //! recipient's setting in the workspace; their general setting; the workspace's default; the category's; the class's.
-//! Within a level, an override comes first, then the category's setting, its class's, and the one for all categories.
+//! Within a level, a row-only setting comes first, then the category's setting, its class's, and the one for all categories.
 
 use crate::channel::ChannelKind;
 use crate::frequency::Frequency;
@@ -67,13 +67,13 @@ impl<'a> Precedence<'a> {
         for (level, settings) in self.levels() {
             let by_name = |name| Some(Decision { is_on: settings.switch(name, channel)?, level, name: Some(name) });
             let for_all = || Some(Decision { is_on: settings.every.get(channel)?, level, name: None });
-            let overridden = settings.overrides.get(category).and_then(|toggles| toggles.get(channel));
-            let overridden = overridden.map(|is_on| Decision { is_on, level, name: Some(category) });
+            let row_only = settings.row_only.get(category).and_then(|row| row.switches.get(channel));
+            let row_only = row_only.map(|is_on| Decision { is_on, level, name: Some(category) });
             let inherited = || {
                 let opt_out = Decision { is_on: false, level, name: Some(class) };
                 settings.inherits_opt_out(class, category, channel).then_some(opt_out).or_else(|| by_name(class))
             };
-            if let Some(decision) = overridden.or_else(|| by_name(category)).or_else(inherited).or_else(for_all)
+            if let Some(decision) = row_only.or_else(|| by_name(category)).or_else(inherited).or_else(for_all)
                 && (self.is_current(level) || !decision.is_on)
             {
                 return decision;

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::channel::ChannelKind;
-use crate::class_refusal::Refusal;
+use crate::class_refusal::ClassUndo;
 use crate::frequency::Frequency;
 use crate::quiet_hours::OwnQuietHours;
+use crate::stored_settings::StoredSettings;
 use crate::time::UnixMs;
 
 /// Number of consents kept per recipient.
@@ -25,29 +26,44 @@ pub struct ChannelToggles {
 }
 
 /// One level of settings: a recipient's general ones, theirs in one workspace, or a workspace's defaults.
+///
+/// A setting for a class covers its categories. A row-only setting comes before all others, and covers only the
+/// messages of its own name, which are one row on a screen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(from = "StoredSettings", into = "StoredSettings")]
 pub struct Settings {
     /// Applies to all categories.
-    #[serde(default, skip_serializing_if = "is_unset")]
     pub every: ChannelToggles,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub categories: BTreeMap<String, ChannelToggles>,
-    /// Switches on a screen, by category or class. They beat `categories`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub overrides: BTreeMap<String, ChannelToggles>,
-    /// By class, the categories that had switches of their own when one of its overrides was turned off. That opt-out
-    /// covers only the others, which were created later.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub exempt: BTreeMap<String, BTreeSet<String>>,
-    /// By class. They never decide what is sent.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub refusals: BTreeMap<String, Refusal>,
     /// By category or class.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub categories: BTreeMap<String, ChannelToggles>,
+    /// By category or class.
+    pub row_only: BTreeMap<String, RowOnly>,
+    /// What turning a class on again restores, by class. It never decides what is sent.
+    pub undo: BTreeMap<String, ClassUndo>,
+    /// By category or class.
     pub frequency: BTreeMap<String, Frequency>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub quiet_hours: Option<OwnQuietHours>,
+}
+
+/// The row-only settings of a category, or of a class's messages without a category.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RowOnly {
+    pub switches: ChannelToggles,
+    /// The categories that the class had when a switch was turned off. Those created later inherit the opt-out, because
+    /// the recipient saw no row for them.
+    pub unaffected: Option<BTreeSet<String>>,
+}
+
+impl AsMut<ChannelToggles> for RowOnly {
+    fn as_mut(&mut self) -> &mut ChannelToggles {
+        &mut self.switches
+    }
+}
+
+impl AsMut<Self> for ChannelToggles {
+    fn as_mut(&mut self) -> &mut Self {
+        self
+    }
 }
 
 /// One recipient's preferences.
@@ -80,9 +96,14 @@ pub(crate) fn is_unset(toggles: &ChannelToggles) -> bool {
     *toggles == ChannelToggles::default()
 }
 
-fn remove_channels(by_name: &mut BTreeMap<String, ChannelToggles>, name: &str, channels: &[ChannelKind]) {
-    let Some(toggles) = by_name.get_mut(name) else { return };
-    toggles.channels.retain(|channel, _| !channels.contains(channel));
+/// Applies `remove` to the settings of `name`, and drops its entry if none are left.
+pub fn remove_from<T: AsMut<ChannelToggles>>(
+    by_name: &mut BTreeMap<String, T>,
+    name: &str,
+    remove: impl FnOnce(&mut ChannelToggles),
+) {
+    let Some(toggles) = by_name.get_mut(name).map(T::as_mut) else { return };
+    remove(toggles);
     if is_unset(toggles) {
         by_name.remove(name);
     }
@@ -129,6 +150,10 @@ impl ChannelToggles {
         self.channels.extend(&changes.channels);
     }
 
+    fn remove(&mut self, channels: &[ChannelKind]) {
+        self.channels.retain(|channel, _| !channels.contains(channel));
+    }
+
     /// Removes the settings that are on, and returns whether any are left.
     pub fn retain_opt_outs(&mut self) -> bool {
         self.channels.retain(|_, is_on| !*is_on);
@@ -149,43 +174,61 @@ impl Settings {
         *self == Self::default()
     }
 
-    /// Returns `categories` with the overrides applied, as the API shows them.
+    /// Returns `categories` with the row-only settings applied, as the API shows them.
     #[must_use]
     pub fn merged_categories(&self) -> BTreeMap<String, ChannelToggles> {
         let mut categories = self.categories.clone();
-        for (name, toggles) in &self.overrides {
-            categories.entry(name.clone()).or_default().merge(toggles);
+        for (name, row) in &self.row_only {
+            categories.entry(name.clone()).or_default().merge(&row.switches);
         }
         categories
     }
 
-    /// Removes the overrides of these channels.
-    pub fn remove_overrides(&mut self, name: &str, channels: &[ChannelKind]) {
-        remove_channels(&mut self.overrides, name, channels);
+    /// Returns the settings in `categories` that [`Self::merged_categories`] hides behind row-only ones.
+    #[must_use]
+    pub fn hidden_by_row_only(&self, name: &str) -> BTreeMap<ChannelKind, bool> {
+        let (Some(plain), Some(row)) = (self.categories.get(name), self.row_only.get(name)) else {
+            return BTreeMap::new();
+        };
+        let mut merged = plain.clone();
+        merged.merge(&row.switches);
+        let mut hidden = plain.channels.clone();
+        hidden
+            .retain(|channel, _| row.switches.channels.contains_key(channel) || !merged.channels.contains_key(channel));
+        hidden
+    }
+
+    /// Removes the row-only settings of these channels.
+    pub fn remove_row_only(&mut self, name: &str, channels: &[ChannelKind]) {
+        remove_from(&mut self.row_only, name, |toggles| toggles.remove(channels));
     }
 
     /// Removes the settings of these channels from `categories`.
     pub fn remove_settings(&mut self, name: &str, channels: &[ChannelKind]) {
-        remove_channels(&mut self.categories, name, channels);
+        remove_from(&mut self.categories, name, |toggles| toggles.remove(channels));
     }
 
     fn into_opt_outs(mut self) -> Self {
         self.every.retain_opt_outs();
         self.categories.retain(|_, toggles| toggles.retain_opt_outs());
-        self.overrides.retain(|_, toggles| toggles.retain_opt_outs());
-        Self { frequency: BTreeMap::new(), quiet_hours: None, refusals: BTreeMap::new(), ..self }
+        self.row_only.retain(|_, row| row.switches.retain_opt_outs());
+        Self { frequency: BTreeMap::new(), quiet_hours: None, undo: BTreeMap::new(), ..self }
     }
 
-    /// Whether an override of the class turns off a category that was created after it.
+    /// Whether a row-only opt-out of the class turns off a category that was created after it.
     pub(crate) fn inherits_opt_out(&self, class: &str, category: &str, channel: ChannelKind) -> bool {
-        self.overrides.get(class).is_some_and(|toggles| toggles.get(channel) == Some(false))
-            && !self.exempt.get(class).is_some_and(|names| names.contains(category))
+        self.row_only.get(class).is_some_and(|row| {
+            row.switches.get(channel) == Some(false)
+                && row.unaffected.as_ref().is_none_or(|names| !names.contains(category))
+        })
     }
 
     /// Removes the notes on opt-outs that are gone.
     fn prune(&mut self) {
-        self.exempt.retain(|class, _| self.overrides.get(class).is_some_and(ChannelToggles::disables_any));
-        self.refusals.retain(|class, _| self.categories.get(class).is_some_and(|toggles| toggles.all == Some(false)));
+        for row in self.row_only.values_mut().filter(|row| !row.switches.disables_any()) {
+            row.unaffected = None;
+        }
+        self.undo.retain(|class, _| self.categories.get(class).is_some_and(|toggles| toggles.all == Some(false)));
     }
 
     /// Returns the setting for a category or class. If its `all` and the channel's setting in `every` disagree, the

@@ -9,9 +9,10 @@ use belfry_core::ports::preferences::SET_WITH_RECIPIENT_TOKEN;
 use belfry_core::ports::suppressions::SuppressionEntry;
 use belfry_core::store_format::StoreFormat;
 use belfry_directory::brands::UNKNOWN_BRAND;
-use belfry_directory::preferences::request::{NewConsent, PreferencesRequest};
+use belfry_directory::categories::Catalog;
+use belfry_directory::preferences::request::{NewConsent, PreferencesPatch, PreferencesRequest};
 use belfry_directory::preferences::{ChangeOutcome, MAX_WORKSPACE_BYTES, PreferenceScope};
-use belfry_domain::preferences::{Preferences, Settings};
+use belfry_domain::preferences::Preferences;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_request::fields::{FieldProblem, Problems};
 use belfry_request::json::Node;
@@ -34,13 +35,9 @@ pub struct PreferenceAccess {
     pub(super) accept_language: String,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum SaveMode {
-    Merge,
-    /// As `Merge`, for a screen: each switch changes only its own row.
-    Switch,
-    Replace,
-}
+/// The members of a `GET` response that a `PUT` ignores.
+const READ_ONLY_FIELDS: &[&str] =
+    &["recipient", "brand", "effective", "effective_quiet_hours", "workspaces", "consents", "changed_at", "changed_by"];
 
 pub(super) fn brand_parameter(uri: &Uri) -> Result<Option<String>, Problem> {
     let mut params = QueryParams::from_uri(uri, super::PARAMETERS);
@@ -83,6 +80,11 @@ impl PreferenceAccess {
         })
     }
 
+    #[must_use]
+    pub const fn scope(&self) -> &PreferenceScope {
+        &self.scope
+    }
+
     fn actor(&self) -> &str {
         self.key_id.as_deref().unwrap_or(SET_WITH_RECIPIENT_TOKEN)
     }
@@ -106,52 +108,73 @@ impl PreferenceAccess {
         Ok(PreferencesView::new(effective, &snapshot, self))
     }
 
-    /// Stores a request's settings. `extra_fields` are allowed in the body, and ignored.
-    pub async fn save(
-        &self,
-        api: &Api,
-        body: &Node<'_>,
-        extra_fields: &[&str],
-        mode: SaveMode,
-    ) -> Result<ChangeOutcome, Problem> {
+    /// Returns the catalog, if the scope is one in which settings can be stored.
+    async fn catalog_for_writing(&self, api: &Api) -> Result<Catalog, Problem> {
         if self.require_brand(api).await?.is_some_and(|brand| !brand.workspace) {
             return Err(invalid("/query/brand", "is not a brand with `workspace: true`"));
         }
-        let catalog = api.call_store("category", api.directory.catalog(&self.scope.owner)).await?;
-        let fields = [PreferencesRequest::field_names(), extra_fields].concat();
-        let mut change = Problems::collect(|problems| {
-            Some(PreferencesRequest::read_known(body, &fields, problems)?.validate(&catalog, problems))
-        })
-        .map_err(Problem::invalid)?;
-        if let Some(field) = change.new_field() {
-            api.require_format(StoreFormat::V0_3, field).await?;
-        }
-        let screen = if mode == SaveMode::Switch {
-            let snapshot = api.call_store("preferences", api.deps.preferences.snapshot(&self.scope)).await?;
-            let rows = api.call_store("preferences", api.deps.preferences.effective(&snapshot)).await?;
-            Some((change.take_screen_changes(&snapshot), rows, snapshot))
-        } else {
-            None
-        };
-        let workspace = self.scope.workspace.as_deref();
-        let apply = |settings: &mut Settings| match mode {
-            SaveMode::Merge | SaveMode::Switch => change.merge_into(settings),
-            SaveMode::Replace => {
-                change.replace(settings, |name| workspace.is_none() && catalog.categories.find(name).is_some())
-            }
-        };
-        let edit = |preferences: &mut Preferences| {
-            preferences.edit(workspace, apply);
-            if let Some((changes, rows, snapshot)) = &screen {
-                snapshot.apply(preferences, rows, changes);
-            }
-        };
-        require_stored(
-            api.call_store("preferences", api.deps.preferences.change(&self.scope, self.actor(), edit)).await?,
-        )
+        api.call_store("category", api.directory.catalog(&self.scope.owner)).await
     }
 
-    /// Undoes an unsubscribe. `extra_fields` are as in [`Self::save`].
+    async fn store(&self, api: &Api, edit: impl Fn(&mut Preferences) + Send + Sync) -> Result<ChangeOutcome, Problem> {
+        let change = api.deps.preferences.change(&self.scope, self.actor(), edit);
+        require_stored(api.call_store("preferences", change).await?)
+    }
+
+    /// Replaces the settings with those of a request, or of a whole `GET` response.
+    pub(super) async fn replace(&self, api: &Api, body: &Node<'_>) -> Result<ChangeOutcome, Problem> {
+        let catalog = self.catalog_for_writing(api).await?;
+        let workspace = self.scope.workspace.as_deref();
+        let is_response = body.member("effective").is_some();
+        let ignored_fields: &[&str] = if is_response { READ_ONLY_FIELDS } else { &[] };
+        let fields = [PreferencesRequest::field_names(), ignored_fields].concat();
+        let mut change = Problems::collect(|problems| {
+            if is_response && body.member("brand").and_then(|brand| brand.text()) != workspace {
+                problems.add("/brand", "must equal the `brand` parameter; change it to copy into another workspace");
+            }
+            Some(PreferencesRequest::read_known(body, &fields, problems)?.validate_put(&catalog, problems))
+        })
+        .map_err(Problem::invalid)?;
+        if is_response {
+            change.replace_quiet_hours();
+        }
+        if change.has_row_only() {
+            api.require_format(StoreFormat::V0_4, "row_only").await?;
+        } else if let Some(field) = change.new_field() {
+            api.require_format(StoreFormat::V0_3, field).await?;
+        }
+        let is_kept = |name: &str| workspace.is_none() && catalog.categories.find(name).is_some();
+        self.store(api, |preferences| preferences.edit(workspace, |settings| change.replace(settings, is_kept))).await
+    }
+
+    /// Stores a request's settings, and keeps all others. `extra_fields` are allowed in the body, and ignored.
+    pub async fn update(&self, api: &Api, body: &Node<'_>, extra_fields: &[&str]) -> Result<(), Problem> {
+        let catalog = self.catalog_for_writing(api).await?;
+        let fields = [PreferencesRequest::field_names(), extra_fields].concat();
+        let PreferencesPatch { mut settings, screen } = Problems::collect(|problems| {
+            Some(PreferencesRequest::read_known(body, &fields, problems)?.validate_patch(&catalog, problems))
+        })
+        .map_err(Problem::invalid)?;
+        if let Some(field) = settings.new_field().or_else(|| screen.as_ref()?.new_field()) {
+            api.require_format(StoreFormat::V0_3, field).await?;
+        }
+        let workspace = self.scope.workspace.as_deref();
+        // The screens of version 0.4 have a token, and send neither `row_only` nor `class_enabled`.
+        if screen.is_none() && self.key_id.is_some() {
+            let edit = |preferences: &mut Preferences| preferences.edit(workspace, |level| settings.merge_into(level));
+            return self.store(api, edit).await.map(drop);
+        }
+        let snapshot = api.call_store("preferences", api.deps.preferences.snapshot(&self.scope)).await?;
+        let rows = api.call_store("preferences", api.deps.preferences.effective(&snapshot)).await?;
+        let screen = screen.unwrap_or_else(|| settings.take_screen_changes(&snapshot, &rows));
+        let edit = |preferences: &mut Preferences| {
+            preferences.edit(workspace, |level| settings.merge_into(level));
+            snapshot.apply(preferences, &rows, &screen);
+        };
+        self.store(api, edit).await.map(drop)
+    }
+
+    /// Undoes an unsubscribe. `extra_fields` are as in [`Self::update`].
     pub async fn resubscribe(
         &self,
         api: &Api,

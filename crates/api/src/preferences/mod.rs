@@ -16,7 +16,7 @@ use belfry_request::instant::rfc3339;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use self::access::{PreferenceAccess, SaveMode, brand_parameter};
+use self::access::{PreferenceAccess, brand_parameter};
 use self::view::PreferencesView;
 use crate::openapi::{BodyProblems, ConflictProblems, Identifier, PathIdProblems};
 use crate::problem::Problem;
@@ -36,7 +36,11 @@ pub(crate) const PARAMETERS: &[&str] = &["brand"];
 /// stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
 ///
 /// An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also keeps the settings
-/// of the stored categories that it omits.
+/// of the stored categories that it omits. Without `row_only`, an entry of `categories` that is repeated unchanged stays
+/// row-only if it was.
+///
+/// The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored, and it removes the
+/// stored `quiet_hours` if it has none.
 #[utoipa::path(
     put,
     path = "/v1/preferences/{id}",
@@ -62,7 +66,7 @@ pub async fn put(
 ) -> Result<(StatusCode, Json<PreferencesView>), Problem> {
     let access = PreferenceAccess::from_request(auth, id, request.uri(), request.headers())?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let outcome = access.save(&api, &parse_json(&body.bytes)?, &[], SaveMode::Replace).await?;
+    let outcome = access.replace(&api, &parse_json(&body.bytes)?).await?;
     let status = if outcome == ChangeOutcome::Created { StatusCode::CREATED } else { StatusCode::OK };
     Ok((status, Json(access.view(&api).await?)))
 }
@@ -72,9 +76,12 @@ pub async fn put(
 /// Stores the settings in the request and keeps all others, so concurrent changes to different settings do not
 /// overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 ///
-/// With a token, a channel under `categories` is a switch on a screen: a class's does not change its existing
-/// categories, and turning one back on restores what was there. A class's `all: false` refuses the class with all its
-/// categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores what was there.
+/// A class's setting under `categories` covers its categories. A screen uses `row_only` for its switches, and
+/// `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns the class off.
+///
+/// A token's request with neither field is read as one from a screen of version 0.4. Channels under `categories` then
+/// count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as `class_enabled`.
+/// Send `"row_only": {}` to prevent that.
 #[utoipa::path(
     patch,
     path = "/v1/preferences/{id}",
@@ -96,8 +103,7 @@ pub(crate) async fn update(
 ) -> Result<Json<PreferencesView>, Problem> {
     let access = PreferenceAccess::from_request(auth, id, request.uri(), request.headers())?;
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let mode = if access.key_id.is_some() { SaveMode::Merge } else { SaveMode::Switch };
-    access.save(&api, &parse_json(&body.bytes)?, &[], mode).await?;
+    access.update(&api, &parse_json(&body.bytes)?, &[]).await?;
     access.view(&api).await.map(Json)
 }
 

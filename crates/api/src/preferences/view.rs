@@ -1,14 +1,15 @@
 //! Response bodies of the preferences API.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::ports::preferences::{SET_ON_PREFERENCES_PAGE, SET_WITH_RECIPIENT_TOKEN};
 use belfry_directory::preferences::effective::EffectivePreference;
 use belfry_directory::preferences::request::{QuietHours, Switches};
+use belfry_directory::preferences::row_only::RowOnlyRequest;
 use belfry_directory::preferences::snapshot::Snapshot;
 use belfry_domain::ChannelKind;
 use belfry_domain::frequency::Frequency;
-use belfry_domain::preferences::{ConsentRecord, Preferences};
+use belfry_domain::preferences::{ConsentRecord, Preferences, Settings};
 use belfry_request::instant::rfc3339;
 use belfry_request::object::RequestObject as _;
 use belfry_request::schema::{Components, Object, named_schema, without};
@@ -30,7 +31,11 @@ pub struct PreferencesView {
     #[schema(nullable = false)]
     pub brand: Option<String>,
     pub every: Switches,
+    /// By category or class. It also shows the values in `row_only`.
     pub categories: BTreeMap<String, Switches>,
+    /// The settings in `categories` that apply to their own row only. Absent before version 0.5.
+    #[schema(value_type = BTreeMap<String, RowOnlyRequest>, required = false)]
+    pub row_only: BTreeMap<String, RowOnlyView>,
     #[schema(value_type = BTreeMap<String, closed_sets::Frequency>)]
     pub frequency: BTreeMap<String, Frequency>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -58,6 +63,30 @@ pub struct PreferencesView {
     pub changed_by: Option<String>,
     /// The result for every class and category.
     pub effective: Vec<EffectiveView>,
+}
+
+/// Has the schema of [`RowOnlyRequest`], so that a response can be sent back.
+#[derive(Debug, Serialize)]
+pub struct RowOnlyView {
+    #[serde(flatten)]
+    switches: Switches,
+    unaffected: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replaces: Option<Switches>,
+}
+
+fn row_only_views(settings: &Settings) -> BTreeMap<String, RowOnlyView> {
+    let mut views = BTreeMap::new();
+    for (name, row) in &settings.row_only {
+        let hidden = settings.hidden_by_row_only(name);
+        let view = RowOnlyView {
+            switches: (&row.switches).into(),
+            unaffected: row.unaffected.clone().unwrap_or_default(),
+            replaces: (!hidden.is_empty()).then(|| Switches::new(None, &hidden)),
+        };
+        views.insert(name.clone(), view);
+    }
+    views
 }
 
 /// The combined result of a recipient's preferences and the defaults, for one class or category.
@@ -218,6 +247,7 @@ impl PreferencesView {
                 .iter()
                 .map(|(name, toggles)| (name.clone(), toggles.into()))
                 .collect(),
+            row_only: row_only_views(&settings),
             frequency: settings.frequency,
             quiet_hours: settings.quiet_hours.as_ref().map(Into::into),
             effective_quiet_hours,

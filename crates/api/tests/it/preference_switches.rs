@@ -8,10 +8,13 @@ use crate::recipient_pages::visit;
 use crate::test_app::DAY;
 use crate::test_tracker::{Tracker, effective, message};
 
-/// Sets one of Ann's general switches with her token.
+/// Sets one of Ann's general switches with her token. `all` stands for the button of a whole class.
 async fn switch(tracker: &Tracker, name: &str, channel: &str, is_on: bool) -> Value {
     let grant = tracker.ok("POST /v1/recipients/ann/token", json!({"can": ["preferences"]})).await.json();
-    let body = json!({"categories": {name: {channel: is_on}}});
+    let body = match channel {
+        "all" => json!({"class_enabled": {name: is_on}}),
+        _ => json!({"row_only": {name: {channel: is_on}}}),
+    };
     let response = tracker.call_as(grant["token"].as_str().unwrap(), "PATCH /v1/preferences/ann", body).await;
     assert_eq!(response.status, 200, "{}", response.text);
     response.json()

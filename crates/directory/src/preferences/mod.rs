@@ -5,6 +5,7 @@ pub mod pages;
 pub mod refusals;
 pub mod request;
 mod retained;
+pub mod row_only;
 pub mod snapshot;
 mod subscriptions;
 mod switches;

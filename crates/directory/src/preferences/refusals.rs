@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use belfry_core::category::Categories;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::ChannelGroup;
-use belfry_domain::class_refusal::Refusal;
+use belfry_domain::class_refusal::ClassUndo;
 use belfry_domain::precedence::{Level, MessageKind, Precedence};
 use belfry_domain::preferences::Preferences;
 
@@ -68,14 +68,10 @@ impl Snapshot<'_> {
         set_switches(preferences);
         if switches().all(|(_, is_on)| !is_on) {
             let was_last = ticked(preferences).is_empty() && !ticked(&earlier).is_empty();
-            if was_last && self.allows_overrides && self.is_optional_class(class) && !self.is_refused(&earlier, class) {
+            if was_last && self.allows_row_only && self.is_optional_class(class) && !self.is_refused(&earlier, class) {
                 self.refuse(preferences, class, true);
             }
-        } else if earlier
-            .level(workspace)
-            .and_then(|level| level.refusals.get(class))
-            .is_some_and(|refusal| refusal.implied)
-        {
+        } else if earlier.level(workspace).and_then(|level| level.undo.get(class)).is_some_and(|undo| undo.implied) {
             earlier.edit(workspace, |settings| settings.undo_refusal(class));
             set_switches(&mut earlier);
             if ticked(&earlier) == ticked(preferences) {
@@ -150,12 +146,12 @@ impl Snapshot<'_> {
         let is_off = self.is_off(preferences, class);
         preferences.edit(self.scope.workspace.as_deref(), |settings| {
             if is_off && settings.refuses(class) {
-                settings.refusals.entry(class.to_owned()).and_modify(Refusal::make_explicit);
+                settings.undo.entry(class.to_owned()).and_modify(ClassUndo::make_explicit);
                 return;
             }
-            let refusal = settings.refuse(class, &self.names_in(class), is_implied);
-            if self.allows_overrides {
-                settings.refusals.insert(class.to_owned(), refusal);
+            let undo = settings.refuse(class, &self.names_in(class), is_implied);
+            if self.allows_row_only {
+                settings.undo.insert(class.to_owned(), undo);
             }
         });
     }
@@ -167,17 +163,17 @@ impl Snapshot<'_> {
         }
         let names = self.names_in(class);
         for settings in preferences.workspaces.values_mut().filter(|settings| settings.has_opt_in(class, &names)) {
-            let mut refusal = settings.refuse(class, &names, false);
-            refusal.follows_general = true;
-            if self.allows_overrides {
-                settings.refusals.insert(class.to_owned(), refusal);
+            let mut undo = settings.refuse(class, &names, false);
+            undo.follows_general = true;
+            if self.allows_row_only {
+                settings.undo.insert(class.to_owned(), undo);
             }
         }
     }
 
     fn restore(&self, preferences: &mut Preferences, class: &str) {
         for settings in preferences.workspaces.values_mut().filter(|_| self.scope.workspace.is_none()) {
-            if settings.refusals.get(class).is_some_and(|refusal| refusal.follows_general) {
+            if settings.undo.get(class).is_some_and(|undo| undo.follows_general) {
                 settings.undo_refusal(class);
             }
         }
@@ -198,7 +194,7 @@ impl Snapshot<'_> {
         let rules = Precedence { preferences, ..self.precedence(self.kind(class)) };
         let mut groups = ChannelGroup::ALL.to_vec();
         groups.retain(|group| group.channels().all(|channel| rules.decide(channel).level != own_level));
-        groups.retain(|group| self.allows_overrides || ChannelKind::find_newer(group.channels()).is_none());
+        groups.retain(|group| self.allows_row_only || ChannelKind::find_newer(group.channels()).is_none());
         for group in groups {
             self.set_switch(preferences, class, &Vec::from_iter(group.channels()), true);
         }

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use belfry_domain::channel::ChannelGroup;
-use belfry_domain::class_refusal::Refusal;
+use belfry_domain::class_refusal::ClassUndo;
 use belfry_domain::frequency::Frequency;
-use belfry_domain::preferences::{ChannelToggles, Settings};
+use belfry_domain::preferences::{ChannelToggles, Settings, remove_from};
 use belfry_domain::quiet_hours::{OwnQuietHours, parse_time_of_day};
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::closed_sets;
@@ -18,7 +17,9 @@ use belfry_request::schema::{Components, Kind, SchemaOrRef, ToSchema, reference}
 use serde::{Deserialize, Serialize};
 use utoipa::openapi::{ObjectBuilder, OneOfBuilder, Type};
 
+use super::effective::EffectivePreference;
 use super::refusals::{ClassChange, ScreenChanges};
+use super::row_only::{RowOnlyRequest, RowReplacement, take_groups};
 use super::snapshot::Snapshot;
 use crate::categories::Catalog;
 
@@ -36,6 +37,13 @@ request! {
             nested().then(QuietHours::validate).doc_kind(Kind::Custom(nullable::<QuietHours>)),
         /// Stored switches to remove, so that they fall back to more general ones. Applied before the other fields.
         pub unset: Vec<SwitchName> = list(MAX_UNSET_SWITCHES, nested::<SwitchName>()),
+        /// Settings that apply to one row of a screen only, by category or class. A class's do not change its existing
+        /// categories. In a `PATCH`, turning one back on restores what was there.
+        pub row_only: Option<BTreeMap<String, RowOnlyRequest>> =
+            custom(Kind::Custom(map_schema_of::<RowOnlyRequest>), read_rows),
+        /// By class. False turns the class off with all its categories, channels and opt-ins, and true restores what was
+        /// there. Allowed only in a `PATCH`.
+        pub class_enabled: Option<BTreeMap<String, bool>> = custom(Kind::Custom(booleans_schema), read_booleans),
     }
 
     /// One of a recipient's switches.
@@ -73,7 +81,8 @@ request! {
         /// `all` and the channel's setting here disagree, the channel is off.
         pub every: Option<Switches> = nested::<Switches>(),
         /// Settings by category or class. A class's cover its categories. Required classes cannot be turned off.
-        pub categories: Option<BTreeMap<String, Switches>> = custom(Kind::Custom(categories_schema), read_categories),
+        pub categories: Option<BTreeMap<String, Switches>> =
+            custom(Kind::Custom(map_schema_of::<Switches>), read_categories),
         /// How often to send, by category or class. `null` removes a choice.
         pub frequency: Option<BTreeMap<String, Option<Frequency>>> =
             custom(Kind::Custom(frequencies_schema), read_frequencies),
@@ -136,13 +145,8 @@ impl SwitchName {
             name => toggles.channels.retain(|channel, _| channel.name() != name),
         };
         let Some(category) = &self.category else { return remove(&mut settings.every) };
-        for by_name in [&mut settings.categories, &mut settings.overrides] {
-            let Some(toggles) = by_name.get_mut(category) else { continue };
-            remove(toggles);
-            if *toggles == ChannelToggles::default() {
-                by_name.remove(category);
-            }
-        }
+        remove_from(&mut settings.categories, category, remove);
+        remove_from(&mut settings.row_only, category, remove);
     }
 }
 
@@ -155,8 +159,12 @@ fn nullable<T: ToSchema>(components: &mut Components) -> SchemaOrRef {
     OneOfBuilder::new().item(reference::<T>(components)).item(ObjectBuilder::new().schema_type(Type::Null)).into()
 }
 
-fn categories_schema(components: &mut Components) -> SchemaOrRef {
-    map_schema(reference::<Switches>(components))
+fn map_schema_of<T: ToSchema>(components: &mut Components) -> SchemaOrRef {
+    map_schema(reference::<T>(components))
+}
+
+fn booleans_schema(_: &mut Components) -> SchemaOrRef {
+    map_schema(ObjectBuilder::new().schema_type(Type::Boolean).into())
 }
 
 fn frequencies_schema(components: &mut Components) -> SchemaOrRef {
@@ -175,12 +183,27 @@ fn time_of_day<'a>() -> Rule<impl Reader<'a, String>> {
         .doc_pattern("^([01][0-9]|2[0-3]):[0-5][0-9]$")
 }
 
-fn read_categories(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, Switches>> {
+fn read_map<'a, T>(
+    node: &Node<'a>,
+    problems: &mut Problems,
+    read: impl Fn(&Node<'a>, &mut Problems) -> Option<T>,
+) -> Option<BTreeMap<String, T>> {
     require_object(node, problems)?;
-    let entries = members(node).filter_map(|(name, node)| {
-        Some((name.to_owned(), problems.within(name, |problems| Switches::read_object(node, problems))?))
-    });
+    let entries = members(node)
+        .filter_map(|(name, node)| Some((name.to_owned(), problems.within(name, |problems| read(node, problems))?)));
     Some(entries.collect())
+}
+
+fn read_categories(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, Switches>> {
+    read_map(node, problems, Switches::read_object)
+}
+
+fn read_rows(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, RowOnlyRequest>> {
+    read_map(node, problems, RowOnlyRequest::read_object)
+}
+
+fn read_booleans(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, bool>> {
+    read_map(node, problems, |node, problems| rules::boolean().read(node, problems))
 }
 
 fn read_frequencies(node: &Node<'_>, problems: &mut Problems) -> Option<BTreeMap<String, Option<Frequency>>> {
@@ -200,6 +223,15 @@ pub struct SettingsChange {
     frequency: Option<BTreeMap<String, Option<Frequency>>>,
     quiet_hours: Option<Option<OwnQuietHours>>,
     unset: Vec<SwitchName>,
+    /// Only in a `PUT`.
+    row_only: Option<BTreeMap<String, RowReplacement>>,
+}
+
+/// A validated `PATCH`.
+pub struct PreferencesPatch {
+    pub settings: SettingsChange,
+    /// Applied after `settings`. `None` if the request has neither `row_only` nor `class_enabled`.
+    pub screen: Option<ScreenChanges>,
 }
 
 impl SettingsChange {
@@ -207,16 +239,32 @@ impl SettingsChange {
     #[must_use]
     pub fn new_field(&self) -> Option<&'static str> {
         let has_frequency = self.frequency.iter().flatten().any(|(_, choice)| choice.is_some());
-        let channels = self.categories.values().chain([&self.every]).flat_map(|toggles| toggles.channels.keys());
+        let rows = self.row_only.iter().flatten().flat_map(|(_, row)| [&row.switches, &row.hidden]);
+        let all_toggles = self.categories.values().chain([&self.every]).chain(rows);
+        let channels = all_toggles.flat_map(|toggles| toggles.channels.keys());
         has_frequency
             .then_some("frequency")
             .or(matches!(self.quiet_hours, Some(Some(_))).then_some("quiet_hours"))
             .or(ChannelKind::find_newer(channels.copied()))
     }
 
-    /// Removes and returns the settings that a screen's controls stand for: a whole class, or one category on one group
-    /// of channels.
-    pub fn take_screen_changes(&mut self, snapshot: &Snapshot<'_>) -> ScreenChanges {
+    #[must_use]
+    pub fn has_row_only(&self) -> bool {
+        self.row_only.as_ref().is_some_and(|rows| !rows.is_empty())
+    }
+
+    /// Makes an omitted `quiet_hours` remove the stored ones.
+    pub fn replace_quiet_hours(&mut self) {
+        self.quiet_hours.get_or_insert(None);
+    }
+
+    /// Reads the request as one from a screen of version 0.4, which had no `row_only` or `class_enabled`. Removes and
+    /// returns the settings that stand for those. Such a screen has no switch for a class that is not one of its `rows`,
+    /// so that class's channels stay plain settings, and cover its categories.
+    pub fn take_screen_changes(&mut self, snapshot: &Snapshot<'_>, rows: &[EffectivePreference]) -> ScreenChanges {
+        let has_row = |name: &str| {
+            rows.iter().any(|row| row.category == name && row.is_in_use && !row.channels_in_use.is_empty())
+        };
         let mut classes = BTreeMap::new();
         self.unset.retain(|SwitchName { category, channel }| {
             let class =
@@ -226,19 +274,16 @@ impl SettingsChange {
         });
         let mut switches = BTreeMap::new();
         self.categories.retain(|name, toggles| {
+            if !toggles.channels.is_empty() && snapshot.has_categories(name) && !has_row(name.as_str()) {
+                return true;
+            }
             if let Some(is_on) = toggles.all.take_if(|_| snapshot.is_optional_class(name)) {
                 classes.insert(name.clone(), if is_on { ClassChange::OptIn } else { ClassChange::Refuse });
             }
             if toggles.all.is_some() {
                 return true;
             }
-            for &group in ChannelGroup::ALL {
-                let mut values = group.channels().map(|channel| toggles.get(channel));
-                if let Some(is_on) = values.next().flatten().filter(|first| values.all(|value| value == Some(*first))) {
-                    switches.insert((name.clone(), group), is_on);
-                }
-            }
-            toggles.channels.retain(|channel, _| !switches.contains_key(&(name.clone(), channel.spec().group)));
+            switches.extend(take_groups(toggles).into_iter().map(|(group, is_on)| ((name.clone(), group), is_on)));
             !toggles.channels.is_empty()
         });
         ScreenChanges { classes, switches }
@@ -250,16 +295,16 @@ impl SettingsChange {
         settings.every.merge(&self.every);
         for (name, toggles) in &self.categories {
             settings.categories.entry(name.clone()).or_default().merge(toggles);
-            settings.remove_overrides(name, &Vec::from_iter(toggles.channels.keys().copied()));
+            settings.remove_row_only(name, &Vec::from_iter(toggles.channels.keys().copied()));
             if toggles.disables_any() {
                 settings.forget_refused_opt_ins(name);
             }
             if toggles.all.is_some() {
-                settings.refusals.entry(name.clone()).and_modify(Refusal::make_explicit);
+                settings.undo.entry(name.clone()).and_modify(ClassUndo::make_explicit);
             }
-            // Expo would still follow an override of APNs or FCM.
-            if let Some(overrides) = settings.overrides.get_mut(name) {
-                overrides.channels.extend(toggles.channels.get_key_value(&ChannelKind::Expo));
+            // Expo would still follow a row-only setting of APNs or FCM.
+            if let Some(row) = settings.row_only.get_mut(name) {
+                row.switches.channels.extend(toggles.channels.get_key_value(&ChannelKind::Expo));
             }
         }
         for (name, choice) in self.frequency.iter().flatten() {
@@ -280,7 +325,8 @@ impl SettingsChange {
         every.retain_opt_outs();
         let mut categories = self.categories.clone();
         categories.retain(|_, toggles| toggles.retain_opt_outs());
-        Self { every, categories, frequency: None, quiet_hours: None, unset: Vec::new() }.merge_into(settings);
+        Self { every, categories, frequency: None, quiet_hours: None, unset: Vec::new(), row_only: None }
+            .merge_into(settings);
     }
 
     /// Replaces the settings, but keeps an omitted `frequency` or `quiet_hours`. A request with neither may come from a
@@ -289,7 +335,7 @@ impl SettingsChange {
         let may_be_old = self.frequency.is_none() && self.quiet_hours.is_none();
         let shown = settings.merged_categories();
         let mut previous = std::mem::replace(&mut settings.categories, shown.clone());
-        let mut overrides = std::mem::take(&mut settings.overrides);
+        let mut row_only = std::mem::take(&mut settings.row_only);
         settings.every = ChannelToggles::default();
         settings.categories.retain(|name, _| may_be_old && is_category(name) && !self.categories.contains_key(name));
         if self.every.disables_any() || self.categories.values().any(ChannelToggles::disables_any) {
@@ -300,18 +346,48 @@ impl SettingsChange {
             settings.frequency.clear();
         }
         self.merge_into(settings);
-        // Writing back what was read must not make a class's switch cover its categories.
-        overrides.retain(|name, _| settings.categories.get(name) == shown.get(name));
-        for name in overrides.keys() {
+        if let Some(rows) = &self.row_only {
+            for (name, row) in rows {
+                row.store(name, self.categories.get(name), settings);
+            }
+            return;
+        }
+        // A program that writes back only the fields that it knows must not make a row's switch cover a whole class.
+        row_only.retain(|name, _| settings.categories.get(name) == shown.get(name));
+        for name in row_only.keys() {
             settings.categories.remove(name);
             settings.categories.extend(previous.remove_entry(name));
         }
-        settings.overrides = overrides;
+        settings.row_only = row_only;
     }
 }
 
 impl PreferencesRequest {
+    pub fn validate_patch(mut self, catalog: &Catalog, problems: &mut Problems) -> PreferencesPatch {
+        let has_screen_field = self.row_only.is_some() || self.class_enabled.is_some();
+        let mut screen = ScreenChanges::default();
+        screen.add_rows(self.row_only.take().unwrap_or_default(), catalog, problems);
+        screen.add_classes(self.class_enabled.take().unwrap_or_default(), catalog, problems);
+        PreferencesPatch { settings: self.validate(catalog, problems), screen: has_screen_field.then_some(screen) }
+    }
+
+    pub fn validate_put(mut self, catalog: &Catalog, problems: &mut Problems) -> SettingsChange {
+        let mut row_only = self.row_only.is_some().then(BTreeMap::new);
+        for (name, request) in self.row_only.take().into_iter().flatten() {
+            let row = RowReplacement::validate(&name, request, catalog, problems);
+            row_only.get_or_insert_default().insert(name, row);
+        }
+        SettingsChange { row_only, ..self.validate(catalog, problems) }
+    }
+
+    /// Validates a request that has only plain settings, as in an import.
     pub fn validate(mut self, catalog: &Catalog, problems: &mut Problems) -> SettingsChange {
+        if self.row_only.is_some() {
+            problems.add("/row_only", "is allowed only in a PUT or PATCH of /v1/preferences/{id}");
+        }
+        if self.class_enabled.is_some() {
+            problems.add("/class_enabled", "is allowed only in a PATCH of /v1/preferences/{id}");
+        }
         let quiet_hours =
             if self.quiet_hours.is_null() { Some(None) } else { self.quiet_hours.take(problems).map(Some) };
         for (index, switch) in self.unset.iter().enumerate() {
@@ -328,17 +404,7 @@ impl DefaultSettings {
         let categories: BTreeMap<_, _> =
             self.categories.into_iter().flatten().map(|(name, switches)| (name, switches.into_toggles())).collect();
         for (name, toggles) in &categories {
-            let pointer = child_pointer("/categories", name);
-            if let Some(class) = problems.check(&pointer, catalog.class_of(name))
-                && catalog.is_required(class)
-                && toggles.disables_any()
-            {
-                let verb = if class == name { "is" } else { "is in" };
-                problems.add(
-                    pointer,
-                    format!("{verb} a required class and cannot be turned off; omit it or set it to true"),
-                );
-            }
+            check_can_turn_off(&child_pointer("/categories", name), name, toggles, catalog, problems);
         }
         for (name, choice) in self.frequency.iter().flatten() {
             if let Some(choice) = choice {
@@ -351,7 +417,25 @@ impl DefaultSettings {
             frequency: self.frequency,
             quiet_hours: None,
             unset: Vec::new(),
+            row_only: None,
         }
+    }
+}
+
+/// Reports an unknown name, or an opt-out from a required class.
+pub(super) fn check_can_turn_off(
+    pointer: &str,
+    name: &str,
+    toggles: &ChannelToggles,
+    catalog: &Catalog,
+    problems: &mut Problems,
+) {
+    if let Some(class) = problems.check(pointer, catalog.class_of(name))
+        && catalog.is_required(class)
+        && toggles.disables_any()
+    {
+        let verb = if class == name { "is" } else { "is in" };
+        problems.add(pointer, format!("{verb} a required class and cannot be turned off; omit it or set it to true"));
     }
 }
 

@@ -27,7 +27,7 @@ pub struct Snapshot<'a> {
     pub(super) addresses: Vec<LinkedAddress>,
     /// The active suppressions of `addresses`, and the unsubscribes that follow the recipient from other addresses.
     pub(super) suppressions: Vec<SuppressionEntry>,
-    pub(super) allows_overrides: bool,
+    pub(super) allows_row_only: bool,
     defaults: LoadedDefaults,
     now: UnixMs,
 }
@@ -46,7 +46,7 @@ impl PreferenceService {
         let mut suppressions = self.load_suppressions(scope, &addresses).await?;
         suppressions.retain(|entry| !entry.is_expired(now));
         suppressions.sort_by_key(|entry| (entry.kind, entry.since));
-        let allows_overrides = self.platform.format.allows(StoreFormat::V0_4).await?;
+        let allows_row_only = self.platform.format.allows(StoreFormat::V0_4).await?;
         Ok(Snapshot {
             scope,
             catalog: Catalog {
@@ -58,7 +58,7 @@ impl PreferenceService {
             time_zone: profile.time_zone,
             addresses,
             suppressions,
-            allows_overrides,
+            allows_row_only,
             defaults,
             now,
         })

@@ -22,10 +22,15 @@ impl Switch<'_> {
         self.kind.category == self.kind.class
     }
 
-    fn store(self, preferences: &mut Preferences, is_on: bool, as_override: bool) {
+    fn store(self, preferences: &mut Preferences, is_on: bool, is_row_only: bool) {
         preferences.edit(self.kind.brand, |settings| {
-            let by_name = if as_override { &mut settings.overrides } else { &mut settings.categories };
-            by_name.entry(self.kind.category.to_owned()).or_default().set(self.channels.iter().copied(), is_on);
+            let name = self.kind.category.to_owned();
+            let toggles = if is_row_only {
+                &mut settings.row_only.entry(name).or_default().switches
+            } else {
+                settings.categories.entry(name).or_default()
+            };
+            toggles.set(self.channels.iter().copied(), is_on);
         });
     }
 
@@ -73,18 +78,17 @@ impl Snapshot<'_> {
         }
         let switch = Switch { kind: MessageKind { brand, ..self.kind(name) }, channels };
         let before = preferences.clone();
-        preferences.edit(brand, |settings| settings.remove_overrides(name, channels));
+        preferences.edit(brand, |settings| settings.remove_row_only(name, channels));
         if is_on {
             self.turn_on(switch, &before, preferences);
         } else {
             let must_restore =
                 preferences.level(brand).is_some_and(|settings| switch.has_settings_to_restore(settings));
-            switch.store(preferences, false, self.allows_overrides && (must_restore || self.has_categories(name)));
+            switch.store(preferences, false, self.allows_row_only && (must_restore || self.has_categories(name)));
             preferences.edit(brand, |settings| {
                 settings.forget_refused_opt_ins(name);
-                if self.has_categories(name) {
-                    let categories = self.catalog.categories_in(name).map(str::to_owned);
-                    settings.exempt.insert(name.to_owned(), categories.collect());
+                if let Some(row) = settings.row_only.get_mut(name).filter(|_| self.has_categories(name)) {
+                    row.unaffected = Some(self.catalog.categories_in(name).map(str::to_owned).collect());
                 }
             });
         }
@@ -100,12 +104,12 @@ impl Snapshot<'_> {
             // Push may have been on for only some of its services before it was turned off.
             on_count == shown.len() || (on_count > 0 && preferences != before)
         };
-        let keeps_class_setting = self.allows_overrides && self.has_categories(kind.category);
+        let keeps_class_setting = self.allows_row_only && self.has_categories(kind.category);
         if !is_done(preferences) && !keeps_class_setting {
             preferences.edit(kind.brand, |settings| settings.remove_settings(kind.category, channels));
         }
         if !is_done(preferences) {
-            switch.store(preferences, true, self.allows_overrides && switch.is_class());
+            switch.store(preferences, true, self.allows_row_only && switch.is_class());
         }
     }
 

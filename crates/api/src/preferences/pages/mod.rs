@@ -5,7 +5,7 @@ mod controls;
 mod form;
 mod layout;
 mod topics;
-pub(super) mod translations;
+pub(crate) mod translations;
 mod view;
 
 use axum::extract::{Path, Request, State};
