@@ -323,6 +323,7 @@ impl AppComponents {
             suppressions: self.stores.suppressions.clone(),
             preferences: self.stores.preferences.clone(),
             defaults: Some(services.directory.defaults.clone()),
+            holders: Some(services.directory.recipients.clone()),
             digests: self.stores.digests.clone(),
             pauses: self.pauses.clone(),
             endpoints: Some(Arc::new(services.webhook_endpoints())),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::consent::{Consent, ConsentQuery};
+use belfry_core::policy::holders::HolderSource as _;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::NewNotification;
 use belfry_core::timeout::with_timeout;
@@ -19,15 +20,27 @@ use super::IntakeService;
 /// Timeout for the consent lookup during an accept.
 const CONSENT_LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 
+pub(super) struct ConsentCheck {
+    /// What to record for each item once it is stored.
+    pub events_by_item: Vec<Vec<TelemetryEvent>>,
+    /// Whether the holders of an address could not be read. The batch must then not be claimed at accept, because such a
+    /// claim does not read them again.
+    pub has_unchecked_holders: bool,
+}
+
 impl IntakeService {
-    pub(super) async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>> {
+    pub(super) async fn check_consent(&self, batch: &mut [NewNotification]) -> ConsentCheck {
         let policy = (self.platform.policy)();
         let (mut delivery_positions, mut queries) = (Vec::new(), Vec::new());
         for (item_index, new_notification) in batch.iter().enumerate() {
-            let Some(class) = policy.classes.get(&new_notification.notification.class) else { continue };
+            let NewNotification { notification, inputs, .. } = new_notification;
+            let Some(class) = policy.classes.get(&notification.class) else { continue };
             for (delivery_index, delivery) in new_notification.deliveries.iter().enumerate() {
-                let query = ConsentQuery::new(delivery, &new_notification.notification, class.required)
-                    .with_phone_hashes(|| phone::hashes_in_inputs(&self.platform.secret, &new_notification.inputs));
+                let mut query = ConsentQuery::new(delivery, notification, class.required)
+                    .with_phone_hashes(|| phone::hashes_in_inputs(&self.platform.secret, inputs));
+                if policy.offers_unsubscribe(&class.name) {
+                    query.include_holders(self.directory.recipients.address_sent_alone(delivery, notification, inputs));
+                }
                 if !query.is_empty() || policy.admission_rules(&class.name).defaults.disables_any() {
                     delivery_positions.push((item_index, delivery_index, class));
                     queries.push(query);
@@ -36,8 +49,9 @@ impl IntakeService {
         }
         let mut events_by_item = vec![Vec::new(); batch.len()];
         if queries.is_empty() {
-            return events_by_item;
+            return ConsentCheck { events_by_item, has_unchecked_holders: false };
         }
+        let includes_holders = queries.iter().any(ConsentQuery::includes_holders);
         let mut store_error = None;
         for ((item_index, delivery_index, class), consent) in
             delivery_positions.into_iter().zip(self.lookup_consent_with_timeout(queries).await)
@@ -62,10 +76,11 @@ impl IntakeService {
                 new_notification.deliveries[delivery_index] = suppressed_delivery;
             }
         }
+        let has_unchecked_holders = includes_holders && store_error.is_some();
         if let Some(error) = store_error {
             self.platform.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "wishes", error });
         }
-        events_by_item
+        ConsentCheck { events_by_item, has_unchecked_holders }
     }
 
     /// Looks up consent with a short timeout, so that a hanging shard does not block accepts bound for other shards.
@@ -91,6 +106,7 @@ fn suppress_if_blocked(
         rules,
         suppressions: &consent.suppressions,
         preferences: &consent.preferences,
+        holders: &consent.holders,
         tenant_defaults: consent.defaults.for_kind(subject.kind()),
         max_expiry: delivery.expires_at,
         time_zone: None,

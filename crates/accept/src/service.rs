@@ -168,7 +168,7 @@ impl Intake for IntakeService {
     }
 
     async fn apply_suppressions(&self, batch: &mut [NewNotification]) -> Vec<Vec<TelemetryEvent>> {
-        Self::apply_suppressions(self, batch).await
+        self.check_consent(batch).await.events_by_item
     }
 
     async fn accept(&self, caller: &Caller, candidates: Vec<Candidate>) -> Result<Vec<AcceptOutcome>> {

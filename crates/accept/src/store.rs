@@ -105,13 +105,16 @@ impl IntakeService {
         if batch.iter().any(|planned| planned.notification.collapse.is_some()) {
             Box::pin(self.keep_shared_groups_before_format_0_5(&mut batch)).await?;
         }
-        let events = self.apply_suppressions(&mut batch).await;
+        let consent = self.check_consent(&mut batch).await;
         self.assign_digest_slots(&mut batch).await?;
-        let summaries: Vec<IntentSummary> =
-            batch.iter().zip(events).map(|(planned, events)| IntentSummary::new(planned, events)).collect();
+        let summaries: Vec<IntentSummary> = batch
+            .iter()
+            .zip(consent.events_by_item)
+            .map(|(planned, events)| IntentSummary::new(planned, events))
+            .collect();
         let tracer_and_traces =
             self.platform.telemetry.tracer().map(|tracer| (tracer, Vec::from_iter(batch.iter().map(AcceptTrace::new))));
-        let store_results = self.store_batch(batch).await?;
+        let store_results = self.store_batch(batch, !consent.has_unchecked_holders).await?;
         if let Some((tracer, traces)) = tracer_and_traces {
             traces.iter().zip(&store_results).for_each(|(trace, outcome)| tracer.record_accept(trace, outcome));
         }
@@ -151,9 +154,9 @@ impl IntakeService {
 
     /// Stores the batch through this node's worker if the worker can send any of its deliveries immediately. Otherwise
     /// the worker returns the batch as `Err`, and the batch is stored directly.
-    async fn store_batch(&self, batch: Vec<NewNotification>) -> Result<Vec<AcceptResult>, StoreError> {
+    async fn store_batch(&self, batch: Vec<NewNotification>, may_claim: bool) -> Result<Vec<AcceptResult>, StoreError> {
         let store = &self.deliveries;
-        let worker_result = match self.worker.get().and_then(Weak::upgrade) {
+        let worker_result = match self.worker.get().filter(|_| may_claim).and_then(Weak::upgrade) {
             Some(worker) => worker.try_accept(store, batch),
             None => Err(batch),
         };

@@ -20,6 +20,9 @@ use super::view::describe_destination;
 pub struct FindArgs {
     #[command(flatten)]
     filters: NotificationFilters,
+    /// With --recipient, also find what was sent to their stored email address or phone number alone
+    #[arg(long, requires = "recipient")]
+    include_addresses: bool,
     /// Maximum number of results, up to 100
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u16).range(1..=100))]
     limit: u16,
@@ -51,8 +54,12 @@ async fn search(client: &Client, args: &FindArgs) -> Result<RawPage, CommandErro
     let limit = usize::from(args.limit);
     let mut pager = Pager::new(args.cursor.clone());
     let mut results = RawPage::default();
+    let mut filter = args.filters.to_json();
+    if args.include_addresses {
+        filter.insert("include_addresses".into(), true.into());
+    }
     while results.data.len() < limit {
-        let request = search_request(args.filters.to_json(), limit - results.data.len());
+        let request = search_request(filter.clone(), limit - results.data.len());
         let Some(response) = client.next_page(&mut pager, &request, flag_for_pointer).await? else { break };
         let mut page: RawPage = response.parse("a page of notifications")?;
         page.data.splice(..0, results.data);

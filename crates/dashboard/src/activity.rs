@@ -9,7 +9,7 @@ use belfry_admin::content::MAX_SUMMARIES;
 use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::notifications::Id;
-use belfry_api::notifications::lists::{LIST_PARAMETERS, Search, load_page};
+use belfry_api::notifications::lists::{LIST_PARAMETERS, NotificationSearch, Search, load_page};
 use belfry_api::notifications::view::{NotificationList, NotificationView};
 use belfry_api::paging::Page;
 use belfry_api::problem::{Code, Problem};
@@ -47,8 +47,7 @@ request! {
 }
 
 struct ActivityRequest {
-    query: SearchQuery,
-    address_variant_hashes: Vec<String>,
+    search: NotificationSearch,
     /// Whether the request has a filter that could identify a person, which requires the support permission.
     has_support_filter: bool,
     known_head: Option<String>,
@@ -82,9 +81,10 @@ fn parse_request(api: &Api, caller: &Caller, json: &Node<'_>) -> Result<Activity
     let is_support_filter =
         |name: &str| Search::field_names().contains(&name) && name != "asked_by" && !LIST_PARAMETERS.contains(&name);
     ActivitySearch::parse_with(json, |ActivitySearch { search, provider, head, refresh }, problems| {
+        let mut search = search.validate(api, caller, problems);
+        search.query.provider = provider;
         Some(ActivityRequest {
-            address_variant_hashes: search.filter.address_variant_hashes(api),
-            query: SearchQuery { provider, ..search.into_query(api, caller, problems) },
+            search,
             has_support_filter: members(json).any(|(name, _)| is_support_filter(name)),
             known_head: head,
             refresh_ids: refresh,
@@ -119,16 +119,12 @@ pub(crate) async fn list(
     let newest_page =
         api.call_store("search", api.deps.deliveries.search(SearchQuery { limit: 1, ..unfiltered_query() })).await?;
     let head = newest_page.records.first().map(|record| record.notification.id.to_string()).unwrap_or_default();
-    let is_unchanged = request.known_head.as_ref() == Some(&head) && !filters_on_mutable_field(&request.query);
-    let page = if is_unchanged {
-        Page::new([], None)
-    } else {
-        load_page(&api, request.query, &request.address_variant_hashes).await?.0
-    };
+    let is_unchanged = request.known_head.as_ref() == Some(&head) && !filters_on_mutable_field(&request.search.query);
+    let page = if is_unchanged { Page::new([], None) } else { load_page(&api, request.search).await?.0 };
     let refreshed = if request.refresh_ids.is_empty() {
         Vec::new()
     } else {
-        load_page(&api, SearchQuery { ids: Some(request.refresh_ids), ..unfiltered_query() }, &[]).await?.0.data
+        load_page(&api, SearchQuery { ids: Some(request.refresh_ids), ..unfiltered_query() }.into()).await?.0.data
     };
     let group_and_key_ids =
         page.data.iter().flat_map(|row| [row.group.clone(), row.asked_by.clone()]).flatten().collect();

@@ -2,6 +2,7 @@
 
 mod activity;
 mod assets;
+mod audiences;
 mod drill;
 mod due;
 mod installation;
@@ -21,6 +22,7 @@ mod routes;
 mod rules;
 mod session_auth;
 mod sso;
+mod stop_email;
 mod users;
 
 use std::sync::Arc;

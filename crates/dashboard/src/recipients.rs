@@ -71,6 +71,18 @@ fn address_terms(text: &str) -> Vec<String> {
     }
 }
 
+/// Whether `id` is an email address or phone number that is neither stored as a recipient's id, nor used as one in a
+/// notification. Nothing would read its preferences.
+pub(crate) async fn is_unknown_address(api: &Api, owner: &Owner, id: &str) -> Result<bool, Problem> {
+    let is_address = address::parse_email(id).is_ok() || address::parse_phone(id).is_ok();
+    if !is_address || api.call_store("recipient", api.directory.recipients.get_recipient(owner, id)).await?.is_some() {
+        return Ok(false);
+    }
+    let recipient = Some(named_recipient(api, owner, id.to_owned()));
+    let query = SearchQuery { recipient, limit: 1, ..SearchQuery::for_owner(owner.clone()) };
+    Ok(api.call_store("search", api.deps.deliveries.search(query)).await?.records.is_empty())
+}
+
 pub(crate) async fn list(
     State(api): State<SharedApi>,
     admin: AdminExtension,
@@ -133,18 +145,20 @@ pub(crate) async fn read(api: State<SharedApi>, auth: Authorized<CanReadOrSend>,
     let preferences =
         PreferenceAccess::new(owner.clone(), Some(auth.key.id.clone()), id.clone(), brand).view(&api).await?;
     let destinations = api.call_store("destination", api.directory.destinations.list(&owner, &id)).await?;
+    let preferences_apply = !is_unknown_address(&api, &owner, &id).await?;
     let topic_views = Vec::from_iter(topics.items.into_iter().map(RecipientTopicView::from));
     Ok(Json(json!({
         "stored": stored,
         "destinations": Vec::from_iter(destinations.into_iter().map(DestinationView::masked)),
         "preferences": preferences,
+        "preferences_apply": preferences_apply,
         "topics": {"data": topic_views, "has_more": topics.next_cursor.is_some()},
         "suppressions": suppressions,
     })))
 }
 
 /// Returns the active suppressions of a recipient's stored addresses and of the addresses in their latest
-/// notifications.
+/// notifications. An id that is not stored may itself be an address.
 async fn find_suppressions(
     api: &Api,
     owner: &Owner,
@@ -160,10 +174,10 @@ async fn find_suppressions(
         });
         addresses.extend(recipient_deliveries.map(|delivery| (delivery.channel, delivery.address_hash.clone())));
     }
-    let email = profile.and_then(|profile| Some((ChannelKind::Email, &profile.email.as_ref()?.email)));
-    let phone =
-        ChannelKind::matching(ChannelKind::uses_phone).filter_map(|channel| Some((channel, profile?.phone.as_ref()?)));
-    for (channel, value) in email.into_iter().chain(phone) {
+    let email = profile.map_or_else(|| address::parse_email(id).ok(), |profile| Some(profile.email.clone()?.email));
+    let number = profile.map_or_else(|| address::parse_phone(id).ok(), |profile| profile.phone.clone());
+    let phone = ChannelKind::matching(ChannelKind::uses_phone).filter_map(|channel| Some((channel, number.as_ref()?)));
+    for (channel, value) in email.iter().map(|email| (ChannelKind::Email, email)).chain(phone) {
         let hashes = address::all_hashes(&api.platform.secret, channel, &value.0);
         addresses.extend(hashes.into_iter().map(|hash| (channel, hash)));
     }

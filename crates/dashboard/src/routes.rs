@@ -7,8 +7,8 @@ use belfry_admin::users::DashboardPermission::{Administer, Broadcast, Edit, Open
 use belfry_api::routes::Route;
 
 use crate::{
-    activity, assets, drill, due, installation, messages, names, otp, outbox, overview, pauses, preferences, providers,
-    recipients, reconcile, rules, sso, users,
+    activity, assets, audiences, drill, due, installation, messages, names, otp, outbox, overview, pauses, preferences,
+    providers, recipients, reconcile, rules, sso, stop_email, users,
 };
 
 pub(crate) static ROUTES: LazyLock<Vec<Route>> =
@@ -62,6 +62,8 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/activity/content", activity::reveal_content).allow(Operate),
         Route::get("/admin/api/notifications/{id}/same-content", activity::list_same_content).allow(View),
         Route::post("/admin/api/broadcasts/{id}/sample", messages::render_broadcast_sample).allow_audited(Broadcast),
+        Route::get("/admin/api/broadcasts/{id}/people", audiences::list_sample_people).allow(Broadcast),
+        Route::get("/admin/api/attributes", audiences::list_attributes).allow(Broadcast).allow(Edit),
         Route::get("/admin/api/workflow-messages/{id}", activity::count_workflow_messages).allow(View),
         Route::get("/admin/api/digests", providers::list_open_digests).allow(View),
         Route::get("/admin/api/notifications/{id}", rules::notification_details).allow(View),
@@ -74,6 +76,8 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/recipient/runs", recipients::list_runs).allow(Support),
         Route::post("/admin/api/recipient/preferences", preferences::update).allow_audited(Support),
         Route::post("/admin/api/recipient/resubscribe", preferences::resubscribe).allow_audited(Support),
+        Route::post("/admin/api/stop-email/preview", stop_email::preview).allow(Support),
+        Route::post("/admin/api/stop-email", stop_email::stop).allow_audited(Support),
         Route::post("/admin/api/addresses", recipients::reveal_addresses).allow_audited(Operate),
         Route::post("/admin/api/messages/{id}", messages::reveal_message)
             .allow_audited(Operate)

@@ -21,7 +21,8 @@ use belfry_api::state::SharedApi;
 use belfry_api::templates::MAX_TEMPLATE_BODY_BYTES;
 use belfry_core::ports::api_keys::{ApiKey, KeyPermission};
 use belfry_core::text;
-use belfry_domain::UnixMs;
+use belfry_domain::{ChannelKind, UnixMs};
+use belfry_request::address;
 use belfry_request::caller::DASHBOARD_USER_PREFIX;
 use serde_json::Value;
 
@@ -66,7 +67,8 @@ const AUDITED_FIELDS: &[&str] = &[
     "workflows",
 ];
 /// Fields that hold only settings, and are written to the audit log whole.
-const SETTINGS_FIELDS: &[&str] = &["every", "categories", "frequency", "quiet_hours", "unset", "defaults", "track"];
+const SETTINGS_FIELDS: &[&str] =
+    &["every", "categories", "frequency", "quiet_hours", "unset", "row_only", "class_enabled", "defaults", "track"];
 
 fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()
@@ -253,12 +255,21 @@ async fn summarize_body(
     Ok((fields.map(audit_summary).unwrap_or_default(), Body::from(body)))
 }
 
+/// Returns the mask of an email address or phone number. Any other address may be a secret.
+fn mask_address(text: &str) -> Option<String> {
+    let email = address::parse_mailbox(text.trim()).map(|mailbox| address::mask(ChannelKind::Email, &mailbox.email));
+    email.or_else(|_| address::parse_phone(text).map(|number| address::mask(ChannelKind::Sms, &number))).ok()
+}
+
 /// Formats a JSON body as `name=value` pairs. Values of fields outside [`AUDITED_FIELDS`] are redacted.
 fn audit_summary(body: Value) -> String {
     let Value::Object(members) = body else { return format!("={body}") };
     let format_member = |(name, value): (String, Value)| {
         if SETTINGS_FIELDS.contains(&name.as_str()) {
             return format!(" {name}={value}");
+        }
+        if let Some(masked) = value.as_str().filter(|_| name == "address").and_then(mask_address) {
+            return format!(" {name}={masked}");
         }
         format!(" {name}{}", if AUDITED_FIELDS.contains(&name.as_str()) { audit_summary(value) } else { "=…".into() })
     };

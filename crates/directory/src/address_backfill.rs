@@ -84,11 +84,12 @@ impl Directory {
         loop {
             context.report_progress();
             let page = self.recipients.store.list_recipients(owner, cursor.as_deref(), MAX_RECIPIENT_PAGE_SIZE).await?;
-            // A single page is cheap to scan.
+            let ids = Vec::from_iter(page.recipients.into_iter().map(|(id, _)| id));
+            // An erasure scans a single page cheaply, so it needs no mark. A message to an address alone never scans.
             if cursor.is_none() && page.next_cursor.is_none() {
-                return Ok(());
+                return self.recipients.store.index_addresses(owner, &ids).await;
             }
-            self.index_recipients(owner, page.recipients.into_iter().map(|(id, _)| id).collect()).await?;
+            self.index_recipients(owner, ids).await?;
             let Some(next_cursor) = page.next_cursor else { break };
             cursor = Some(next_cursor);
         }

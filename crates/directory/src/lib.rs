@@ -18,7 +18,7 @@ use std::sync::Arc;
 use belfry_core::brand::store::BrandStore;
 use belfry_core::category::CategoryStore;
 use belfry_core::platform::Platform;
-use belfry_core::policy::consent::{self, Consent, ConsentQuery};
+use belfry_core::policy::consent::{self, Consent, ConsentQuery, ConsentSources};
 use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::ports::preferences::PreferenceStore;
 use belfry_core::ports::recipients::RecipientStore;
@@ -111,11 +111,13 @@ impl Directory {
 
     /// Reads the suppressions, preferences and defaults for each query.
     pub fn load_consent(&self, queries: Vec<ConsentQuery>) -> impl Future<Output = Vec<Result<Consent>>> {
-        consent::load_consent(
-            (&*self.suppressions.store, &*self.preferences.store),
-            Some(&self.defaults),
-            &self.platform.secret,
-            queries,
-        )
+        let sources = ConsentSources {
+            suppressions: &*self.suppressions.store,
+            preferences: &*self.preferences.store,
+            defaults: Some(&self.defaults),
+            holders: Some(&*self.recipients),
+            secret: &self.platform.secret,
+        };
+        consent::load_consent(sources, queries)
     }
 }

@@ -13,9 +13,9 @@ use crate::delivery::{DeferReason, Delivery, StopRequest};
 use crate::digest::DigestRules;
 use crate::escalation::Escalation;
 use crate::notification::Notification;
-use crate::outcome::Reason;
+use crate::outcome::{Reason, ReasonCode};
 use crate::pause::{self, Pause};
-use crate::precedence::{Precedence, TenantDefaults};
+use crate::precedence::{Level, Precedence, TenantDefaults};
 use crate::preferences::{ChannelToggles, Preferences};
 use crate::quiet_hours::QuietHours;
 use crate::subject::CallSubject;
@@ -71,6 +71,14 @@ pub struct AdmissionRules {
     pub failover_after_unknown: bool,
 }
 
+/// What a stored recipient has turned off, for a message that is sent to their address alone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HolderConsent {
+    pub preferences: Preferences,
+    /// The unsubscribes that follow the recipient from their other addresses.
+    pub unsubscribes: Vec<Suppression>,
+}
+
 /// The data that admission checks read before a call. Not used for a class that is no longer configured: its rules are
 /// unknown, so its deliveries wait.
 #[derive(Clone, Copy)]
@@ -80,6 +88,8 @@ pub struct AdmissionContext<'a> {
     /// Suppressions of both the address and the recipient.
     pub suppressions: &'a [Suppression],
     pub preferences: &'a Preferences,
+    /// The stored recipients who have the address, if the message is sent to it alone.
+    pub holders: &'a [HolderConsent],
     pub tenant_defaults: TenantDefaults<'a>,
     /// See [`max_expiry`].
     pub max_expiry: UnixMs,
@@ -99,7 +109,23 @@ impl AdmissionContext<'_> {
                 suppression_entry.describe(self.subject.class),
             ));
         }
-        self.precedence().block_reason(self.subject.channel)
+        self.precedence().block_reason(self.subject.channel).or_else(|| self.holders_block_reason(now))
+    }
+
+    /// People can share an address, so it takes all of them to stop a message.
+    fn holders_block_reason(&self, now: UnixMs) -> Option<Reason> {
+        let has_opted_out = |holder: &HolderConsent| {
+            let rules = Precedence { preferences: &holder.preferences, ..self.precedence() };
+            let decision = rules.decide(self.subject.channel);
+            (!decision.is_on && matches!(decision.level, Level::Workspace | Level::General))
+                || suppression::find_blocking(&holder.unsubscribes, &self.subject, now).is_some()
+        };
+        let detail = match self.holders.len() {
+            0 => return None,
+            1 => "the setting of the stored recipient who has this address".to_owned(),
+            count => format!("the settings of all {count} stored recipients who have this address"),
+        };
+        self.holders.iter().all(has_opted_out).then(|| Reason::with_detail(ReasonCode::TurnedOff, detail))
     }
 
     const fn precedence(&self) -> Precedence<'_> {

@@ -118,6 +118,7 @@ impl DrillNode {
             suppressions: context.deps.suppressions.clone(),
             preferences: context.deps.preferences.clone(),
             defaults: None,
+            holders: None,
             digests: context.deps.digests.clone(),
             pauses: Arc::new(PauseCache::new(context.deps.pauses.clone())),
             renderer: context.deps.renderer.clone(),

@@ -179,8 +179,8 @@ pub(super) async fn start_attempts(engine: SharedState, context: WorkerContext) 
         while !granted_claims.is_empty() {
             let count = granted_claims.len().min(MAX_BATCH_ITEMS);
             engine.deps.telemetry.record(&TelemetryEvent::ClaimedAtAccept { count });
-            let consent_lookup =
-                consent::load_for_claims(&engine, granted_claims[..count].iter().map(|granted| &*granted.claim));
+            let claims = granted_claims[..count].iter().map(|granted| &*granted.claim);
+            let consent_lookup = consent::load_for_claims(&engine, claims, consent::Claimed::AtAccept);
             for GrantedClaim { claim, lease_guard, reservation } in granted_claims.drain(..count) {
                 let permits = (reservation.permit, reservation.rate_permit);
                 attempt::spawn(&engine, (claim, consent_lookup.clone()), lease_guard, permits, None);

@@ -23,6 +23,7 @@ impl Attempt<'_> {
             rules,
             suppressions: &consent.suppressions,
             preferences: &consent.preferences,
+            holders: &consent.holders,
             tenant_defaults: consent.defaults.for_kind(subject.kind()),
             max_expiry: max_expiry(&self.claim.notification, self.class),
             time_zone: time_zone.as_deref(),

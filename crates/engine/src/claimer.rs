@@ -209,7 +209,7 @@ async fn claim_and_start(
     if !is_isolated {
         record_backlogs(engine, lanes, &claims);
     }
-    let consent_lookup = consent::load_for_claims(engine, claims.iter());
+    let consent_lookup = consent::load_for_claims(engine, claims.iter(), consent::Claimed::AfterWaiting);
     for claim in claims {
         let lease_guard = engine.leases.insert(claim.delivery.id, claim.token, claim.delivery.lease, requested_at);
         let permit = engine.permits.acquire(&claim.delivery.lane);

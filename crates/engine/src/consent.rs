@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use belfry_core::observe::TelemetryEvent;
-use belfry_core::policy::consent::{self, Consent, ConsentQuery};
+use belfry_core::policy::consent::{self, Consent, ConsentQuery, ConsentSources};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Claim;
 use belfry_domain::DeliveryId;
@@ -38,13 +38,29 @@ impl BatchConsent {
 /// One shared consent lookup for a whole claim batch, started by the first attempt that awaits it.
 pub(super) type ConsentLookup = futures::future::Shared<BoxFuture<'static, Arc<BatchConsent>>>;
 
-pub(super) fn load_for_claims<'a>(engine: &SharedState, claims: impl Iterator<Item = &'a Claim>) -> ConsentLookup {
+/// When a batch was claimed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Claimed {
+    /// The accept has just checked the holders of its addresses, which takes a call to every shard.
+    AtAccept,
+    AfterWaiting,
+}
+
+pub(super) fn load_for_claims<'a>(
+    engine: &SharedState,
+    claims: impl Iterator<Item = &'a Claim>,
+    claimed: Claimed,
+) -> ConsentLookup {
     let policy = engine.policy();
+    let holders = engine.deps.holders.as_ref().filter(|_| claimed == Claimed::AfterWaiting).cloned();
     let queries = claims.filter_map(|claim| {
         let is_required = policy.classes.get(&claim.delivery.class).is_some_and(|class| class.required);
-        let phone_hashes = || engine.deps.renderer.phone_hashes(claim.inputs.as_deref().unwrap_or_default());
-        let query =
-            ConsentQuery::new(&claim.delivery, &claim.notification, is_required).with_phone_hashes(phone_hashes);
+        let inputs = claim.inputs.as_deref().unwrap_or_default();
+        let mut query = ConsentQuery::new(&claim.delivery, &claim.notification, is_required)
+            .with_phone_hashes(|| engine.deps.renderer.phone_hashes(inputs));
+        if let Some(source) = holders.as_ref().filter(|_| policy.offers_unsubscribe(&claim.delivery.class)) {
+            query.include_holders(source.address_sent_alone(&claim.delivery, &claim.notification, inputs));
+        }
         (!query.is_empty()).then_some((claim.delivery.id, query))
     });
     let (ids, queries): (Vec<DeliveryId>, Vec<ConsentQuery>) = queries.unzip();
@@ -55,7 +71,14 @@ pub(super) fn load_for_claims<'a>(engine: &SharedState, claims: impl Iterator<It
     let secret = deps.secret.clone();
     let lookup = async move {
         let (mut consents, mut last_error) = (BatchConsent::default(), None);
-        let results = consent::load_consent((&*suppressions, &*preferences), defaults.as_ref(), &secret, queries).await;
+        let sources = ConsentSources {
+            suppressions: &*suppressions,
+            preferences: &*preferences,
+            defaults: defaults.as_ref(),
+            holders: holders.as_deref(),
+            secret: &secret,
+        };
+        let results = consent::load_consent(sources, queries).await;
         for (id, consent) in ids.into_iter().zip(results) {
             match consent {
                 Ok(consent) if consent == *DEFAULT_CONSENT => {}

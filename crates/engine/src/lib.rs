@@ -55,6 +55,7 @@ use belfry_core::message::{Address, RenderedContent};
 use belfry_core::observe::TelemetrySink;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::defaults::DefaultsSource;
+use belfry_core::policy::holders::HolderSource;
 use belfry_core::policy::sender_refusals::SenderRefusal;
 use belfry_core::policy::{ConfiguredProvider, Policy};
 use belfry_core::ports::StoreError;
@@ -150,6 +151,8 @@ pub struct EngineDeps {
     pub preferences: Arc<dyn PreferenceStore>,
     /// `None` if there can be no workspaces or categories, as in a drill.
     pub defaults: Option<DefaultsSource>,
+    /// `None` if no stored recipient can have an address that is sent to alone, as in a drill.
+    pub holders: Option<Arc<dyn HolderSource>>,
     pub digests: Arc<dyn DigestStore>,
     /// `None` if no endpoints can be registered, as in a drill.
     pub endpoints: Option<Arc<dyn EndpointStore>>,

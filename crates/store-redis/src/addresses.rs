@@ -14,26 +14,43 @@ use crate::replies;
 use crate::store::{RedisStore, decimal_arg};
 use crate::tokens::recipient_digest;
 
+/// Builds a term's page from the members that all shards returned for it.
+fn to_page(mut members: Vec<Vec<u8>>) -> Result<HolderPage> {
+    members.sort_unstable();
+    let mut page = HolderPage::default();
+    for (count, member) in (1..=MAX_RECIPIENT_PAGE_SIZE).zip(members) {
+        let (digest, name) = member.split_at_checked(NAME_DIGEST_LEN).ok_or_else(|| corrupt("a script reply"))?;
+        if !name.is_empty() {
+            page.recipients.push(String::from_utf8(name.to_vec()).map_err(|_| corrupt("a recipient's name"))?);
+        }
+        page.next_cursor = (count == MAX_RECIPIENT_PAGE_SIZE).then(|| belfry_domain::hex(digest));
+    }
+    Ok(page)
+}
+
 impl RedisStore {
-    /// Pages are in the order of the recipients' digests, so a cursor stays valid with another shard count.
-    pub(super) async fn address_holders(&self, owner: &Owner, term: &str, after: Option<&str>) -> Result<HolderPage> {
+    /// Returns a page for each term. Pages are in the order of the recipients' digests, so a cursor stays valid with
+    /// another shard count.
+    pub(super) async fn address_holders(
+        &self,
+        owner: &Owner,
+        terms: &[String],
+        after: Option<&str>,
+    ) -> Result<Vec<HolderPage>> {
         let after = after.and_then(decode_hex).unwrap_or_default();
-        let args = vec![b"find".to_vec(), term.into(), after, decimal_arg(MAX_RECIPIENT_PAGE_SIZE)];
+        let mut args = vec![b"find".to_vec(), after, decimal_arg(MAX_RECIPIENT_PAGE_SIZE)];
+        args.extend(terms.iter().map(|term| term.as_bytes().to_vec()));
         let calls = (0..self.key_names.shard_count()).map(|shard| {
             let list = self.key_names.recipients(shard, &hash_owner(owner));
             self.run_addresses_script(vec![list], args.clone(), WaitFor::Executed)
         });
-        let mut members = try_join_all(calls).await?.concat();
-        members.sort_unstable();
-        let mut page = HolderPage::default();
-        for (count, member) in (1..=MAX_RECIPIENT_PAGE_SIZE).zip(members) {
-            let (digest, name) = member.split_at_checked(NAME_DIGEST_LEN).ok_or_else(|| corrupt("a script reply"))?;
-            if !name.is_empty() {
-                page.recipients.push(String::from_utf8(name.to_vec()).map_err(|_| corrupt("a recipient's name"))?);
+        let mut members_by_term: Vec<Vec<Vec<u8>>> = vec![Vec::new(); terms.len()];
+        for reply in try_join_all(calls).await? {
+            for (members, found) in members_by_term.iter_mut().zip(reply.split(Vec::is_empty)) {
+                members.extend_from_slice(found);
             }
-            page.next_cursor = (count == MAX_RECIPIENT_PAGE_SIZE).then(|| belfry_domain::hex(digest));
         }
-        Ok(page)
+        members_by_term.into_iter().map(to_page).collect()
     }
 
     pub(super) async fn backfill_addresses(&self, owner: &Owner, recipients: &[String]) -> Result<()> {

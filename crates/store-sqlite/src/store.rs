@@ -411,6 +411,14 @@ impl RecipientStore for SqliteStore {
         self.executor.read(move |reads, _| reads.address_holders(&owner, &term, after.as_deref())).await
     }
 
+    async fn find_by_addresses(&self, owner: &Owner, terms: &[String]) -> StoreResult<Vec<HolderPage>> {
+        let owner = owner.clone();
+        let terms = terms.to_vec();
+        self.executor
+            .read(move |reads, _| terms.iter().map(|term| reads.address_holders(&owner, term, None)).collect())
+            .await
+    }
+
     async fn remove_recipient(&self, owner: &Owner, recipient: &str) -> StoreResult<bool> {
         let change = Change::RecipientRemoved { owner: owner.clone(), recipient: recipient.into() };
         self.unsubscribe_from_all(owner, recipient).await?;

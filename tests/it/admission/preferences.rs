@@ -83,6 +83,29 @@ fn a_recipients_preferences_do_not_affect_copies_to_others() {
 }
 
 #[test]
+fn a_message_to_an_address_waits_while_its_holder_is_unreadable() {
+    let app = LiveServer::start_persistent(Builder::new_multi_thread().enable_all().build().unwrap(), "", &[]);
+    app.put("/v1/recipients/ann", &json!({"email": "ann@example.com"}));
+    app.put("/v1/preferences/ann", &json!({"every": {"email": false}}));
+    let database = rusqlite::Connection::open(app.dir.path().join("belfry.db")).unwrap();
+    database.execute("UPDATE profiles SET body = json_set(body, '$.locale', 1)", []).unwrap();
+    let items = ["ann", "bob"].map(|name| {
+        let mut item = email_request("marketing", &json!({"email": format!("{name}@example.com")}));
+        item["key"] = name.into();
+        item
+    });
+    app.post("/v1/notifications/batch", "batch", &json!({"items": items}));
+    let [ann_id, bob_id] = ["ann", "bob"].map(|name| {
+        let page = app.post("/v1/notifications/search", "-", &json!({"keys": [name]}));
+        page["data"][0]["id"].as_str().unwrap().to_owned()
+    });
+    assert_eq!(app.wait_until_terminal(&bob_id)["state"], "accepted");
+    app.wait_for_deliveries(&ann_id, "the message waits", |delivery| delivery["state"] == "deferred");
+    database.execute("UPDATE profiles SET body = json_remove(body, '$.locale')", []).unwrap();
+    assert_eq!(app.wait_until_terminal(&ann_id)["state"], "suppressed");
+}
+
+#[test]
 fn a_class_with_an_escalation_lists_the_channels_of_its_steps() {
     let config = "[classes.alert]\norder = 'record_then_send'\n\
         escalation = { first = 'inbox', then = [{ after = '5m', unless = 'seen', channel = 'sms' }] }\n";

@@ -241,6 +241,7 @@ fn start_node(
         suppressions: store.clone(),
         preferences: store.clone(),
         defaults: None,
+        holders: None,
         digests: store.clone(),
         pauses: Arc::new(PauseCache::new(store.clone())),
         endpoints: None,

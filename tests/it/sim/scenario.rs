@@ -251,6 +251,7 @@ impl SimRun {
             suppressions: self.store.clone(),
             preferences: self.store.clone(),
             defaults: None,
+            holders: None,
             digests: faulty_store.clone(),
             pauses: Arc::new(PauseCache::new(faulty_store.clone())),
             renderer: Arc::new(SimRender { bug: self.plan.bug, render_count: std::sync::atomic::AtomicU64::new(0) }),
@@ -264,13 +265,7 @@ impl SimRun {
             policy: watch::channel(policy.clone()).1,
         };
         customize(&mut deps);
-        let settings = EngineSettings {
-            // As on a real server, the worker name changes at every start.
-            worker_name: format!("node-{node}-{}", self.world.observations().crash_count),
-            poll_interval: Duration::from_secs(1),
-            purge_interval: Duration::from_secs(3600),
-        };
-        let engine = Engine::start(deps, settings, receipt_rx);
+        let engine = Engine::start(deps, self.engine_settings(node), receipt_rx);
         self.world.observations().workers.insert(node, engine.local_worker());
         if self.rules.values().any(|rules| rules.digest.is_some()) {
             digests::start_digest_worker(node, self.accept_path(node, policy.clone()), self);
@@ -290,6 +285,15 @@ impl SimRun {
             self.world.sim.schedule_crash(node, *next_crash_poll);
         }
         engine
+    }
+
+    fn engine_settings(&self, node: NodeId) -> EngineSettings {
+        EngineSettings {
+            // As on a real server, the worker name changes at every start.
+            worker_name: format!("node-{node}-{}", self.world.observations().crash_count),
+            poll_interval: Duration::from_secs(1),
+            purge_interval: Duration::from_secs(3600),
+        }
     }
 
     /// Starts the node's mover if the run has history, and returns the store through which the node sees records.

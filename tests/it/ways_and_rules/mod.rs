@@ -66,6 +66,7 @@ impl Cell {
             ) => Some("SMTP carries only email"),
             (Way::Smtp, Rule::Workspace) => Some("an email has no header that names a brand"),
             (Way::Reminder, Rule::QuietHours) => Some("quiet hours do not hold a message past its `expires_at`"),
+            (Way::Topic, rule) if rule.is_by_address() => Some("subscribers have ids"),
             _ => None,
         }
     }
@@ -96,6 +97,10 @@ impl Cell {
             };
             if self.way == Way::Schedule {
                 server.get(&format!("/v1/schedules/{}", self.id())).get("last_run")?.as_object()?;
+            }
+            if self.rule.is_by_address() {
+                let page = server.post("/v1/notifications/search", "-", &json!({"address": self.address("email")}));
+                return Some(page["data"].as_array()?.last()?["id"].as_str()?.to_owned());
             }
             if !known.iter().any(is_own) {
                 *known = list_notifications(server);

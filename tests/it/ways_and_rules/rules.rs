@@ -28,10 +28,17 @@ pub enum Rule {
     MissingChannel,
     Workspace,
     OtherWorkspace,
+    /// This and the following rules name the person by address alone.
+    AddressOptOut,
+    AddressLateOptOut,
+    /// The person is stored, and opts out, only while the message waits.
+    AddressOfLateRecipient,
+    /// One of the two recipients with the address has opted out.
+    SharedAddress,
 }
 
 impl Rule {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 21] = [
         Self::OptOut,
         Self::LateOptOut,
         Self::Suppression,
@@ -49,7 +56,18 @@ impl Rule {
         Self::MissingChannel,
         Self::Workspace,
         Self::OtherWorkspace,
+        Self::AddressOptOut,
+        Self::AddressLateOptOut,
+        Self::AddressOfLateRecipient,
+        Self::SharedAddress,
     ];
+
+    pub fn is_by_address(self) -> bool {
+        matches!(
+            self,
+            Self::AddressOptOut | Self::AddressLateOptOut | Self::AddressOfLateRecipient | Self::SharedAddress
+        )
+    }
 
     pub fn channels(self) -> &'static [&'static str] {
         match self {
@@ -79,7 +97,7 @@ impl Rule {
 
     pub fn expected_addresses(self) -> &'static [&'static str] {
         match self {
-            Self::MissingChannel | Self::OtherWorkspace => &["email"],
+            Self::MissingChannel | Self::OtherWorkspace | Self::SharedAddress => &["email"],
             Self::ChangedAddress => &["new-email"],
             Self::CapAcrossDevices => &["phone", "tablet"],
             Self::ChangedDevice | Self::OneApp => &["new-phone"],
@@ -92,6 +110,9 @@ impl Rule {
             | Self::Erasure
             | Self::OptOutThenErasure
             | Self::UnsubscribeThenChangedAddress
+            | Self::AddressOptOut
+            | Self::AddressLateOptOut
+            | Self::AddressOfLateRecipient
             | Self::Workspace => &[],
         }
     }
@@ -99,9 +120,20 @@ impl Rule {
 
 impl Cell {
     pub fn prepare(self, server: &LiveServer) {
-        self.set_email(server, "email");
+        if self.rule != Rule::AddressOfLateRecipient {
+            self.set_email(server, "email");
+            self.prepare_rule(server);
+            self.set_email(server, self.rule.current_email());
+        }
+    }
+
+    fn prepare_rule(self, server: &LiveServer) {
         match self.rule {
-            Rule::OptOut => self.opt_out(server, ""),
+            Rule::OptOut | Rule::AddressOptOut => self.opt_out(server, ""),
+            Rule::SharedAddress => {
+                self.opt_out(server, "");
+                server.put(&format!("/v1/recipients/{}_other", self.id()), &json!({"email": self.address("email")}));
+            }
             Rule::Workspace | Rule::OtherWorkspace => self.opt_out(server, "?brand=acme"),
             Rule::Suppression => {
                 let suppression = json!({"channel": "email", "address": self.address("email"), "kind": "unsubscribe"});
@@ -144,14 +176,17 @@ impl Cell {
                 let device = json!({"kind": "apns", "token": token, "activity": "order"});
                 server.put(&format!("/v1/recipients/{}/devices/activity", self.id()), &device);
             }
-            Rule::LateOptOut | Rule::Erasure | Rule::ChangedAddress | Rule::MissingChannel => {}
+            _ => {}
         }
-        self.set_email(server, self.rule.current_email());
     }
 
     pub fn change_while_waiting(self, server: &LiveServer) {
         match self.rule {
-            Rule::LateOptOut => self.opt_out(server, ""),
+            Rule::LateOptOut | Rule::AddressLateOptOut => self.opt_out(server, ""),
+            Rule::AddressOfLateRecipient => {
+                self.set_email(server, "email");
+                self.opt_out(server, "");
+            }
             Rule::Erasure => self.erase(server),
             Rule::ChangedDevice => {
                 self.register(server, "new-phone");

@@ -59,9 +59,27 @@ impl Cell {
         let fields = format!("channels = {:?}\nbrand = '{}'\npartial = true", self.rule.channels(), self.rule.brand());
         let app = self.rule.app().map(|app| format!("to.app = '{app}'\n")).unwrap_or_default();
         let template = self.rule.template();
-        let route =
-            format!("type = '{id}'\nclass = 'news'\ntemplate = '{template}'\nto.recipient = '{id}'\n{app}{fields}");
+        let to = if self.rule.is_by_address() {
+            format!("to.email = '{}'", self.address("email"))
+        } else {
+            format!("to.recipient = '{id}'")
+        };
+        let route = format!("type = '{id}'\nclass = 'news'\ntemplate = '{template}'\n{to}\n{app}{fields}");
         (self.way == Way::Event).then(|| format!("[routes.{id}]\n{route}\n"))
+    }
+
+    /// Returns `by_id`, unless the rule names the person by address alone.
+    fn person(self, by_id: Value) -> Value {
+        if self.rule.is_by_address() { json!({"email": self.address("email")}) } else { by_id }
+    }
+
+    fn send_over_smtp(self, server: &LiveServer) {
+        let id = self.id();
+        let recipient = if self.rule.is_by_address() { String::new() } else { format!("X-Belfry-Recipient: {id}\r\n") };
+        let headers = format!("X-Belfry-Key: {id}\r\nX-Belfry-Class: news\r\n{recipient}");
+        let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
+        let address = self.address(self.rule.current_email());
+        client.send_email(&[&address], &format!("{headers}Subject: News\r\n\r\nNews\r\n"), "250 ");
     }
 
     /// Books for next week, and then moves the booking to today, late enough to wait for quiet hours.
@@ -77,7 +95,8 @@ impl Cell {
         server.put(&format!("/v1/workflows/{id}"), &json!({"class": "news", "exit_on": ["left"], "steps": steps}));
         for seconds in [7 * 86_400, 3 * 3_600] {
             let trigger = json!({
-                "to": {"recipients": [id]}, "brand": self.rule.brand(), "cancel_key": "booking", "replace": true,
+                "to": {"recipients": [self.person(json!(id))]}, "brand": self.rule.brand(),
+                "cancel_key": "booking", "replace": true,
                 "data": {"starts_at": in_seconds(seconds).to_string()},
             });
             server.post(&format!("/v1/workflows/{id}/trigger"), &format!("{id}-{seconds}"), &trigger);
@@ -90,7 +109,7 @@ impl Cell {
             json!({"class": self.class(), "template": self.rule.template(), "channels": self.rule.channels()});
         let unaddressed = with(with(content.clone(), "brand", self.rule.brand()), "partial", true);
         let with_app = |object| self.rule.app().into_iter().fold(object, |object, app| with(object, "app", app));
-        let to = with_app(json!({"recipient": id}));
+        let to = with_app(self.person(json!({"recipient": id})));
         let notification = with(unaddressed.clone(), "to", to);
         let post = |path: &str, body: Value| drop(server.post(path, &id, &body));
         match self.way {
@@ -113,7 +132,8 @@ impl Cell {
                 let broadcast = server.post("/v1/broadcasts", &id, &request);
                 let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
                 let selection = json!({"recipients": {"attributes": {"cell": id}}});
-                server.put(&format!("{path}/audience"), &selection);
+                let file = json!([{"email": self.address("email")}]);
+                server.put(&format!("{path}/audience"), if self.rule.is_by_address() { &file } else { &selection });
                 post(&format!("{path}/start"), json!({}));
             }
             Way::Workflow => {
@@ -123,7 +143,7 @@ impl Cell {
                 );
                 post(
                     &format!("/v1/workflows/{id}/trigger"),
-                    json!({"to": {"recipients": [id]}, "brand": self.rule.brand()}),
+                    json!({"to": {"recipients": [self.person(json!(id))]}, "brand": self.rule.brand()}),
                 );
             }
             Way::Reminder => self.send_reminder(server, with_app(content)),
@@ -131,12 +151,7 @@ impl Cell {
                 broker_url,
                 [json!({"specversion": "1.0", "source": "/shop", "id": id, "type": id, "data": {}})],
             ),
-            Way::Smtp => {
-                let headers = format!("X-Belfry-Key: {id}\r\nX-Belfry-Class: news\r\nX-Belfry-Recipient: {id}\r\n");
-                let mut client = SmtpClient::connect_and_log_in(server.smtp_address(), KEY);
-                let address = self.address(self.rule.current_email());
-                client.send_email(&[&address], &format!("{headers}Subject: News\r\n\r\nNews\r\n"), "250 ");
-            }
+            Way::Smtp => self.send_over_smtp(server),
         }
     }
 }

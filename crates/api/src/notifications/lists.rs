@@ -9,7 +9,7 @@ use belfry_request::caller::Caller;
 use belfry_request::fields::Problems;
 use belfry_request::object::request;
 use belfry_request::schema::{Object, property};
-use belfry_service::deliveries::search::search_all_spellings;
+use belfry_service::deliveries::search::{search_all_spellings, search_with_addresses};
 
 use super::filters::{self, Filter};
 use super::view::{DetailLevel, NotificationList, NotificationView};
@@ -48,6 +48,9 @@ request! {
     pub struct Search {
         #[flatten]
         pub filter: Filter,
+        /// With `recipient`, also returns the notifications that were sent to their stored email address or phone
+        /// number alone: without `to.recipient`, to a guest, or as a copy.
+        pub include_addresses: Option<bool> = boolean(),
         pub cursor: Option<String> = text(64),
         pub limit: Option<u16> = integer_in::<u16>(1..=MAX_PAGE_SIZE.into(), "must be a number from 1 to 100"),
     } => describe_workflow_filter;
@@ -61,11 +64,31 @@ fn describe_workflow_filter(schema: &mut Object) {
     }
 }
 
+/// A validated search.
+pub struct NotificationSearch {
+    pub query: SearchQuery,
+    /// The other spellings of the query's address.
+    address_variant_hashes: Vec<String>,
+    includes_addresses: bool,
+}
+
+impl From<SearchQuery> for NotificationSearch {
+    fn from(query: SearchQuery) -> Self {
+        Self { query, address_variant_hashes: Vec::new(), includes_addresses: false }
+    }
+}
+
 impl Search {
-    pub fn into_query(self, api: &Api, caller: &Caller, problems: &mut Problems) -> SearchQuery {
+    pub fn validate(self, api: &Api, caller: &Caller, problems: &mut Problems) -> NotificationSearch {
+        let includes_addresses = self.include_addresses == Some(true);
+        if includes_addresses && (self.filter.recipient.is_none() || self.filter.address.is_some()) {
+            problems.add("/include_addresses", "requires `recipient`, and cannot be combined with `address`");
+        }
+        let address_variant_hashes = self.filter.address_variant_hashes(api);
         let query = self.filter.into_query(api, caller, problems);
         let after = filters::parse_cursor(self.cursor, &query, problems);
-        SearchQuery { after, limit: self.limit.unwrap_or(DEFAULT_PAGE_SIZE), ..query }
+        let query = SearchQuery { after, limit: self.limit.unwrap_or(DEFAULT_PAGE_SIZE), ..query };
+        NotificationSearch { query, address_variant_hashes, includes_addresses }
     }
 }
 
@@ -119,7 +142,7 @@ pub async fn list(
     let Pager { after, limit } = NotificationPager::read(&mut params, NOT_FROM_ENDPOINT, decode_cursor);
     let query = SearchQuery { after, limit, ..filters::parse_params(&auth.caller, &mut params) };
     params.finish()?;
-    load_page(&api, query, &[]).await
+    load_page(&api, query.into()).await
 }
 
 /// Search notifications
@@ -140,20 +163,21 @@ pub async fn search(
     request: Request,
 ) -> Result<Json<NotificationList>, Problem> {
     let body = api.json_body(request, MAX_BODY_BYTES).await?;
-    let (address_variant_hashes, query) = body.parse(|search: Search, problems| {
-        Some((search.filter.address_variant_hashes(&api), search.into_query(&api, &auth.caller, problems)))
-    })?;
-    load_page(&api, query, &address_variant_hashes).await
+    let search = body.parse(|search: Search, problems| Some(search.validate(&api, &auth.caller, problems)))?;
+    load_page(&api, search).await
 }
 
-pub async fn load_page(
-    api: &Api,
-    query: SearchQuery,
-    address_variant_hashes: &[String],
-) -> Result<Json<NotificationList>, Problem> {
+pub async fn load_page(api: &Api, search: NotificationSearch) -> Result<Json<NotificationList>, Problem> {
+    let NotificationSearch { query, address_variant_hashes, includes_addresses } = search;
     let searched_address_hash = query.address_hash.clone();
-    let page =
-        api.call_store("search", search_all_spellings(&*api.deps.deliveries, query, address_variant_hashes)).await?;
+    let store = &*api.deps.deliveries;
+    let page = if let Some(recipient) = query.recipient.as_ref().filter(|_| includes_addresses) {
+        let lookup = api.directory.recipients.own_address_hashes(&query.owner, &recipient.name);
+        let hashes = api.call_store("recipient", lookup).await?;
+        api.call_store("search", search_with_addresses(store, query, &hashes)).await?
+    } else {
+        api.call_store("search", search_all_spellings(store, query, &address_variant_hashes)).await?
+    };
     let view_context = wait_context(api).await;
     let to_view = |record: &NotificationRecord| {
         let mut view = NotificationView::new(record, DetailLevel::Summary, &view_context);

@@ -152,7 +152,7 @@ operations! {
     inbox::withdrawal::withdraw => Deferred, recorded(key::<CanSend>);
 
     // Suppressions
-    suppressions::put => Tenant, recorded_then_rerun(key::<CanSend>);
+    suppressions::put => Tenant, allow_audited(Operate), recorded_then_rerun(key::<CanSend>);
     suppressions::check => Tenant, allow(Support), repeat(NoEffect);
     suppressions::list => Tenant, query(PAGE_PARAMETERS), allow(View);
     suppressions::remove => Tenant, allow_audited(Support), recorded(key::<CanSend>);

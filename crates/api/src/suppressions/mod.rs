@@ -1,6 +1,8 @@
 //! Endpoints for suppressions, which block messages to an address. Addresses are passed only in request bodies, and
 //! responses always mask them.
 
+pub mod stop_email;
+
 use axum::Json;
 use axum::extract::{FromRequestParts, Path, Request, State};
 use axum::http::request::Parts;

@@ -3,9 +3,11 @@
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests fail by panicking and use the real clock")]
 
 mod access;
+mod addresses_alone;
 mod api_keys;
 mod api_reference;
 mod audience_files;
+mod audience_rules;
 mod audiences;
 mod batches;
 mod body_budget;
@@ -55,6 +57,7 @@ mod reset;
 mod restore_hold;
 mod retained_opt_outs;
 mod rolling_upgrade;
+mod row_only;
 mod schedule_runs;
 mod schedules;
 mod seen_reports;

@@ -1,16 +1,18 @@
 //! Recipient consent: the suppressions of an address and the preferences of a recipient. Both are read in batches,
 //! when a notification is accepted and again after every claim.
 
+use belfry_domain::admission::HolderConsent;
 use belfry_domain::preferences::Preferences;
 use belfry_domain::suppression::{Suppression, SuppressionKind};
 use belfry_domain::{ChannelKind, Delivery, Key, Notification};
 
 use super::defaults::{DefaultsSource, LoadedDefaults};
+use super::holders::{HeldAddress, HolderSource};
 use super::retained::RetainedOptOuts;
 use crate::brand::DEFAULT_BRAND;
 use crate::crypto::secret::Secret;
 use crate::ports::StoreError;
-use crate::ports::deliveries::Owner;
+use crate::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
 use crate::ports::preferences::{PreferenceStore, RecipientRef};
 use crate::ports::suppressions::{
     Addressee, SuppressionEntry, SuppressionStore, address_key, shared_stop_owner, supports_suppression,
@@ -29,6 +31,18 @@ pub struct ConsentQuery {
     is_email: bool,
     /// Set if the message can have a workspace's or a category's defaults.
     defaults: Option<DefaultsQuery>,
+    /// Set if the recipients who have the address decide too.
+    held_address: Option<Box<HeldAddress>>,
+}
+
+/// Where consent is read from.
+#[derive(Clone, Copy)]
+pub struct ConsentSources<'a> {
+    pub suppressions: &'a dyn SuppressionStore,
+    pub preferences: &'a dyn PreferenceStore,
+    pub defaults: Option<&'a DefaultsSource>,
+    pub holders: Option<&'a dyn HolderSource>,
+    pub secret: &'a Secret,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,6 +57,7 @@ struct DefaultsQuery {
 pub struct Consent {
     pub suppressions: Vec<Suppression>,
     pub preferences: Preferences,
+    pub holders: Vec<HolderConsent>,
     pub defaults: LoadedDefaults,
 }
 
@@ -71,7 +86,18 @@ impl ConsentQuery {
                 brand: brand.cloned(),
                 has_category,
             }),
+            held_address: None,
         }
+    }
+
+    /// Also looks up the opt-outs of the recipients who have this address.
+    pub fn include_holders(&mut self, address: Option<HeldAddress>) {
+        self.held_address = address.map(Box::new);
+    }
+
+    #[must_use]
+    pub const fn includes_holders(&self) -> bool {
+        self.held_address.is_some()
     }
 
     /// Also looks up suppressions under the hashes of the other spellings of a phone number, because earlier releases
@@ -106,11 +132,61 @@ impl ConsentQuery {
 
 /// Returns the consent for each query in input order, or the error that prevented reading it.
 pub async fn load_consent(
-    (suppression_store, preference_store): (&dyn SuppressionStore, &dyn PreferenceStore),
-    defaults_source: Option<&DefaultsSource>,
-    secret: &Secret,
+    sources: ConsentSources<'_>,
     mut queries: Vec<ConsentQuery>,
 ) -> Vec<Result<Consent, StoreError>> {
+    let mut results = load_own_consent(sources, &mut queries).await;
+    if let Some(source) = sources.holders
+        && queries.iter().any(ConsentQuery::includes_holders)
+    {
+        Box::pin(add_holders(sources, source, queries, &mut results)).await;
+    }
+    results
+}
+
+/// Adds the consent of the holders of each query's address to its result.
+async fn add_holders(
+    sources: ConsentSources<'_>,
+    source: &dyn HolderSource,
+    queries: Vec<ConsentQuery>,
+    results: &mut [Result<Consent, StoreError>],
+) {
+    let mut indexes = Vec::new();
+    let mut addresses = Vec::new();
+    for (index, query) in queries.iter().enumerate() {
+        if let Some(address) = query.held_address.as_deref() {
+            indexes.push(index);
+            addresses.push(address.clone());
+        }
+    }
+    let lookups = source.find_holders(&addresses).await;
+    let mut result_indexes = Vec::new();
+    let mut holder_queries = Vec::new();
+    for ((index, address), lookup) in indexes.into_iter().zip(addresses).zip(lookups) {
+        merge_result(&mut results[index], lookup, |_, ids| {
+            for id in ids {
+                let recipient = Some(RecipientRef { owner: address.owner.clone(), recipient: id });
+                let is_email = queries[index].is_email;
+                result_indexes.push(index);
+                holder_queries.push(ConsentQuery { recipient, is_email, ..ConsentQuery::default() });
+            }
+        });
+    }
+    for (batch, indexes) in holder_queries.chunks_mut(MAX_BATCH_ITEMS).zip(result_indexes.chunks(MAX_BATCH_ITEMS)) {
+        for (holder, index) in load_own_consent(sources, batch).await.into_iter().zip(indexes) {
+            merge_result(&mut results[*index], holder, |consent, Consent { preferences, suppressions, .. }| {
+                consent.holders.push(HolderConsent { preferences, unsubscribes: suppressions });
+            });
+        }
+    }
+}
+
+/// Reads everything but the holders.
+async fn load_own_consent(
+    sources: ConsentSources<'_>,
+    queries: &mut [ConsentQuery],
+) -> Vec<Result<Consent, StoreError>> {
+    let ConsentSources { suppressions: suppression_store, preferences: preference_store, secret, .. } = sources;
     let mut results = vec![Ok(Consent::default()); queries.len()];
     let mut addresses = Vec::with_capacity(queries.len());
     let (mut recipient_query_indexes, mut recipients) = (Vec::new(), Vec::new());
@@ -156,7 +232,7 @@ pub async fn load_consent(
     if !other_addresses.is_empty() {
         Box::pin(add_unsubscribes(suppression_store, &other_addresses, &mut results)).await;
     }
-    if let Some(source) = defaults_source.filter(|_| !defaults_queries.is_empty()) {
+    if let Some(source) = sources.defaults.filter(|_| !defaults_queries.is_empty()) {
         Box::pin(add_defaults(source, &defaults_queries, &mut results)).await;
     }
     results

@@ -5,6 +5,7 @@ pub mod consent;
 pub mod defaults;
 pub mod event_routes;
 pub mod held;
+pub mod holders;
 pub mod integrations;
 pub mod overrides;
 pub mod phone_aliases;

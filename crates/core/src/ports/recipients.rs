@@ -273,6 +273,10 @@ pub trait RecipientStore: Send + Sync + 'static {
     /// others. A page may be empty and still have a next cursor. Another store's cursor starts from the beginning.
     async fn find_by_address(&self, owner: &Owner, term: &str, after: Option<&str>) -> Result<HolderPage, StoreError>;
 
+    /// Returns the first page of [`Self::find_by_address`] for each of up to
+    /// [`MAX_BATCH_ITEMS`](super::deliveries::MAX_BATCH_ITEMS) terms, in order, with one call to each shard.
+    async fn find_by_addresses(&self, owner: &Owner, terms: &[String]) -> Result<Vec<HolderPage>, StoreError>;
+
     /// Lets [`Self::find_by_address`] find profiles that a release before 0.4 wrote, if the store needs that. Durable
     /// on return.
     async fn index_addresses(&self, _owner: &Owner, _recipients: &[String]) -> Result<(), StoreError> {

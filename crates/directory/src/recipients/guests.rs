@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use belfry_core::crypto::secret::Secret;
 use belfry_core::ports::deliveries::Owner;
-use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, NON_ASCII_TERM};
 use belfry_core::records::Result;
 use belfry_core::store_deadline;
 use belfry_domain::{ChannelKind, hex};
@@ -24,6 +23,8 @@ use super::patch::ProfilePatch;
 use super::request::{InlineRecipient, id_or_recipient, patch_schema};
 
 const ID_PREFIX: &str = "belfry:guest:";
+/// Starts the ids of the recipients that stand for dashboard users in test triggers.
+pub const TEST_RECIPIENT_PREFIX: &str = "belfry-test:";
 /// Bounds the work for an address that many profiles share, which names no single person.
 const MAX_ADDRESS_HOLDERS: usize = 16;
 
@@ -47,6 +48,11 @@ fn member_schema(components: &mut Components) -> SchemaOrRef {
 #[must_use]
 pub fn is_guest(id: &str) -> bool {
     id.starts_with(ID_PREFIX)
+}
+
+#[must_use]
+pub fn is_test_recipient(id: &str) -> bool {
+    id.starts_with(TEST_RECIPIENT_PREFIX)
 }
 
 /// Like [`id_or_recipient`], but also reads a profile with `email` and no `id`. Its id is empty until
@@ -114,23 +120,10 @@ impl RecipientService {
 
     /// Returns the first recipients, other than guests, who have this address.
     pub async fn find_email_holders(&self, owner: &Owner, email: &str) -> Result<Vec<String>> {
-        let address = bare_address(email).to_lowercase();
-        let term = if address.is_ascii() { &address } else { NON_ASCII_TERM };
-        let mut page = self.store.find_by_address(owner, term, None).await?;
-        let mut ids = page.recipients;
-        while page.next_cursor.is_some() && ids.len() < MAX_RECIPIENT_PAGE_SIZE.into() {
-            page = self.store.find_by_address(owner, term, page.next_cursor.as_deref()).await?;
-            ids.extend(page.recipients);
-        }
-        ids.retain(|id| !is_guest(id));
-        let id_of = |email: &str| guest_id(&self.platform.secret, &owner.tenant, email);
-        let wanted = id_of(email);
-        let stored = self.read_recipients(owner, &ids).await?;
+        let address = bare_address(email);
+        let holders = self.holders_of(owner, &[address.as_str()]).await?;
         store_deadline::renew();
-        let holders = ids.into_iter().zip(stored);
-        let holders =
-            holders.filter_map(|(id, stored)| (id_of(&stored?.profile.email?.email.0) == wanted).then_some(id));
-        Ok(holders.take(MAX_ADDRESS_HOLDERS).collect())
+        Ok(holders.into_iter().flatten().filter(|id| !is_guest(id)).take(MAX_ADDRESS_HOLDERS).collect())
     }
 
     /// Returns `ids` by the id that a guest with their email address has. An address in `inline` overrides a stored one.

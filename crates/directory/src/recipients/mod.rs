@@ -4,6 +4,7 @@
 mod duplicate_devices;
 mod erasure_marker;
 pub mod guests;
+pub mod holders;
 pub mod import;
 mod logout;
 pub mod own_devices;

@@ -85,6 +85,7 @@ impl AdmissionCase {
             rules: &self.rules,
             suppressions: &self.suppressions,
             preferences: &self.preferences,
+            holders: &[],
             tenant_defaults: TenantDefaults::default(),
             max_expiry: max_expiry(&self.notification, &self.class),
             time_zone: Some("Africa/Nairobi"),

@@ -155,6 +155,7 @@ impl DeadLetterService {
             rules: policy.admission_rules(&notification.class),
             suppressions: &consent.suppressions,
             preferences: &consent.preferences,
+            holders: &consent.holders,
             tenant_defaults: consent.defaults.for_kind(subject.kind()),
             max_expiry: delivery.expires_at,
             time_zone: None,

@@ -1,10 +1,12 @@
-//! Searches for an address that is stored under several hashes, such as a phone number written in different formats.
+//! Searches that combine several queries: for the spellings of a phone number, or for a recipient and their addresses.
 
 use std::collections::HashSet;
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::DeliveryStore;
 use belfry_core::ports::search::{SearchPage, SearchQuery};
+use belfry_directory::recipients::holders::is_sent_alone;
+use belfry_domain::notification::NotificationRecord;
 
 /// Returns one page of the records that match `query` with its own address hash or with one of `other_hashes`.
 ///
@@ -20,6 +22,41 @@ pub async fn search_all_spellings(
     }
     let with_hash = |hash: &String| SearchQuery { address_hash: Some(hash.clone()), ..query.clone() };
     let queries: Vec<SearchQuery> = query.address_hash.iter().chain(other_hashes).map(with_hash).collect();
+    search_any(store, &query, queries).await
+}
+
+/// Returns one page of the records that match `query`, which names a recipient, and of those that were sent to one of
+/// `address_hashes` alone and match its other filters.
+///
+/// # Errors
+/// [`StoreError`].
+pub async fn search_with_addresses(
+    store: &dyn DeliveryStore,
+    query: SearchQuery,
+    address_hashes: &[String],
+) -> Result<SearchPage, StoreError> {
+    let by_address = |hash: &String| SearchQuery { address_hash: Some(hash.clone()), recipient: None, ..query.clone() };
+    let queries: Vec<SearchQuery> =
+        std::iter::once(query.clone()).chain(address_hashes.iter().map(by_address)).collect();
+    let mut page = search_any(store, &query, queries).await?;
+    let id = query.recipient.map(|recipient| recipient.name);
+    let is_own = |NotificationRecord { notification, deliveries, .. }: &NotificationRecord| {
+        notification.recipient == id
+            || deliveries.iter().any(|delivery| {
+                address_hashes.contains(&delivery.address_hash) && is_sent_alone(delivery, notification)
+            })
+    };
+    let mut seen_ids = HashSet::new();
+    page.records.retain(|record| is_own(record) && seen_ids.insert(record.notification.id));
+    Ok(page)
+}
+
+/// Returns one page of the records that match any of `queries`, which are variants of `query`.
+async fn search_any(
+    store: &dyn DeliveryStore,
+    query: &SearchQuery,
+    queries: Vec<SearchQuery>,
+) -> Result<SearchPage, StoreError> {
     let mut queries_with_results = Vec::new();
     for query in queries {
         let page = store.search(query.clone()).await?;

@@ -2,15 +2,19 @@
 local call = redis.call
 local verbs = {}
 
--- KEYS[1]: an owner's list. ARGV: the term, the digest to continue after, the limit. Returns a member of that list for
--- each match, or only the digest if the recipient is not in it.
+-- KEYS[1]: an owner's list. ARGV: the digest to continue after, the limit per term, the terms. Returns a member of that
+-- list for each match, or only the digest if the recipient is not in it. An empty string ends each term's matches.
 function verbs.find()
-  local hash = address_hash(ARGV[2])
-  local last = hash .. string.rep('\255', ${NAME_DIGEST_LEN})
-  local found = call('ZRANGEBYLEX', address_index, '(' .. hash .. ARGV[3], '[' .. last, 'LIMIT', 0, ARGV[4])
-  for at, member in ipairs(found) do
-    local digest = string.sub(member, #hash + 1)
-    found[at] = call('ZRANGEBYLEX', KEYS[1], '[' .. digest, '(' .. digest .. '\255')[1] or digest
+  local found = {}
+  for at = 4, #ARGV do
+    local hash = address_hash(ARGV[at])
+    local last = hash .. string.rep('\255', ${NAME_DIGEST_LEN})
+    local members = call('ZRANGEBYLEX', address_index, '(' .. hash .. ARGV[2], '[' .. last, 'LIMIT', 0, ARGV[3])
+    for _, member in ipairs(members) do
+      local digest = string.sub(member, #hash + 1)
+      found[#found + 1] = call('ZRANGEBYLEX', KEYS[1], '[' .. digest, '(' .. digest .. '\255')[1] or digest
+    end
+    found[#found + 1] = ''
   end
   return found
 end

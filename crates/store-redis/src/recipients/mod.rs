@@ -192,7 +192,11 @@ impl RecipientStore for RedisStore {
     }
 
     async fn find_by_address(&self, owner: &Owner, term: &str, after: Option<&str>) -> Result<HolderPage> {
-        self.address_holders(owner, term, after).await
+        Ok(self.address_holders(owner, &[term.to_owned()], after).await?.pop().unwrap_or_default())
+    }
+
+    async fn find_by_addresses(&self, owner: &Owner, terms: &[String]) -> Result<Vec<HolderPage>> {
+        self.address_holders(owner, terms, None).await
     }
 
     async fn index_addresses(&self, owner: &Owner, recipients: &[String]) -> Result<()> {

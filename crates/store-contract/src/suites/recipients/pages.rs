@@ -86,6 +86,10 @@ async fn an_address_finds_its_current_holders(h: Harness) {
     assert_eq!(find("ann@example.com").await, [""; 0]);
     assert_eq!(find(NON_ASCII_TERM).await, ["ann"]);
     assert_eq!(find("+46701234567").await, ["ann"]);
+    h.store.put_profile(&acme(), "bob", &Profile { phone: None, ..profile("bob@example.com") }).await.unwrap();
+    let terms = ["ann@example.com", "bob@example.com", "cy@example.com", "+46701234567"].map(str::to_owned);
+    let pages = h.store.find_by_addresses(&acme(), &terms).await.unwrap();
+    assert_eq!(Vec::from_iter(pages.iter().map(|page| page.recipients.join(" "))), ["", "bob", "", "ann"]);
     h.store.remove_recipient(&acme(), "ann").await.unwrap();
     h.register("ann", device("phone", "a")).await;
     assert_eq!(find("+46701234567").await, [""; 0]);

@@ -1,0 +1,169 @@
+//! Finds the stored recipients who have an email address or phone number.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use async_trait::async_trait;
+use belfry_core::message::Address;
+use belfry_core::policy::holders::{HeldAddress, HolderSource};
+use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
+use belfry_core::ports::recipients::NON_ASCII_TERM;
+use belfry_core::records::Result;
+use belfry_domain::{ChannelKind, Delivery, Notification};
+use belfry_request::{address, phone};
+use belfry_templates::inputs::Destinations;
+use serde::Deserialize;
+
+use super::RecipientService;
+use super::guests::{is_guest, is_test_recipient};
+
+/// Bounds the work for an address that very many profiles share.
+const MAX_HOLDERS: usize = 128;
+
+/// Recipient ids by the spelling of an address.
+type HoldersBySpelling = BTreeMap<String, BTreeSet<String>>;
+
+/// Whether the delivery names no recipient: its request had none or a guest, or it is a Cc or Bcc copy.
+#[must_use]
+pub fn is_sent_alone(delivery: &Delivery, notification: &Notification) -> bool {
+    delivery.recipient_id(notification).is_none_or(is_guest)
+}
+
+fn normalize_email(email: &str) -> String {
+    address::normalize(ChannelKind::Email, email).into_owned()
+}
+
+/// Returns an email address in its normal form, or every way in which a profile may spell a phone number.
+fn spellings(address: &str) -> Vec<String> {
+    if address.contains('@') { vec![normalize_email(address)] } else { phone::spellings(address) }
+}
+
+/// Returns the terms under which the address index lists the profiles with this spelling.
+fn index_terms(spelling: &str) -> impl Iterator<Item = String> {
+    let may_be_international = !spelling.is_ascii() || spelling.contains("xn--");
+    let own_term = spelling.is_ascii().then_some(spelling);
+    own_term.into_iter().chain(may_be_international.then_some(NON_ASCII_TERM)).map(str::to_owned)
+}
+
+impl RecipientService {
+    /// Returns the holders of each address, guests included, with one index lookup per batch.
+    pub(super) async fn holders_of(&self, owner: &Owner, addresses: &[&str]) -> Result<Vec<Vec<String>>> {
+        let wanted = Vec::from_iter(addresses.iter().copied().map(spellings));
+        let mut holders =
+            HoldersBySpelling::from_iter(wanted.iter().flatten().map(|text| (text.clone(), BTreeSet::new())));
+        let terms = Vec::from_iter(BTreeSet::from_iter(holders.keys().flat_map(|spelling| index_terms(spelling))));
+        for batch in terms.chunks(MAX_BATCH_ITEMS) {
+            let pages = self.store.find_by_addresses(owner, batch).await?;
+            let ids = Vec::from_iter(pages.iter().flat_map(|page| &page.recipients).cloned());
+            self.add_holders(owner, ids, &mut holders).await?;
+            for (term, first_page) in batch.iter().zip(pages) {
+                let mut cursor = first_page.next_cursor;
+                while cursor.is_some() && holders.get(term).is_none_or(|ids| ids.len() < MAX_HOLDERS) {
+                    let page = self.store.find_by_address(owner, term, cursor.as_deref()).await?;
+                    self.add_holders(owner, page.recipients, &mut holders).await?;
+                    cursor = page.next_cursor;
+                }
+            }
+        }
+        let mut results = Vec::new();
+        for own_spellings in &wanted {
+            let ids = BTreeSet::from_iter(own_spellings.iter().filter_map(|text| holders.get(text)).flatten());
+            results.push(ids.into_iter().take(MAX_HOLDERS).cloned().collect());
+        }
+        Ok(results)
+    }
+
+    /// Adds those of `ids` whose profile has a wanted address. The index may also list others.
+    async fn add_holders(&self, owner: &Owner, mut ids: Vec<String>, holders: &mut HoldersBySpelling) -> Result<()> {
+        // A test recipient has a dashboard user's address but not their preferences, and would defeat their opt-out.
+        ids.retain(|id| !is_test_recipient(id));
+        let stored = self.read_recipients(owner, &ids).await?;
+        for (id, recipient) in ids.into_iter().zip(stored) {
+            let profile = recipient.unwrap_or_default().profile;
+            let email = profile.email.map(|mailbox| normalize_email(&mailbox.email.0));
+            for spelling in email.into_iter().chain(profile.phone.map(|number| number.0)) {
+                if let Some(found) = holders.get_mut(&spelling) {
+                    found.insert(id.clone());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::holders_of`], but an unreadable profile fails only its own address.
+    async fn holders_of_each(&self, owner: &Owner, addresses: &[&str]) -> Vec<Result<Vec<String>>> {
+        match self.holders_of(owner, addresses).await {
+            Ok(holders) => holders.into_iter().map(Ok).collect(),
+            Err(StoreError::Corrupt(_) | StoreError::Newer(_)) if addresses.len() > 1 => {
+                let mut results = Vec::new();
+                for address in addresses.chunks(1) {
+                    results.push(self.holders_of(owner, address).await.map(|holders| holders.concat()));
+                }
+                results
+            }
+            Err(error) => vec![Err(error); addresses.len()],
+        }
+    }
+
+    /// Returns the hashes of a recipient's stored email address and phone number. If the id is not stored and is itself
+    /// an address, returns that address's.
+    pub async fn own_address_hashes(&self, owner: &Owner, id: &str) -> Result<Vec<String>> {
+        let addresses: Vec<Address> = match self.store.get_recipient(owner, id).await? {
+            Some(stored) => {
+                stored.profile.email.map(|mailbox| mailbox.email).into_iter().chain(stored.profile.phone).collect()
+            }
+            None => address::parse_email(id).or_else(|_| address::parse_phone(id)).into_iter().collect(),
+        };
+        let hashes = |own: &Address| address::all_hashes_inferring_channel(&self.platform.secret, &own.0);
+        Ok(addresses.iter().flat_map(hashes).collect())
+    }
+}
+
+/// A guest stands for whoever has the address, so it counts only while nobody else does.
+fn without_replaced_guests(mut ids: Vec<String>) -> Vec<String> {
+    if !ids.iter().all(|id| is_guest(id)) {
+        ids.retain(|id| !is_guest(id));
+    }
+    ids
+}
+
+#[async_trait]
+impl HolderSource for RecipientService {
+    fn address_sent_alone(
+        &self,
+        delivery: &Delivery,
+        notification: &Notification,
+        inputs: &str,
+    ) -> Option<HeldAddress> {
+        #[derive(Deserialize)]
+        struct Inputs {
+            to: Destinations,
+        }
+        let is_in_profiles = delivery.channel == ChannelKind::Email || delivery.channel.uses_phone();
+        if !is_in_profiles || !is_sent_alone(delivery, notification) {
+            return None;
+        }
+        let Inputs { to } = serde_json::from_str(inputs).ok()?;
+        let address = Address(to.address(delivery.channel, &delivery.slot)?.to_owned());
+        Some(HeldAddress { owner: Owner::from_notification(notification), address })
+    }
+
+    async fn find_holders(&self, addresses: &[HeldAddress]) -> Vec<Result<Vec<String>>> {
+        let mut indexes_by_owner: Vec<(&Owner, Vec<usize>)> = Vec::new();
+        for (index, held) in addresses.iter().enumerate() {
+            match indexes_by_owner.iter_mut().find(|(owner, _)| **owner == held.owner) {
+                Some((_, indexes)) => indexes.push(index),
+                None => indexes_by_owner.push((&held.owner, vec![index])),
+            }
+        }
+        let mut results = vec![Ok(Vec::new()); addresses.len()];
+        for (owner, indexes) in indexes_by_owner {
+            let texts = Vec::from_iter(indexes.iter().map(|index| addresses[*index].address.0.as_str()));
+            let found = self.holders_of_each(owner, &texts).await;
+            for (index, holders) in indexes.into_iter().zip(found) {
+                results[index] = holders.map(without_replaced_guests);
+            }
+        }
+        results
+    }
+}
