@@ -5,6 +5,7 @@ import logging
 from collections import deque
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from http import HTTPStatus
 from typing import Any
 
@@ -27,102 +28,101 @@ logger = logging.getLogger("belfry_client")
 class Item:
     position: int
     body: dict[str, Any]
-    #: Its size in a request. No version of httpx writes longer JSON than the defaults of `json.dumps`.
-    max_bytes: int
     hops: int = 0
     failures: int = 0
+
+    @cached_property
+    def max_bytes(self) -> int:
+        """Its size in a request. No version of httpx writes longer JSON than the defaults of `json.dumps`."""
+        return len(json.dumps(self.body) + ", ")
 
 
 #: The region that answered, and its result for each item.
 Outcome = tuple[str, list[Accepted | Refused]]
 
 
-@dataclass
-class Part:
-    """The items of one request."""
+def split(items: list[Item]) -> list[list[Item]]:
+    """Splits items into parts that each fit in one request, keeping their order."""
+    parts: list[list[Item]] = []
+    part_bytes = 0
+    for item in items:
+        if not parts or len(parts[-1]) == MAX_ITEMS or part_bytes + item.max_bytes > MAX_ITEM_BYTES:
+            parts.append([])
+            part_bytes = 0
+        parts[-1].append(item)
+        part_bytes += item.max_bytes
+    return parts
 
-    home: str
-    items: list[Item]
 
-    def call(self) -> Call[Outcome]:
-        first = self.items[0]
-        if first.max_bytes <= MAX_ITEM_BYTES:
-            return Call("POST", "/v1/notifications/batch", self._parse, {"items": [item.body for item in self.items]})
-        # The item is too large for a batch, and a single send has a higher limit.
-        intent = {name: value for name, value in first.body.items() if name != "key"}
-        return Call("POST", "/v1/notifications", self._parse_single, intent, first.body["key"])
+def single_call(item: Item) -> Call[Outcome]:
+    """Sends an item that is too large for a batch. A single send has a higher limit."""
 
-    def _parse(self, response: httpx.Response) -> Outcome:
-        results, home = response.json()["data"], response.extensions["belfry_home"]
-        if [result["key"] for result in results] != [item.body["key"] for item in self.items]:
-            raise ValueError("the batch results do not match the items that were sent")
-        return home, [
-            Accepted.parse(result["notification"], result["replayed"], home)
-            if "notification" in result
-            else Refused(result["status"], result.get("problem", {}))
-            for result in results
-        ]
-
-    @staticmethod
-    def _parse_single(response: httpx.Response) -> Outcome:
+    def parse(response: httpx.Response) -> Outcome:
         accepted = receipt_as(Accepted.parse)(response)
         return accepted.home, [accepted]
 
-
-def split(home: str, items: list[Item]) -> list[Part]:
-    """Splits items into parts that each fit in one request, keeping their order."""
-    parts: list[Part] = []
-    part_bytes = 0
-    for item in items:
-        if not parts or len(parts[-1].items) == MAX_ITEMS or part_bytes + item.max_bytes > MAX_ITEM_BYTES:
-            parts.append(Part(home, []))
-            part_bytes = 0
-        parts[-1].items.append(item)
-        part_bytes += item.max_bytes
-    return parts
+    intent = {name: value for name, value in item.body.items() if name != "key"}
+    return Call("POST", "/v1/notifications", parse, intent, item.body["key"])
 
 
 class Batch:
     def __init__(self, items: Iterable[tuple[str, Intent]], home: str, homes: Homes, retry: Retry) -> None:
         bodies = (json_body({"key": checked_key(key)}, intent) for key, intent in items)
-        pending = [Item(position, body, len(json.dumps(body) + ", ")) for position, body in enumerate(bodies)]
+        pending = [Item(position, body) for position, body in enumerate(bodies)]
         self._due = {home: pending} if pending else {}
-        self._round: deque[Part] = deque()
+        self._parts: deque[list[Item]] = deque()
         self._homes, self._retry = homes, retry
         self._results: dict[int, Accepted | BelfryError] = {}
         #: Seconds to wait before the next round.
         self.wait = 0.0
 
-    @property
-    def is_finished(self) -> bool:
-        return not self._due
+    def next_round(self) -> dict[str, list[Item]]:
+        """Returns the items to send now, by region. Empty when every item has its final result."""
+        due, self._due, self.wait = self._due, {}, 0.0
+        return due
 
-    def next_round(self) -> Iterator[Part]:
-        """Yields the requests to make now. Pass the outcome of each to `record` or `fail` before taking the next."""
-        self._round.extend(part for home, items in self._due.items() for part in split(home, items))
-        self._due = {}
-        self.wait = 0.0
-        while self._round:
-            yield self._round.popleft()
+    def requests(self, due: dict[str, list[Item]]) -> Iterator[tuple[str, list[Item]]]:
+        """Yields each request's region and items. Pass its outcome to `record` or `fail` before taking the next."""
+        for home, items in due.items():
+            self._parts.extend(split(items))
+            while self._parts:
+                yield home, self._parts.popleft()
 
-    def record(self, part: Part, outcome: Outcome) -> None:
+    @staticmethod
+    def call(items: list[Item]) -> Call[Outcome]:
+        if items[0].max_bytes > MAX_ITEM_BYTES:
+            return single_call(items[0])
+
+        def parse(response: httpx.Response) -> Outcome:
+            results, home = response.json()["data"], response.extensions["belfry_home"]
+            if [result["key"] for result in results] != [item.body["key"] for item in items]:
+                raise ValueError("the batch results do not match the items that were sent")
+            return home, [
+                Accepted.parse(result["notification"], result["replayed"], home)
+                if "notification" in result
+                else Refused(result["status"], result.get("problem", {}))
+                for result in results
+            ]
+
+        return Call("POST", "/v1/notifications/batch", parse, {"items": [item.body for item in items]})
+
+    def record(self, items: list[Item], outcome: Outcome) -> None:
         home, results = outcome
-        for item, result in zip(part.items, results, strict=True):
+        for item, result in zip(items, results, strict=True):
             self._results[item.position] = result
             if isinstance(result, Refused):
                 self._reschedule(item, result, home)
 
-    def fail(self, part: Part, error: BelfryError) -> None:
+    def fail(self, items: list[Item], error: BelfryError) -> None:
         is_too_large = isinstance(error, Refused) and error.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE
-        if is_too_large and len(part.items) > 1:
+        if is_too_large and len(items) > 1:
             # A proxy may have a lower limit than the server. Both halves are sent before the later parts.
-            middle = (len(part.items) + 1) // 2
-            self._round.appendleft(Part(part.home, part.items[middle:]))
-            self._round.appendleft(Part(part.home, part.items[:middle]))
+            middle = (len(items) + 1) // 2
+            self._parts.extendleft([items[middle:], items[:middle]])
         else:
-            self._results |= {item.position: error for item in part.items}
+            self._results |= {item.position: error for item in items}
 
-    def finish(self) -> list[Accepted | BelfryError]:
+    def results(self) -> list[Accepted | BelfryError]:
         """Returns the results. It also logs failures, which a caller that ignores them would otherwise never see."""
         results = [self._results[position] for position in range(len(self._results))]
         if errors := [result for result in results if isinstance(result, BelfryError)]:
@@ -135,7 +135,7 @@ class Batch:
             try:
                 home = self._homes.follow(refused.elsewhere, item.hops)
             except NotFollowed as error:
-                self._results[item.position] = error
+                self.fail([item], error)
                 return
             item.hops += 1
         else:

@@ -82,11 +82,11 @@ class SyncMethods(ABC):
         error. Errors are returned and logged, not raised.
         """
         batch = Batch(items, self._home, self._homes, self._retry)
-        while not batch.is_finished:
-            for part in batch.next_round():
+        while due := batch.next_round():
+            for home, part in batch.requests(due):
                 try:
-                    batch.record(part, run(self.at(part.home), part.call()))
+                    batch.record(part, run(self.at(home), batch.call(part)))
                 except BelfryError as error:
                     batch.fail(part, error)
             time.sleep(batch.wait)
-        return batch.finish()
+        return batch.results()

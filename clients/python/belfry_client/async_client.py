@@ -126,14 +126,14 @@ class AsyncBelfry:
         error. Errors are returned and logged, not raised.
         """
         batch = Batch(items, self._home, self._homes, self._retry)
-        while not batch.is_finished:
-            for part in batch.next_round():
+        while due := batch.next_round():
+            for home, part in batch.requests(due):
                 try:
-                    batch.record(part, await run_async(self.at(part.home), part.call()))
+                    batch.record(part, await run_async(self.at(home), batch.call(part)))
                 except BelfryError as error:
                     batch.fail(part, error)
             await asyncio.sleep(batch.wait)
-        return batch.finish()
+        return batch.results()
 
     def mailbox(self, to: str) -> "AsyncMailbox":
         """For your own tests: reads what would have been sent to one address."""

@@ -50,8 +50,9 @@ export declare class Belfry extends CatalogMethods {
     /** `key` names the intent, such as `order-42/shipped`: the same for every repeat of it, whoever repeats. */
     send(key: string, intent: Intent, { signal }?: CallOptions): Promise<Accepted>;
     /**
-     * Up to 1,000; their results in the same order. Items of other regions are sent there, and those that the store could
-     * not take just now are sent again, without the rest. Where a call fails as a whole, each of its items has that error.
+     * Sends the items in as many requests as their number and size need, and returns their results in the same order.
+     * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a request
+     * fails as a whole, each of its items has that error. Errors are returned and logged, not thrown.
      */
     sendBatch(items: BatchItem[], { signal }?: CallOptions): Promise<(Accepted | BelfryError)[]>;
     /** `not_found` also where it is another region's: see `at`. */

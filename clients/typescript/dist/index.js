@@ -1,5 +1,6 @@
 // A client of Belfry. Every send has one key, which stays the same through retries and on the way to another region.
 import createClient from "openapi-fetch";
+import { halve, splitBatch, warnOfFailures } from "./batches.js";
 import { checked, inPath, paginate, unwrap, withKey } from "./calls.js";
 import { BelfryError, NoAnswer, Refused } from "./errors.js";
 import { CatalogMethods } from "./catalog.js";
@@ -37,8 +38,9 @@ export class Belfry extends CatalogMethods {
         return { ...unwrap(answer), replayed, home: this.#transport.answeredBy.get(answer.response) };
     }
     /**
-     * Up to 1,000; their results in the same order. Items of other regions are sent there, and those that the store could
-     * not take just now are sent again, without the rest. Where a call fails as a whole, each of its items has that error.
+     * Sends the items in as many requests as their number and size need, and returns their results in the same order.
+     * Items of other regions are sent there, and items that failed temporarily are retried without the rest. If a request
+     * fails as a whole, each of its items has that error. Errors are returned and logged, not thrown.
      */
     async sendBatch(items, { signal } = {}) {
         items.forEach((item) => checked(item.key));
@@ -49,8 +51,7 @@ export class Belfry extends CatalogMethods {
         while (round.size > 0) {
             const next = new Map();
             let longest = 0;
-            for (const [home, open] of round) {
-                const part = await this.at(home).#sendPart(open.map((one) => one.item), signal).catch(ours);
+            for await (const { open, part } of this.#sendRound(round, signal)) {
                 open.forEach((one, at) => {
                     const result = part instanceof BelfryError ? part : part.results[at];
                     results[one.at] = result;
@@ -69,7 +70,22 @@ export class Belfry extends CatalogMethods {
             await pause(longest, signal);
             round = next;
         }
+        warnOfFailures(results);
         return results;
+    }
+    /** Sends each region's items, and yields the items of each request with its outcome. */
+    async *#sendRound(round, signal) {
+        for (const [home, open] of round) {
+            const region = this.at(home);
+            const queue = splitBatch(open);
+            for (let next = queue.shift(); next; next = queue.shift()) {
+                const part = await region.#sendPart(next, signal).catch(ours);
+                if (part instanceof Refused && part.status === 413 && next.entries.length > 1)
+                    queue.unshift(...halve(next));
+                else
+                    yield { open: next.entries, part };
+            }
+        }
     }
     /** Where an item goes next and after how long; throws what it ends with. */
     #nextFor(one, error, answered) {
@@ -80,7 +96,13 @@ export class Belfry extends CatalogMethods {
             throw error;
         return [answered, wait];
     }
-    async #sendPart(items, signal) {
+    async #sendPart({ entries, isOversized }, signal) {
+        const items = entries.map((entry) => entry.item);
+        if (isOversized) {
+            const { key, ...intent } = items[0];
+            const accepted = await this.send(key, intent, { signal });
+            return { home: accepted.home, results: [accepted] };
+        }
         const answer = await this.api.POST("/v1/notifications/batch", { body: { items }, signal });
         const told = unwrap(answer).data;
         if (told?.length !== items.length || told.some((one, at) => one.key !== items[at].key)) {

@@ -396,7 +396,8 @@ export interface paths {
          * @description Upload a file of up to millions of rows: delimited text in UTF-8, UTF-16 or Windows-1252, an .xlsx workbook, JSON
          *     lines, a JSON array, or one address per line. It replaces the current audience once the upload is complete; until
          *     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be parsed are skipped
-         *     and reported by line number.
+         *     and reported by line number. So are rows that have opted out, or whose consent is not understood: `consent` lists
+         *     each value of the columns that look like consent, with its effect.
          *
          *     If the body is a JSON object with `recipients`, the audience is the recipients that are stored at the time of the
          *     request, each with its name as the row id. Recipients stored later are not included.
@@ -1515,7 +1516,11 @@ export interface paths {
          *     stored. Safe to repeat. Also accepts the recipient's token with `preferences`.
          *
          *     An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also keeps the settings
-         *     of the stored categories that it omits.
+         *     of the stored categories that it omits. Without `row_only`, an entry of `categories` that is repeated unchanged stays
+         *     row-only if it was.
+         *
+         *     The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored, and it removes the
+         *     stored `quiet_hours` if it has none.
          */
         put: operations["put_preferences"];
         post?: never;
@@ -1531,9 +1536,12 @@ export interface paths {
          * @description Stores the settings in the request and keeps all others, so concurrent changes to different settings do not
          *     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
          *
-         *     With a token, a channel under `categories` is a switch on a screen: a class's does not change its existing
-         *     categories, and turning one back on restores what was there. A class's `all: false` refuses the class with all its
-         *     categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores what was there.
+         *     A class's setting under `categories` covers its categories. A screen uses `row_only` for its switches, and
+         *     `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns the class off.
+         *
+         *     A token's request with neither field is read as one from a screen of version 0.4. Channels under `categories` then
+         *     count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as `class_enabled`.
+         *     Send `"row_only": {}` to prevent that.
          */
         patch: operations["update_preferences"];
         trace?: never;
@@ -3255,11 +3263,23 @@ export interface components {
             /** @description The template variable that the column fills. */
             variable?: string;
         };
-        /** @description The upload's `perhaps`, `warnings` and `damage`. */
+        /** @description The upload's `perhaps`, `warnings`, `damage`, `consent` and `recipients`. */
         AudienceNotes: {
+            /** @description The values of the file's columns that look like consent. */
+            consent?: components["schemas"]["ConsentValue"][];
             damage?: components["schemas"]["RowProblem"];
             perhaps: components["schemas"]["PerhapsMeant"][];
+            /** @description What selected the stored recipients. Absent for a file. */
+            recipients?: components["schemas"]["AudienceRule"];
             warnings: components["schemas"]["AudienceWarning"][];
+        };
+        /** @description A selection of stored recipients, as it was requested. Empty for all recipients. */
+        AudienceRule: {
+            attributes?: {
+                [key: string]: string;
+            };
+            if?: string;
+            topic?: string;
         };
         /** @description Numbers of stored recipients so far. */
         AudienceSelection: {
@@ -3273,12 +3293,16 @@ export interface components {
             broadcast: components["schemas"]["Broadcast"];
             /** @description How each column was understood. */
             columns?: components["schemas"]["AudienceColumn"][];
+            /** @description The values of the file's columns that look like consent. */
+            consent?: components["schemas"]["ConsentValue"][];
             /** @description The first sign of damaged encoding or quoting. Other rows may be wrong too, so check the file before starting. */
             damage?: components["schemas"]["RowProblem"];
             /** @description Columns that are used as template data. */
             filling: string[];
             /** @description Columns whose names resemble reserved column names and may be typos. */
             perhaps?: components["schemas"]["PerhapsMeant"][];
+            /** @description What selected the stored recipients. Absent for a file. */
+            recipients?: components["schemas"]["AudienceRule"];
             /** @description Columns that are ignored because the broadcast has inline content. */
             unused: string[];
             /** @description Things that did not stop a row but may not be what was meant. */
@@ -3290,7 +3314,7 @@ export interface components {
             detail: string;
             /**
              * Format: int64
-             * @description The first line that the warning applies to.
+             * @description The first line that the warning applies to, or 0 if it is about the rule that selects stored recipients.
              */
             line: number;
             /**
@@ -3710,8 +3734,8 @@ export interface components {
             took_ms: number;
         };
         /**
-         * @description Selects stored recipients. If empty, selects all of them. People whom a trigger named by email alone are
-         *     never selected.
+         * @description Selects stored recipients. If empty, selects all of them. People whom a trigger named by email alone, and the
+         *     recipients that a dashboard user's test creates, are never selected.
          */
         ChosenRecipients: {
             /** @description Selects recipients that have all of these attributes with exactly these values. */
@@ -3803,6 +3827,27 @@ export interface components {
             /** @description `*` stands for all categories. */
             category: string;
             channel: components["schemas"]["Channel"];
+        };
+        /** @description One value of a column that looks like consent. Never includes an address. */
+        ConsentValue: {
+            column: string;
+            /** @description `send` or `skip`. Another column may still skip a row. */
+            effect: string;
+            /** @description The `COLUMN:VALUE` by which the upload's `consent` parameter refers to it. */
+            key: string;
+            /**
+             * Format: int64
+             * @description The first line that has it.
+             */
+            line: number;
+            /** @description `subscribed`, `neutral` (no sign of an opt-out), `unsubscribed`, `bounced`, `complained` or `unknown`. */
+            meaning: string;
+            /** Format: int64 */
+            rows: number;
+            /** @description True if the effect is a guess. To decide it, upload the file again with `consent`. */
+            undecided: boolean;
+            /** @description The text in the file, or `(empty)`, `(date)`, or `(other)` for the values that are not shown. */
+            value: string;
         };
         /**
          * @description Message content given directly in the request. Each channel needs its own fields: email needs `subject` and `text`
@@ -5899,6 +5944,13 @@ export interface components {
                 [key: string]: components["schemas"]["Switches"];
             };
             /**
+             * @description By class. False turns the class off with all its categories, channels and opt-ins, and true restores what was
+             *     there. Allowed only in a `PATCH`.
+             */
+            class_enabled?: {
+                [key: string]: boolean;
+            };
+            /**
              * @description Settings for all categories. A setting for a specific category and channel takes precedence. If a category's own
              *     `all` and the channel's setting here disagree, the channel is off.
              */
@@ -5909,6 +5961,13 @@ export interface components {
             };
             /** @description A daily period in which messages wait, except those of required classes and the inbox. `null` removes it. */
             quiet_hours?: components["schemas"]["QuietHours"] | null;
+            /**
+             * @description Settings that apply to one row of a screen only, by category or class. A class's do not change its existing
+             *     categories. In a `PATCH`, turning one back on restores what was there.
+             */
+            row_only?: {
+                [key: string]: components["schemas"]["RowOnly"];
+            };
             /** @description Stored switches to remove, so that they fall back to more general ones. Applied before the other fields. */
             unset?: components["schemas"]["SwitchName"][];
         };
@@ -6438,6 +6497,37 @@ export interface components {
             /** @description The algorithm of the key that Belfry generates. If absent, it is unchanged; a new endpoint uses `hmac`. */
             signing?: components["schemas"]["Signing"];
         };
+        /**
+         * @description Settings that apply to one row of a screen: a category, or a class's messages without a category. `all` is not
+         *     allowed.
+         */
+        RowOnly: {
+            /** @description Applies to every channel that is not set individually. */
+            all?: boolean;
+            apns?: boolean;
+            chat?: boolean;
+            email?: boolean;
+            /** @description If unset, Expo follows `apns` and `fcm`: it is off if either of them is. */
+            expo?: boolean;
+            fcm?: boolean;
+            inbox?: boolean;
+            /** @description Sets `apns`, `fcm` and `web_push`. Responses show those three fields instead. */
+            push?: boolean;
+            /**
+             * @description The settings under `categories` that these hide. A class's still apply to its categories. Not allowed in a
+             *     `PATCH`.
+             */
+            replaces?: components["schemas"]["Switches"];
+            sms?: boolean;
+            /**
+             * @description The class's categories that an opt-out does not cover. Any other, such as one created later, inherits it.
+             *     Defaults to the class's current categories. Not allowed in a `PATCH`.
+             */
+            unaffected?: string[];
+            web_push?: boolean;
+            webhook?: boolean;
+            whatsapp?: boolean;
+        };
         /** @description A problem with a row. Never includes the row's content. */
         RowProblem: {
             detail: string;
@@ -6653,6 +6743,11 @@ export interface components {
             /** @description Excludes notifications of these classes. */
             except_classes?: string[];
             group?: string;
+            /**
+             * @description With `recipient`, also returns the notifications that were sent to their stored email address or phone
+             *     number alone: without `to.recipient`, to a guest, or as a copy.
+             */
+            include_addresses?: boolean;
             /** @description Idempotency keys or batch item keys in your API key's namespace. Results are in this order. */
             keys?: string[];
             /** Format: int64 */
@@ -6893,6 +6988,7 @@ export interface components {
         StoredPreferences: {
             /** @description The workspace whose settings these are. Absent for the general ones. */
             brand?: string;
+            /** @description By category or class. It also shows the values in `row_only`. */
             categories: {
                 [key: string]: components["schemas"]["Switches"];
             };
@@ -6919,6 +7015,10 @@ export interface components {
             };
             quiet_hours?: components["schemas"]["QuietHours"];
             recipient: string;
+            /** @description The settings in `categories` that apply to their own row only. Absent before version 0.5. */
+            row_only?: {
+                [key: string]: components["schemas"]["RowOnly"];
+            };
             /** @description The workspaces in which the recipient has settings. Not shown to a token with a brand. */
             workspaces?: string[];
         };
@@ -7249,11 +7349,17 @@ export interface components {
             cancelled_at?: string;
             /** Format: date-time */
             created_at: string;
+            /** @description The request's `group`. */
+            group?: string;
             id: string;
             /** @description With `partial`: the first 20 problems of the inline profiles that were left out, by JSON pointer. */
             invalid_profiles?: {
                 [key: string]: string;
             };
+            /** @description The request's `metadata`. */
+            metadata?: Record<string, any>;
+            /** @description The request's `reference`. */
+            reference?: string;
             /** @description Public name of the API key, event source or schedule that triggered the workflow. */
             requested_by: string;
             /** @description Their runs by state. States without runs are omitted. */
@@ -7270,6 +7376,8 @@ export interface components {
              * @description The number of runs whose recipient had no address for one of the `send` steps.
              */
             runs_without_address: number;
+            /** @description The request's `scope`. */
+            scope?: string;
             /**
              * Format: int64
              * @description The request's `sequence`.
@@ -9371,6 +9479,8 @@ export interface operations {
                 decimal?: string;
                 /** @description The order of dates such as `03/04/2027`: `dmy` or `mdy`. */
                 date_order?: string;
+                /** @description What the values of consent columns mean: `COLUMN:VALUE=subscribed` or `COLUMN:VALUE=unsubscribed`, separated by commas. `*` stands for every value that is not understood, or for every consent column. */
+                consent?: string;
             };
             header?: never;
             path: {

@@ -11,6 +11,8 @@ from .apprise_target_body import AppriseTargetBody
 from .attachment import Attachment
 from .audience_column import AudienceColumn
 from .audience_notes import AudienceNotes
+from .audience_rule import AudienceRule
+from .audience_rule_attributes import AudienceRuleAttributes
 from .audience_selection import AudienceSelection
 from .audience_taken import AudienceTaken
 from .audience_warning import AudienceWarning
@@ -52,6 +54,7 @@ from .code_holder import CodeHolder
 from .code_sent import CodeSent
 from .code_status import CodeStatus
 from .consent import Consent
+from .consent_value import ConsentValue
 from .content import Content
 from .content_headers import ContentHeaders
 from .content_whatsapp import ContentWhatsapp
@@ -227,9 +230,11 @@ from .pauses import Pauses
 from .perhaps_meant import PerhapsMeant
 from .preferences import Preferences
 from .preferences_categories import PreferencesCategories
+from .preferences_class_enabled import PreferencesClassEnabled
 from .preferences_form import PreferencesForm
 from .preferences_frequency import PreferencesFrequency
 from .preferences_link import PreferencesLink
+from .preferences_row_only import PreferencesRowOnly
 from .preview_person import PreviewPerson
 from .preview_person_attributes import PreviewPersonAttributes
 from .previewed_message import PreviewedMessage
@@ -282,6 +287,7 @@ from .resolve import Resolve
 from .resolved_to import ResolvedTo
 from .resubscription import Resubscription
 from .rotation import Rotation
+from .row_only import RowOnly
 from .row_problem import RowProblem
 from .run_failure import RunFailure
 from .run_notification import RunNotification
@@ -323,6 +329,7 @@ from .stored_device import StoredDevice
 from .stored_preferences import StoredPreferences
 from .stored_preferences_categories import StoredPreferencesCategories
 from .stored_preferences_frequency import StoredPreferencesFrequency
+from .stored_preferences_row_only import StoredPreferencesRowOnly
 from .stored_recipient import StoredRecipient
 from .stored_recipient_attributes import StoredRecipientAttributes
 from .stored_recipient_list import StoredRecipientList
@@ -359,6 +366,7 @@ from .trigger_data import TriggerData
 from .trigger_data_data import TriggerDataData
 from .trigger_invalid_profiles import TriggerInvalidProfiles
 from .trigger_list import TriggerList
+from .trigger_metadata import TriggerMetadata
 from .trigger_receipt import TriggerReceipt
 from .trigger_receipt_invalid_profiles import TriggerReceiptInvalidProfiles
 from .trigger_runs import TriggerRuns
@@ -407,6 +415,8 @@ __all__ = (
     "Attachment",
     "AudienceColumn",
     "AudienceNotes",
+    "AudienceRule",
+    "AudienceRuleAttributes",
     "AudienceSelection",
     "AudienceTaken",
     "AudienceWarning",
@@ -448,6 +458,7 @@ __all__ = (
     "CodeSent",
     "CodeStatus",
     "Consent",
+    "ConsentValue",
     "Content",
     "ContentHeaders",
     "ContentWhatsapp",
@@ -623,9 +634,11 @@ __all__ = (
     "PerhapsMeant",
     "Preferences",
     "PreferencesCategories",
+    "PreferencesClassEnabled",
     "PreferencesForm",
     "PreferencesFrequency",
     "PreferencesLink",
+    "PreferencesRowOnly",
     "PreviewedMessage",
     "PreviewPerson",
     "PreviewPersonAttributes",
@@ -678,6 +691,7 @@ __all__ = (
     "ResolvedTo",
     "Resubscription",
     "Rotation",
+    "RowOnly",
     "RowProblem",
     "RunFailure",
     "RunNotification",
@@ -718,6 +732,7 @@ __all__ = (
     "StoredPreferences",
     "StoredPreferencesCategories",
     "StoredPreferencesFrequency",
+    "StoredPreferencesRowOnly",
     "StoredRecipient",
     "StoredRecipientAttributes",
     "StoredRecipientList",
@@ -755,6 +770,7 @@ __all__ = (
     "TriggerDataData",
     "TriggerInvalidProfiles",
     "TriggerList",
+    "TriggerMetadata",
     "TriggerReceipt",
     "TriggerReceiptInvalidProfiles",
     "TriggerRuns",

@@ -10,8 +10,10 @@ from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
     from ..models.audience_column import AudienceColumn
+    from ..models.audience_rule import AudienceRule
     from ..models.audience_warning import AudienceWarning
     from ..models.broadcast import Broadcast
+    from ..models.consent_value import ConsentValue
     from ..models.perhaps_meant import PerhapsMeant
     from ..models.row_problem import RowProblem
 
@@ -28,8 +30,11 @@ class AudienceTaken:
         filling (list[str]): Columns that are used as template data.
         unused (list[str]): Columns that are ignored because the broadcast has inline content.
         columns (list[AudienceColumn] | Unset): How each column was understood.
+        consent (list[ConsentValue] | Unset): The values of the file's columns that look like consent.
         damage (RowProblem | Unset): A problem with a row. Never includes the row's content.
         perhaps (list[PerhapsMeant] | Unset): Columns whose names resemble reserved column names and may be typos.
+        recipients (AudienceRule | Unset): A selection of stored recipients, as it was requested. Empty for all
+            recipients.
         warnings (list[AudienceWarning] | Unset): Things that did not stop a row but may not be what was meant.
     """
 
@@ -40,6 +45,8 @@ class AudienceTaken:
     columns: list[AudienceColumn] | Unset = UNSET
     damage: RowProblem | Unset = UNSET
     warnings: list[AudienceWarning] | Unset = UNSET
+    consent: list[ConsentValue] | Unset = UNSET
+    recipients: AudienceRule | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -56,6 +63,13 @@ class AudienceTaken:
                 columns_item = columns_item_data.to_dict()
                 columns.append(columns_item)
 
+        consent: list[dict[str, Any]] | Unset = UNSET
+        if not isinstance(self.consent, Unset):
+            consent = []
+            for consent_item_data in self.consent:
+                consent_item = consent_item_data.to_dict()
+                consent.append(consent_item)
+
         damage: dict[str, Any] | Unset = UNSET
         if not isinstance(self.damage, Unset):
             damage = self.damage.to_dict()
@@ -66,6 +80,10 @@ class AudienceTaken:
             for perhaps_item_data in self.perhaps:
                 perhaps_item = perhaps_item_data.to_dict()
                 perhaps.append(perhaps_item)
+
+        recipients: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.recipients, Unset):
+            recipients = self.recipients.to_dict()
 
         warnings: list[dict[str, Any]] | Unset = UNSET
         if not isinstance(self.warnings, Unset):
@@ -85,10 +103,14 @@ class AudienceTaken:
         )
         if columns is not UNSET:
             field_dict["columns"] = columns
+        if consent is not UNSET:
+            field_dict["consent"] = consent
         if damage is not UNSET:
             field_dict["damage"] = damage
         if perhaps is not UNSET:
             field_dict["perhaps"] = perhaps
+        if recipients is not UNSET:
+            field_dict["recipients"] = recipients
         if warnings is not UNSET:
             field_dict["warnings"] = warnings
 
@@ -97,8 +119,10 @@ class AudienceTaken:
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.audience_column import AudienceColumn  # noqa: PLC0415
+        from ..models.audience_rule import AudienceRule  # noqa: PLC0415
         from ..models.audience_warning import AudienceWarning  # noqa: PLC0415
         from ..models.broadcast import Broadcast  # noqa: PLC0415
+        from ..models.consent_value import ConsentValue  # noqa: PLC0415
         from ..models.perhaps_meant import PerhapsMeant  # noqa: PLC0415
         from ..models.row_problem import RowProblem  # noqa: PLC0415
 
@@ -118,6 +142,15 @@ class AudienceTaken:
 
                 columns.append(columns_item)
 
+        _consent = d.pop("consent", UNSET)
+        consent: list[ConsentValue] | Unset = UNSET
+        if _consent is not UNSET:
+            consent = []
+            for consent_item_data in _consent:
+                consent_item = ConsentValue.from_dict(consent_item_data)
+
+                consent.append(consent_item)
+
         _damage = d.pop("damage", UNSET)
         damage: RowProblem | Unset
         if isinstance(_damage, Unset):
@@ -134,6 +167,13 @@ class AudienceTaken:
 
                 perhaps.append(perhaps_item)
 
+        _recipients = d.pop("recipients", UNSET)
+        recipients: AudienceRule | Unset
+        if isinstance(_recipients, Unset):
+            recipients = UNSET
+        else:
+            recipients = AudienceRule.from_dict(_recipients)
+
         _warnings = d.pop("warnings", UNSET)
         warnings: list[AudienceWarning] | Unset = UNSET
         if _warnings is not UNSET:
@@ -148,8 +188,10 @@ class AudienceTaken:
             filling=filling,
             unused=unused,
             columns=columns,
+            consent=consent,
             damage=damage,
             perhaps=perhaps,
+            recipients=recipients,
             warnings=warnings,
         )
 

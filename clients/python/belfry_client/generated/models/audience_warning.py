@@ -17,7 +17,8 @@ class AudienceWarning:
 
     Attributes:
         detail (str):
-        line (int): The first line that the warning applies to.
+        line (int): The first line that the warning applies to, or 0 if it is about the rule that selects stored
+            recipients.
         rows (int): The number of rows that it applies to.
         column (str | Unset):
     """

@@ -36,7 +36,7 @@ class Broadcast:
             counted in one of `accepted`, `repeats`, `differing` and `refused`.
         state (str):
         uploading (bool): Whether an audience upload is in progress.
-        audience (AudienceNotes | Unset): The upload's `perhaps`, `warnings` and `damage`.
+        audience (AudienceNotes | Unset): The upload's `perhaps`, `warnings`, `damage`, `consent` and `recipients`.
         bad (list[RowProblem] | Unset): The first rows that could not be parsed.
         bad_rows (int | Unset): Number of rows in the file that could not be parsed and were skipped.
         canary (int | Unset):

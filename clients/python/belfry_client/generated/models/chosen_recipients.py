@@ -16,8 +16,8 @@ T = TypeVar("T", bound="ChosenRecipients")
 
 @_attrs_define
 class ChosenRecipients:
-    """Selects stored recipients. If empty, selects all of them. People whom a trigger named by email alone are
-    never selected.
+    """Selects stored recipients. If empty, selects all of them. People whom a trigger named by email alone, and the
+    recipients that a dashboard user's test creates, are never selected.
 
         Attributes:
             attributes (ChosenRecipientsAttributes | Unset): Selects recipients that have all of these attributes with

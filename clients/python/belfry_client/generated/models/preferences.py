@@ -9,7 +9,9 @@ from ..types import UNSET, Unset
 
 if TYPE_CHECKING:
     from ..models.preferences_categories import PreferencesCategories
+    from ..models.preferences_class_enabled import PreferencesClassEnabled
     from ..models.preferences_frequency import PreferencesFrequency
+    from ..models.preferences_row_only import PreferencesRowOnly
     from ..models.quiet_hours import QuietHours
     from ..models.switch_name import SwitchName
     from ..models.switches import Switches
@@ -25,12 +27,18 @@ class Preferences:
     Attributes:
         categories (PreferencesCategories | Unset): Settings by category or class. A class's cover its categories.
             Required classes cannot be turned off.
+        class_enabled (PreferencesClassEnabled | Unset): By class. False turns the class off with all its categories,
+            channels and opt-ins, and true restores what was
+            there. Allowed only in a `PATCH`.
         every (Switches | Unset): On/off settings by channel. A more specific setting takes precedence, and an omitted
             one falls back to a more
             general one.
         frequency (PreferencesFrequency | Unset): How often to send, by category or class. `null` removes a choice.
         quiet_hours (None | QuietHours | Unset): A daily period in which messages wait, except those of required classes
             and the inbox. `null` removes it.
+        row_only (PreferencesRowOnly | Unset): Settings that apply to one row of a screen only, by category or class. A
+            class's do not change its existing
+            categories. In a `PATCH`, turning one back on restores what was there.
         unset (list[SwitchName] | Unset): Stored switches to remove, so that they fall back to more general ones.
             Applied before the other fields.
     """
@@ -40,6 +48,8 @@ class Preferences:
     frequency: PreferencesFrequency | Unset = UNSET
     quiet_hours: None | QuietHours | Unset = UNSET
     unset: list[SwitchName] | Unset = UNSET
+    class_enabled: PreferencesClassEnabled | Unset = UNSET
+    row_only: PreferencesRowOnly | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         from ..models.quiet_hours import QuietHours  # noqa: PLC0415
@@ -47,6 +57,10 @@ class Preferences:
         categories: dict[str, Any] | Unset = UNSET
         if not isinstance(self.categories, Unset):
             categories = self.categories.to_dict()
+
+        class_enabled: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.class_enabled, Unset):
+            class_enabled = self.class_enabled.to_dict()
 
         every: dict[str, Any] | Unset = UNSET
         if not isinstance(self.every, Unset):
@@ -64,6 +78,10 @@ class Preferences:
         else:
             quiet_hours = self.quiet_hours
 
+        row_only: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.row_only, Unset):
+            row_only = self.row_only.to_dict()
+
         unset: list[dict[str, Any]] | Unset = UNSET
         if not isinstance(self.unset, Unset):
             unset = []
@@ -76,12 +94,16 @@ class Preferences:
         field_dict.update({})
         if categories is not UNSET:
             field_dict["categories"] = categories
+        if class_enabled is not UNSET:
+            field_dict["class_enabled"] = class_enabled
         if every is not UNSET:
             field_dict["every"] = every
         if frequency is not UNSET:
             field_dict["frequency"] = frequency
         if quiet_hours is not UNSET:
             field_dict["quiet_hours"] = quiet_hours
+        if row_only is not UNSET:
+            field_dict["row_only"] = row_only
         if unset is not UNSET:
             field_dict["unset"] = unset
 
@@ -90,7 +112,9 @@ class Preferences:
     @classmethod
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.preferences_categories import PreferencesCategories  # noqa: PLC0415
+        from ..models.preferences_class_enabled import PreferencesClassEnabled  # noqa: PLC0415
         from ..models.preferences_frequency import PreferencesFrequency  # noqa: PLC0415
+        from ..models.preferences_row_only import PreferencesRowOnly  # noqa: PLC0415
         from ..models.quiet_hours import QuietHours  # noqa: PLC0415
         from ..models.switch_name import SwitchName  # noqa: PLC0415
         from ..models.switches import Switches  # noqa: PLC0415
@@ -102,6 +126,13 @@ class Preferences:
             categories = UNSET
         else:
             categories = PreferencesCategories.from_dict(_categories)
+
+        _class_enabled = d.pop("class_enabled", UNSET)
+        class_enabled: PreferencesClassEnabled | Unset
+        if isinstance(_class_enabled, Unset):
+            class_enabled = UNSET
+        else:
+            class_enabled = PreferencesClassEnabled.from_dict(_class_enabled)
 
         _every = d.pop("every", UNSET)
         every: Switches | Unset
@@ -134,6 +165,13 @@ class Preferences:
 
         quiet_hours = _parse_quiet_hours(d.pop("quiet_hours", UNSET))
 
+        _row_only = d.pop("row_only", UNSET)
+        row_only: PreferencesRowOnly | Unset
+        if isinstance(_row_only, Unset):
+            row_only = UNSET
+        else:
+            row_only = PreferencesRowOnly.from_dict(_row_only)
+
         _unset = d.pop("unset", UNSET)
         unset: list[SwitchName] | Unset = UNSET
         if _unset is not UNSET:
@@ -145,9 +183,11 @@ class Preferences:
 
         preferences = cls(
             categories=categories,
+            class_enabled=class_enabled,
             every=every,
             frequency=frequency,
             quiet_hours=quiet_hours,
+            row_only=row_only,
             unset=unset,
         )
 

@@ -18,8 +18,8 @@ class RecipientsAudience:
 
     Attributes:
         recipients (ChosenRecipients): Selects stored recipients. If empty, selects all of them. People whom a trigger
-            named by email alone are
-            never selected.
+            named by email alone, and the
+            recipients that a dashboard user's test creates, are never selected.
     """
 
     recipients: ChosenRecipients

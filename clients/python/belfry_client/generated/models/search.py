@@ -28,6 +28,9 @@ class Search:
         event_id (str | Unset): Id of the event that the notification was created from.
         except_classes (list[str] | Unset): Excludes notifications of these classes.
         group (str | Unset):
+        include_addresses (bool | Unset): With `recipient`, also returns the notifications that were sent to their
+            stored email address or phone
+            number alone: without `to.recipient`, to a guest, or as a copy.
         keys (list[str] | Unset): Idempotency keys or batch item keys in your API key's namespace. Results are in this
             order.
         limit (int | Unset):
@@ -68,6 +71,7 @@ class Search:
     workflow: str | Unset = UNSET
     brand: str | Unset = UNSET
     category: str | Unset = UNSET
+    include_addresses: bool | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         accepted_from: str | Unset = UNSET
@@ -99,6 +103,8 @@ class Search:
             except_classes = self.except_classes
 
         group = self.group
+
+        include_addresses = self.include_addresses
 
         keys: list[str] | Unset = UNSET
         if not isinstance(self.keys, Unset):
@@ -153,6 +159,8 @@ class Search:
             field_dict["except_classes"] = except_classes
         if group is not UNSET:
             field_dict["group"] = group
+        if include_addresses is not UNSET:
+            field_dict["include_addresses"] = include_addresses
         if keys is not UNSET:
             field_dict["keys"] = keys
         if limit is not UNSET:
@@ -215,6 +223,8 @@ class Search:
 
         group = d.pop("group", UNSET)
 
+        include_addresses = d.pop("include_addresses", UNSET)
+
         keys = cast(list[str], d.pop("keys", UNSET))
 
         limit = d.pop("limit", UNSET)
@@ -250,6 +260,7 @@ class Search:
             event_id=event_id,
             except_classes=except_classes,
             group=group,
+            include_addresses=include_addresses,
             keys=keys,
             limit=limit,
             provider_ref=provider_ref,

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from ..models.quiet_hours import QuietHours
     from ..models.stored_preferences_categories import StoredPreferencesCategories
     from ..models.stored_preferences_frequency import StoredPreferencesFrequency
+    from ..models.stored_preferences_row_only import StoredPreferencesRowOnly
     from ..models.switches import Switches
 
 
@@ -26,7 +27,7 @@ class StoredPreferences:
     """A recipient's stored preferences and their effective result.
 
     Attributes:
-        categories (StoredPreferencesCategories):
+        categories (StoredPreferencesCategories): By category or class. It also shows the values in `row_only`.
         effective (list[EffectivePreference]): The result for every class and category.
         every (Switches): On/off settings by channel. A more specific setting takes precedence, and an omitted one falls
             back to a more
@@ -42,6 +43,8 @@ class StoredPreferences:
         effective_quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
         frequency (StoredPreferencesFrequency | Unset):
         quiet_hours (QuietHours | Unset): A daily period, which may span midnight.
+        row_only (StoredPreferencesRowOnly | Unset): The settings in `categories` that apply to their own row only.
+            Absent before version 0.5.
         workspaces (list[str] | Unset): The workspaces in which the recipient has settings. Not shown to a token with a
             brand.
     """
@@ -58,6 +61,7 @@ class StoredPreferences:
     frequency: StoredPreferencesFrequency | Unset = UNSET
     quiet_hours: QuietHours | Unset = UNSET
     workspaces: list[str] | Unset = UNSET
+    row_only: StoredPreferencesRowOnly | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -99,6 +103,10 @@ class StoredPreferences:
         if not isinstance(self.quiet_hours, Unset):
             quiet_hours = self.quiet_hours.to_dict()
 
+        row_only: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.row_only, Unset):
+            row_only = self.row_only.to_dict()
+
         workspaces: list[str] | Unset = UNSET
         if not isinstance(self.workspaces, Unset):
             workspaces = self.workspaces
@@ -127,6 +135,8 @@ class StoredPreferences:
             field_dict["frequency"] = frequency
         if quiet_hours is not UNSET:
             field_dict["quiet_hours"] = quiet_hours
+        if row_only is not UNSET:
+            field_dict["row_only"] = row_only
         if workspaces is not UNSET:
             field_dict["workspaces"] = workspaces
 
@@ -139,6 +149,7 @@ class StoredPreferences:
         from ..models.quiet_hours import QuietHours  # noqa: PLC0415
         from ..models.stored_preferences_categories import StoredPreferencesCategories  # noqa: PLC0415
         from ..models.stored_preferences_frequency import StoredPreferencesFrequency  # noqa: PLC0415
+        from ..models.stored_preferences_row_only import StoredPreferencesRowOnly  # noqa: PLC0415
         from ..models.switches import Switches  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -196,6 +207,13 @@ class StoredPreferences:
         else:
             quiet_hours = QuietHours.from_dict(_quiet_hours)
 
+        _row_only = d.pop("row_only", UNSET)
+        row_only: StoredPreferencesRowOnly | Unset
+        if isinstance(_row_only, Unset):
+            row_only = UNSET
+        else:
+            row_only = StoredPreferencesRowOnly.from_dict(_row_only)
+
         workspaces = cast(list[str], d.pop("workspaces", UNSET))
 
         stored_preferences = cls(
@@ -210,6 +228,7 @@ class StoredPreferences:
             effective_quiet_hours=effective_quiet_hours,
             frequency=frequency,
             quiet_hours=quiet_hours,
+            row_only=row_only,
             workspaces=workspaces,
         )
 

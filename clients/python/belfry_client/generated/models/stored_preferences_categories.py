@@ -15,6 +15,8 @@ T = TypeVar("T", bound="StoredPreferencesCategories")
 
 @_attrs_define
 class StoredPreferencesCategories:
+    """By category or class. It also shows the values in `row_only`."""
+
     additional_properties: dict[str, Switches] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from ..types import UNSET, Unset
 if TYPE_CHECKING:
     from ..models.skipped_recipients import SkippedRecipients
     from ..models.trigger_invalid_profiles import TriggerInvalidProfiles
+    from ..models.trigger_metadata import TriggerMetadata
     from ..models.trigger_runs import TriggerRuns
 
 
@@ -40,8 +41,12 @@ class Trigger:
         actor (str | Unset):
         brand (str | Unset):
         cancelled_at (datetime.datetime | Unset): When all its runs were cancelled.
+        group (str | Unset): The request's `group`.
         invalid_profiles (TriggerInvalidProfiles | Unset): With `partial`: the first 20 problems of the inline profiles
             that were left out, by JSON pointer.
+        metadata (TriggerMetadata | Unset): The request's `metadata`.
+        reference (str | Unset): The request's `reference`.
+        scope (str | Unset): The request's `scope`.
         sequence (int | Unset): The request's `sequence`.
         superseded (bool | Unset): Present if a higher `sequence`, or a cancellation with the same, had arrived first.
             The trigger is then
@@ -63,6 +68,10 @@ class Trigger:
     brand: str | Unset = UNSET
     cancelled_at: datetime.datetime | Unset = UNSET
     invalid_profiles: TriggerInvalidProfiles | Unset = UNSET
+    group: str | Unset = UNSET
+    metadata: TriggerMetadata | Unset = UNSET
+    reference: str | Unset = UNSET
+    scope: str | Unset = UNSET
     sequence: int | Unset = UNSET
     superseded: bool | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
@@ -98,9 +107,19 @@ class Trigger:
         if not isinstance(self.cancelled_at, Unset):
             cancelled_at = self.cancelled_at.isoformat()
 
+        group = self.group
+
         invalid_profiles: dict[str, Any] | Unset = UNSET
         if not isinstance(self.invalid_profiles, Unset):
             invalid_profiles = self.invalid_profiles.to_dict()
+
+        metadata: dict[str, Any] | Unset = UNSET
+        if not isinstance(self.metadata, Unset):
+            metadata = self.metadata.to_dict()
+
+        reference = self.reference
+
+        scope = self.scope
 
         sequence = self.sequence
 
@@ -129,8 +148,16 @@ class Trigger:
             field_dict["brand"] = brand
         if cancelled_at is not UNSET:
             field_dict["cancelled_at"] = cancelled_at
+        if group is not UNSET:
+            field_dict["group"] = group
         if invalid_profiles is not UNSET:
             field_dict["invalid_profiles"] = invalid_profiles
+        if metadata is not UNSET:
+            field_dict["metadata"] = metadata
+        if reference is not UNSET:
+            field_dict["reference"] = reference
+        if scope is not UNSET:
+            field_dict["scope"] = scope
         if sequence is not UNSET:
             field_dict["sequence"] = sequence
         if superseded is not UNSET:
@@ -142,6 +169,7 @@ class Trigger:
     def from_dict(cls: type[T], src_dict: Mapping[str, Any]) -> T:
         from ..models.skipped_recipients import SkippedRecipients  # noqa: PLC0415
         from ..models.trigger_invalid_profiles import TriggerInvalidProfiles  # noqa: PLC0415
+        from ..models.trigger_metadata import TriggerMetadata  # noqa: PLC0415
         from ..models.trigger_runs import TriggerRuns  # noqa: PLC0415
 
         d = dict(src_dict)
@@ -178,12 +206,25 @@ class Trigger:
         else:
             cancelled_at = datetime.datetime.fromisoformat(_cancelled_at)
 
+        group = d.pop("group", UNSET)
+
         _invalid_profiles = d.pop("invalid_profiles", UNSET)
         invalid_profiles: TriggerInvalidProfiles | Unset
         if isinstance(_invalid_profiles, Unset):
             invalid_profiles = UNSET
         else:
             invalid_profiles = TriggerInvalidProfiles.from_dict(_invalid_profiles)
+
+        _metadata = d.pop("metadata", UNSET)
+        metadata: TriggerMetadata | Unset
+        if isinstance(_metadata, Unset):
+            metadata = UNSET
+        else:
+            metadata = TriggerMetadata.from_dict(_metadata)
+
+        reference = d.pop("reference", UNSET)
+
+        scope = d.pop("scope", UNSET)
 
         sequence = d.pop("sequence", UNSET)
 
@@ -204,7 +245,11 @@ class Trigger:
             actor=actor,
             brand=brand,
             cancelled_at=cancelled_at,
+            group=group,
             invalid_profiles=invalid_profiles,
+            metadata=metadata,
+            reference=reference,
+            scope=scope,
             sequence=sequence,
             superseded=superseded,
         )

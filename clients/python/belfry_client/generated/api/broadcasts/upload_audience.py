@@ -22,6 +22,7 @@ def _get_kwargs(
     country: str | Unset = UNSET,
     decimal: str | Unset = UNSET,
     date_order: str | Unset = UNSET,
+    consent: str | Unset = UNSET,
 ) -> dict[str, Any]:
     headers: dict[str, Any] = {}
 
@@ -38,6 +39,8 @@ def _get_kwargs(
     params["decimal"] = decimal
 
     params["date_order"] = date_order
+
+    params["consent"] = consent
 
     params = {k: v for k, v in params.items() if v is not UNSET and v is not None}
 
@@ -168,6 +171,7 @@ def sync_detailed(
     country: str | Unset = UNSET,
     decimal: str | Unset = UNSET,
     date_order: str | Unset = UNSET,
+    consent: str | Unset = UNSET,
 ) -> Response[AudienceTaken | Problem]:
     """Upload an audience
 
@@ -177,7 +181,9 @@ def sync_detailed(
     complete; until
     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be
     parsed are skipped
-    and reported by line number.
+    and reported by line number. So are rows that have opted out, or whose consent is not understood:
+    `consent` lists
+    each value of the columns that look like consent, with its effect.
 
     If the body is a JSON object with `recipients`, the audience is the recipients that are stored at
     the time of the
@@ -198,6 +204,7 @@ def sync_detailed(
         country (str | Unset):
         decimal (str | Unset):
         date_order (str | Unset):
+        consent (str | Unset):
         body (RecipientsAudience): An audience of stored recipients.
 
     Raises:
@@ -217,6 +224,7 @@ def sync_detailed(
         country=country,
         decimal=decimal,
         date_order=date_order,
+        consent=consent,
     )
 
     response = client.get_httpx_client().request(
@@ -237,6 +245,7 @@ def sync(
     country: str | Unset = UNSET,
     decimal: str | Unset = UNSET,
     date_order: str | Unset = UNSET,
+    consent: str | Unset = UNSET,
 ) -> AudienceTaken | Problem | None:
     """Upload an audience
 
@@ -246,7 +255,9 @@ def sync(
     complete; until
     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be
     parsed are skipped
-    and reported by line number.
+    and reported by line number. So are rows that have opted out, or whose consent is not understood:
+    `consent` lists
+    each value of the columns that look like consent, with its effect.
 
     If the body is a JSON object with `recipients`, the audience is the recipients that are stored at
     the time of the
@@ -267,6 +278,7 @@ def sync(
         country (str | Unset):
         decimal (str | Unset):
         date_order (str | Unset):
+        consent (str | Unset):
         body (RecipientsAudience): An audience of stored recipients.
 
     Raises:
@@ -287,6 +299,7 @@ def sync(
         country=country,
         decimal=decimal,
         date_order=date_order,
+        consent=consent,
     ).parsed
 
 
@@ -301,6 +314,7 @@ async def asyncio_detailed(
     country: str | Unset = UNSET,
     decimal: str | Unset = UNSET,
     date_order: str | Unset = UNSET,
+    consent: str | Unset = UNSET,
 ) -> Response[AudienceTaken | Problem]:
     """Upload an audience
 
@@ -310,7 +324,9 @@ async def asyncio_detailed(
     complete; until
     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be
     parsed are skipped
-    and reported by line number.
+    and reported by line number. So are rows that have opted out, or whose consent is not understood:
+    `consent` lists
+    each value of the columns that look like consent, with its effect.
 
     If the body is a JSON object with `recipients`, the audience is the recipients that are stored at
     the time of the
@@ -331,6 +347,7 @@ async def asyncio_detailed(
         country (str | Unset):
         decimal (str | Unset):
         date_order (str | Unset):
+        consent (str | Unset):
         body (RecipientsAudience): An audience of stored recipients.
 
     Raises:
@@ -350,6 +367,7 @@ async def asyncio_detailed(
         country=country,
         decimal=decimal,
         date_order=date_order,
+        consent=consent,
     )
 
     response = await client.get_async_httpx_client().request(**kwargs)
@@ -368,6 +386,7 @@ async def asyncio(
     country: str | Unset = UNSET,
     decimal: str | Unset = UNSET,
     date_order: str | Unset = UNSET,
+    consent: str | Unset = UNSET,
 ) -> AudienceTaken | Problem | None:
     """Upload an audience
 
@@ -377,7 +396,9 @@ async def asyncio(
     complete; until
     then the current audience remains, and an interrupted upload is discarded. Rows that cannot be
     parsed are skipped
-    and reported by line number.
+    and reported by line number. So are rows that have opted out, or whose consent is not understood:
+    `consent` lists
+    each value of the columns that look like consent, with its effect.
 
     If the body is a JSON object with `recipients`, the audience is the recipients that are stored at
     the time of the
@@ -398,6 +419,7 @@ async def asyncio(
         country (str | Unset):
         decimal (str | Unset):
         date_order (str | Unset):
+        consent (str | Unset):
         body (RecipientsAudience): An audience of stored recipients.
 
     Raises:
@@ -419,5 +441,6 @@ async def asyncio(
             country=country,
             decimal=decimal,
             date_order=date_order,
+            consent=consent,
         )
     ).parsed

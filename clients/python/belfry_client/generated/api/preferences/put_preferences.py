@@ -163,7 +163,13 @@ def sync_detailed(
 
     An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
     keeps the settings
-    of the stored categories that it omits.
+    of the stored categories that it omits. Without `row_only`, an entry of `categories` that is
+    repeated unchanged stays
+    row-only if it was.
+
+    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored,
+    and it removes the
+    stored `quiet_hours` if it has none.
 
     Args:
         id (str):
@@ -212,7 +218,13 @@ def sync(
 
     An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
     keeps the settings
-    of the stored categories that it omits.
+    of the stored categories that it omits. Without `row_only`, an entry of `categories` that is
+    repeated unchanged stays
+    row-only if it was.
+
+    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored,
+    and it removes the
+    stored `quiet_hours` if it has none.
 
     Args:
         id (str):
@@ -256,7 +268,13 @@ async def asyncio_detailed(
 
     An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
     keeps the settings
-    of the stored categories that it omits.
+    of the stored categories that it omits. Without `row_only`, an entry of `categories` that is
+    repeated unchanged stays
+    row-only if it was.
+
+    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored,
+    and it removes the
+    stored `quiet_hours` if it has none.
 
     Args:
         id (str):
@@ -303,7 +321,13 @@ async def asyncio(
 
     An omitted `frequency` or `quiet_hours` is kept. A request with neither, and without `brand`, also
     keeps the settings
-    of the stored categories that it omits.
+    of the stored categories that it omits. Without `row_only`, an entry of `categories` that is
+    repeated unchanged stays
+    row-only if it was.
+
+    The body can also be a whole `GET` response, of any recipient. Its read-only members are ignored,
+    and it removes the
+    stored `quiet_hours` if it has none.
 
     Args:
         id (str):

@@ -154,12 +154,16 @@ def sync_detailed(
     do not
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
-    With a token, a channel under `categories` is a switch on a screen: a class's does not change its
-    existing
-    categories, and turning one back on restores what was there. A class's `all: false` refuses the
-    class with all its
-    categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores
-    what was there.
+    A class's setting under `categories` covers its categories. A screen uses `row_only` for its
+    switches, and
+    `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns
+    the class off.
+
+    A token's request with neither field is read as one from a screen of version 0.4. Channels under
+    `categories` then
+    count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as
+    `class_enabled`.
+    Send `"row_only": {}` to prevent that.
 
     Args:
         id (str):
@@ -204,12 +208,16 @@ def sync(
     do not
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
-    With a token, a channel under `categories` is a switch on a screen: a class's does not change its
-    existing
-    categories, and turning one back on restores what was there. A class's `all: false` refuses the
-    class with all its
-    categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores
-    what was there.
+    A class's setting under `categories` covers its categories. A screen uses `row_only` for its
+    switches, and
+    `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns
+    the class off.
+
+    A token's request with neither field is read as one from a screen of version 0.4. Channels under
+    `categories` then
+    count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as
+    `class_enabled`.
+    Send `"row_only": {}` to prevent that.
 
     Args:
         id (str):
@@ -249,12 +257,16 @@ async def asyncio_detailed(
     do not
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
-    With a token, a channel under `categories` is a switch on a screen: a class's does not change its
-    existing
-    categories, and turning one back on restores what was there. A class's `all: false` refuses the
-    class with all its
-    categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores
-    what was there.
+    A class's setting under `categories` covers its categories. A screen uses `row_only` for its
+    switches, and
+    `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns
+    the class off.
+
+    A token's request with neither field is read as one from a screen of version 0.4. Channels under
+    `categories` then
+    count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as
+    `class_enabled`.
+    Send `"row_only": {}` to prevent that.
 
     Args:
         id (str):
@@ -297,12 +309,16 @@ async def asyncio(
     do not
     overwrite each other. Safe to repeat. Also accepts the recipient's token with `preferences`.
 
-    With a token, a channel under `categories` is a switch on a screen: a class's does not change its
-    existing
-    categories, and turning one back on restores what was there. A class's `all: false` refuses the
-    class with all its
-    categories and channels, as does turning off its last switch. Naming that `all` in `unset` restores
-    what was there.
+    A class's setting under `categories` covers its categories. A screen uses `row_only` for its
+    switches, and
+    `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns
+    the class off.
+
+    A token's request with neither field is read as one from a screen of version 0.4. Channels under
+    `categories` then
+    count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as
+    `class_enabled`.
+    Send `"row_only": {}` to prevent that.
 
     Args:
         id (str):
