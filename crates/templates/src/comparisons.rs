@@ -34,16 +34,33 @@ struct Operand<'a> {
     name: &'a str,
 }
 
+/// How values that are not both numbers compare, where that differs from the engine's way.
+#[derive(Clone, Copy)]
+pub struct TextRules {
+    /// Whether two values that the engine tells apart mean the same.
+    pub are_equal: fn(&Value, &Value) -> bool,
+    /// Returns `None` to leave the order to the engine.
+    pub order: fn(&Value, &Value) -> Option<Result<Ordering, OrderError>>,
+}
+
+/// Why two values cannot be ordered. It completes a sentence that starts with a variable's name.
+pub type OrderError = &'static str;
+
 /// Registers the filters and the tests. A null whose name starts with one of `optional_prefixes` is neither less nor
 /// greater than anything; ordering any other null is an error.
 pub fn register(env: &mut Environment<'static>, optional_prefixes: &'static [&'static str]) {
+    register_with(env, optional_prefixes, TextRules { are_equal: |_, _| false, order: |_, _| None });
+}
+
+/// As [`register`], with further rules. Templates have none, because a stored message must always render the same.
+pub fn register_with(env: &mut Environment<'static>, optional_prefixes: &'static [&'static str], rules: TextRules) {
     env.add_filter(COMPARE_FILTER, move |state: &State, chain: Value, names: &str| {
         let chain: Vec<Value> = chain.try_iter()?.collect();
         let operands: Vec<_> =
             chain.iter().step_by(2).zip(names.split(',')).map(|(value, name)| Operand { value, name }).collect();
         for (pair, operator) in operands.windows(2).zip(chain.iter().skip(1).step_by(2)) {
             pair.iter().try_for_each(|operand| ensure_defined(state, operand.value))?;
-            if !compare(state, [pair[0], pair[1]], operator.as_str().unwrap_or_default(), optional_prefixes)? {
+            if !compare(state, [pair[0], pair[1]], operator.as_str().unwrap_or_default(), optional_prefixes, rules)? {
                 return Ok(false);
             }
         }
@@ -70,7 +87,7 @@ pub fn register(env: &mut Environment<'static>, optional_prefixes: &'static [&'s
         for name in names {
             // `selectattr` passes over the items that lack the attribute.
             env.add_test(*name, move |state: &State, left: Value, right: Value| {
-                compare(state, [&left, &right].map(|value| Operand { value, name: "" }), operator, &[""])
+                compare(state, [&left, &right].map(|value| Operand { value, name: "" }), operator, &[""], rules)
             });
         }
     }
@@ -89,6 +106,7 @@ fn compare(
     operands: [Operand<'_>; 2],
     operator: &str,
     optional_prefixes: &[&str],
+    rules: TextRules,
 ) -> Result<bool, Error> {
     let [left, right] = operands.map(|operand| operand.value);
     let is_unset = |Operand { value, name }: &Operand<'_>| {
@@ -98,23 +116,25 @@ fn compare(
         state.consume_fuel(right.len().unwrap_or_default() as u64 / 8)?;
     }
     Ok(match operator {
-        "==" => equals(left, right),
-        "!=" => !equals(left, right),
-        "in" => contains(state, right, left)?,
-        "not in" => !contains(state, right, left)?,
+        "==" => equals(left, right, rules),
+        "!=" => !equals(left, right, rules),
+        "in" => contains(state, right, left, rules)?,
+        "not in" => !contains(state, right, left, rules)?,
         _ if operands.iter().any(is_unset) => false,
-        "<" => order(operands)?.is_lt(),
-        "<=" => order(operands)?.is_le(),
-        ">" => order(operands)?.is_gt(),
-        _ => order(operands)?.is_ge(),
+        "<" => order(operands, rules)?.is_lt(),
+        "<=" => order(operands, rules)?.is_le(),
+        ">" => order(operands, rules)?.is_gt(),
+        _ => order(operands, rules)?.is_ge(),
     })
 }
 
 /// Two texts are equal only as text, because ids such as `007` and `7` differ.
-fn equals(left: &Value, right: &Value) -> bool {
+fn equals(left: &Value, right: &Value, rules: TextRules) -> bool {
     let are_texts = left.as_str().is_some() && right.as_str().is_some();
     let parse = |value: &Value| to_number(value).or_else(|| to_boolean(value).map(Value::from));
-    left == right || (!are_texts && parse(left).is_some_and(|parsed| Some(parsed) == parse(right)))
+    left == right
+        || (!are_texts && parse(left).is_some_and(|parsed| Some(parsed) == parse(right)))
+        || (rules.are_equal)(left, right)
 }
 
 /// Returns a boolean, or the text `true` or `false` in any case, as a boolean.
@@ -125,11 +145,13 @@ pub fn to_boolean(value: &Value) -> Option<bool> {
         .find_map(|(word, flag)| text.eq_ignore_ascii_case(word).then_some(flag))
 }
 
-fn contains(state: &State, container: &Value, item: &Value) -> Result<bool, Error> {
+fn contains(state: &State, container: &Value, item: &Value, rules: TextRules) -> Result<bool, Error> {
     match container.kind() {
         ValueKind::None => Ok(false),
         ValueKind::String if item.is_none() => Ok(false),
-        ValueKind::Seq | ValueKind::Iterable => Ok(container.try_iter()?.any(|candidate| equals(item, &candidate))),
+        ValueKind::Seq | ValueKind::Iterable => {
+            Ok(container.try_iter()?.any(|candidate| equals(item, &candidate, rules)))
+        }
         // A recipient's attributes return null for every name that they lack.
         ValueKind::Map if container.get_item(item).is_ok_and(|member| member.is_none()) => {
             Ok(container.try_iter()?.any(|name| name == *item))
@@ -138,10 +160,14 @@ fn contains(state: &State, container: &Value, item: &Value) -> Result<bool, Erro
     }
 }
 
-fn order([left, right]: [Operand<'_>; 2]) -> Result<Ordering, Error> {
+fn order([left, right]: [Operand<'_>; 2], rules: TextRules) -> Result<Ordering, Error> {
     let left_number = to_number(left.value);
     if let (Some(left), Some(right)) = (&left_number, to_number(right.value)) {
         return Ok(left.cmp(&right));
+    }
+    if let Some(result) = (rules.order)(left.value, right.value) {
+        return result
+            .map_err(|problem| variable_error(if left.name.is_empty() { right.name } else { left.name }, problem));
     }
     if left.value.kind() == right.value.kind() && !left.value.is_none() {
         return Ok(left.value.cmp(right.value));

@@ -1,8 +1,10 @@
 //! Evaluates the conditions and keys of workflows, and the conditions of event routes and audiences. [`check_expressions`] validates
 //! them when a workflow is saved.
 
+mod attributes;
 mod audience;
 mod check;
+mod meanings;
 pub(crate) mod sandboxed;
 #[cfg(test)]
 mod tests;
@@ -23,8 +25,10 @@ use crate::rewrite::{OPTIONAL_MEMBER_METHOD, Rewrites, rewrite};
 use crate::value::{NumberMode, from_json};
 use crate::{comparisons, nulls};
 
+pub use attributes::{AttributeTest, AttributeUse, attribute_uses};
 pub use audience::SelectRecipients;
 pub use check::{check_audience_condition, check_event_condition, check_expressions};
+pub use meanings::{is_ordered_by_letter, is_same_text};
 pub use sandboxed::evaluate_in_sandbox;
 
 /// Maximum number of operations in one evaluation. Comparing and copying large values counts too.
@@ -37,17 +41,20 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
     env.set_fuel(Some(MAX_FUEL));
     // Recipients differ in what is stored about them, and an attribute that one of them lacks must not fail their run.
     // Nor must the data of a step, which is empty after a timeout or a failed request.
-    comparisons::register(&mut env, &["recipient.", "steps."]);
+    comparisons::register_with(&mut env, &["recipient.", "steps."], meanings::TEXT_RULES);
     env.set_unknown_method_callback(|_, value, method, arguments| match (method, arguments) {
         (OPTIONAL_MEMBER_METHOD, [name]) => Ok(member_or_none(value, name)),
         _ => Err(ErrorKind::UnknownMethod.into()),
     });
     nulls::register(&mut env);
     env.add_filter(CONDITION_FILTER, as_condition);
+    env.add_filter(attributes::FLAG_FILTER, |value: Value| {
+        meanings::to_flag(&value).unwrap_or_else(|| value.is_true())
+    });
     env
 });
 
-/// Makes the text `false` false, because a recipient's attributes can only be text.
+/// Makes the text `false` false, wherever it comes from. Other words, such as `no`, are false only in an attribute.
 fn as_condition(value: Value) -> Value {
     comparisons::to_boolean(&value).map_or(value, Value::from)
 }
@@ -183,9 +190,10 @@ fn evaluate_compiled(compiled: &Expression<'_, '_>, context: &Value) -> Result<b
 }
 
 fn with_checks(condition: &str) -> String {
+    let condition = &attributes::with_flag_filters(condition);
     let rewrites = Rewrites { cells: false, checks: true, is_condition: true };
     let tag = rewrite(&format!("{{{{ {condition} }}}}"), &syntax(), rewrites);
-    tag.as_deref().and_then(|tag| tag.strip_prefix("{{")?.strip_suffix("}}")).unwrap_or(condition).to_owned()
+    tag.as_deref().and_then(|tag| tag.strip_prefix("{{")?.strip_suffix("}}")).unwrap_or(condition.as_str()).to_owned()
 }
 
 /// Returns the variables that a template reads, as dotted paths.

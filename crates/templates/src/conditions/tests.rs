@@ -96,6 +96,83 @@ fn an_attribute_that_says_false_is_false() {
     }
 }
 
+/// Evaluates a condition in which `A` is an attribute with this value.
+fn evaluate_with(value: &str, condition: &str) -> Result<bool, String> {
+    let recipient = json!({"locale": "no", "attributes": {"a": value}}).to_string();
+    let evaluator = RunEvaluator::new(&RunVariables { recipient: Some(&recipient), ..VARIABLES });
+    evaluator.condition(&condition.replace('A', "recipient.attributes.a"), &[]).map_err(|error| error.problem)
+}
+
+#[test]
+fn an_attribute_is_a_flag_in_any_common_spelling() {
+    for (values, expected) in [(["0", "f", "No", "OFF", "0.0"], false), (["1", "t", "Yes", "on", "ja"], true)] {
+        for value in values {
+            for condition in [
+                "A",
+                "A and 1",
+                "1 and A",
+                "A or data.absent",
+                "not (not A)",
+                "A | trim",
+                "A | bool",
+                "recipient['attributes']['a']",
+                "true if A else false",
+                "A == true",
+                "A != false",
+            ] {
+                assert_eq!(evaluate_with(value, condition), Ok(expected), "{condition} with {value}");
+            }
+        }
+    }
+    for condition in ["(A or 'SE') == 'NO'", "A is not none", "A != 'no'", "recipient.locale", "A | length"] {
+        assert_eq!(evaluate_with("NO", condition), Ok(true), "{condition}");
+    }
+}
+
+#[test]
+fn dates_times_and_versions_compare_by_meaning() {
+    for (value, condition) in [
+        ("25.11.2025", "A < '2026-01-01'"),
+        ("04.03.2027", "A >= '2026-01-01'"),
+        ("11/25/2025", "A < '2026-01-01' and A == '2025-11-25'"),
+        ("2026-01-01T10:00:00Z", "A <= '2026-01-01' and A == '2026-01-01' and not A > '2026-01-01'"),
+        ("2026-01-01 10:00", "A > '2026-01-01T09:00:00'"),
+        ("2026-01-01T10:00:00+02:00", "A < '2026-01-01T09:00:00Z' and A == '2026-01-01T08:00:00.000Z'"),
+        ("1790000000", "A > '2026-01-01' and A < '2027-01-01'"),
+        ("9:30", "A < '10:00' and A == '09:30:00'"),
+        ("1:00 PM", "A > '12:30' and A > '12:30 am'"),
+        ("2.4.0", "A < '2.5.0' and A < '2.10' and A < 3"),
+        ("2.11.0", "A > '2.5.0' and A > '2.5' and A < '10.0.0'"),
+        ("v10.0", "A > '2.5.0'"),
+        ("2.5", "A >= '2.5.0' and A > 2.11"),
+        ("2.5.0-beta.10", "A < '2.5.0' and A > '2.5.0-beta.2'"),
+        ("2.5.0+7", "A >= '2.5.0' and A != '2.5.0+8'"),
+        ("007", "A != '7'"),
+        ("gold", "A < 'silver'"),
+    ] {
+        assert_eq!(evaluate_with(value, condition), Ok(true), "{condition} with {value}");
+    }
+    let problem = evaluate_with("03/04/2027", "A > '2027-03-15'").unwrap_err();
+    assert!(problem.contains("day and month could be swapped") && !problem.contains("03/04"), "{problem}");
+    assert_eq!(evaluate_with("03/04/2027", "A > '2026-01-01'"), Ok(true), "either reading gives the same result");
+}
+
+#[test]
+fn the_attributes_that_a_condition_reads_are_listed_with_their_tests() {
+    let condition = "recipient.attributes.a != 'x' and 3 < recipient.attributes['b c'] or \
+        recipient.attributes.d in ['y'] or recipient.attributes.e | lower == 'z' or 'f' in recipient.attributes";
+    let uses = Vec::from_iter(attribute_uses(condition).into_iter().map(|found| (found.name, found.test)));
+    let equals = |text: &str| Some(AttributeTest::EqualsText(text.into()));
+    let expected = [
+        ("a", equals("x")),
+        ("b c", Some(AttributeTest::OrderedWithNumber)),
+        ("d", equals("y")),
+        ("e", None),
+        ("f", None),
+    ];
+    assert_eq!(uses, expected.map(|(name, test)| (name.to_owned(), test)));
+}
+
 #[test]
 fn errors_name_the_missing_variable_and_never_a_value() {
     let evaluator = RunEvaluator::new(&VARIABLES);
