@@ -189,7 +189,7 @@ impl Header {
         (0..self.columns.len()).filter(|index| is_alternative(&self.columns[*index])).collect()
     }
 
-    /// Checks the column count and name lengths, that no column is a duplicate, and that every mapped column exists.
+    /// Checks the column count and name lengths, that no column is a duplicate, and that each option's column exists.
     pub(crate) fn validate(&self, options: &Options) -> Result<(), TableError> {
         let header_error = |reason: String| Err(TableError::Header(format!("on line {} {reason}", self.line)));
         if self.columns.len() > MAX_COLUMNS {
@@ -211,6 +211,11 @@ impl Header {
             }
         }
         let is_present = |key: &str| self.columns.iter().any(|column| column_name::comparison_key(&column.name) == key);
+        if let Some(answer) =
+            options.answers.iter().find(|answer| answer.names_column() && !is_present(&answer.column_key))
+        {
+            return header_error(format!("has no column `{}`, which the consent option names", answer.column));
+        }
         match options.mappings.iter().find(|mapping| !is_present(&mapping.normalized_name)) {
             Some(ColumnMapping { column, .. }) => {
                 header_error(format!("has no column `{column}`, which the map option names; its form is COLUMN=FIELD"))

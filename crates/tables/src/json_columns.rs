@@ -64,6 +64,14 @@ fn find_primary_element(record: &Map<String, Value>, id_member: &str) -> Option<
     Some((list_name, (column.to_owned(), cell)))
 }
 
+/// Spreads a cell that holds a JSON object over named cells, as if the column were a member of a JSON record. Returns
+/// `None` for any other cell.
+#[must_use]
+pub fn spread_json_cell(column: &str, cell: &str, paths: &[String]) -> Option<Vec<(String, String)>> {
+    let members = serde_json::from_str::<Map<String, Value>>(cell).ok()?;
+    Some(spread(column.to_owned(), Value::Object(members), paths))
+}
+
 /// Spreads `attributes`, and each object on one of `paths`, over the columns `OBJECT.NAME`. Any other member is one
 /// column, in which a requested list or object is JSON text.
 fn spread(name: String, value: Value, paths: &[String]) -> Vec<NamedCell> {

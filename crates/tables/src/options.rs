@@ -4,12 +4,16 @@
 use belfry_core::text::column_name;
 use encoding_rs::Encoding;
 
+use crate::consent::Answer;
 use crate::values::number::DecimalMark;
 use crate::values::phone::Country;
 use crate::values::time::DateOrder;
 
 /// The names that [`Options::set`] accepts.
-pub const OPTION_NAMES: &[&str] = &["map", "encoding", "sheet", "country", "decimal", "date_order"];
+pub const OPTION_NAMES: &[&str] = &["map", "encoding", "sheet", "country", "decimal", "date_order", "consent"];
+const MAX_ANSWERS: usize = 512;
+const INVALID_ANSWER_MESSAGE: &str =
+    "must be COLUMN:VALUE=subscribed or COLUMN:VALUE=unsubscribed, such as status:cancelled=unsubscribed";
 
 #[derive(Clone, Debug, Default)]
 pub struct Options {
@@ -22,6 +26,8 @@ pub struct Options {
     /// Dotted paths of JSON members to read even if they are nested, or are objects or lists.
     pub json_paths: Vec<String>,
     pub(crate) mappings: Vec<ColumnMapping>,
+    /// What the values of consent columns mean.
+    pub(crate) answers: Vec<Answer>,
     pub(crate) encoding: Option<&'static Encoding>,
     pub(crate) sheet: Option<String>,
     settings: Vec<(String, String)>,
@@ -48,6 +54,15 @@ impl Options {
             ("map", _) => {
                 for pair in value.split(',') {
                     self.mappings.push(parse_mapping(pair).ok_or("must be COLUMN=FIELD, such as Contact=email")?);
+                }
+            }
+            ("consent", _) => {
+                for text in value.split(',') {
+                    // The latest answer about a value comes first, and so wins.
+                    self.answers.insert(0, Answer::parse(text).ok_or(INVALID_ANSWER_MESSAGE)?);
+                    if self.answers.len() > MAX_ANSWERS {
+                        return Err("must have at most 512 answers; use COLUMN:* for the remaining values");
+                    }
                 }
             }
             ("encoding", _) => {

@@ -51,7 +51,8 @@ const MAX_PEEK_BYTES: usize = 1024;
 /// Upload a file of up to millions of rows: delimited text in UTF-8, UTF-16 or Windows-1252, an .xlsx workbook, JSON
 /// lines, a JSON array, or one address per line. It replaces the current audience once the upload is complete; until
 /// then the current audience remains, and an interrupted upload is discarded. Rows that cannot be parsed are skipped
-/// and reported by line number.
+/// and reported by line number. So are rows that have opted out, or whose consent is not understood: `consent` lists
+/// each value of the columns that look like consent, with its effect.
 ///
 /// If the body is a JSON object with `recipients`, the audience is the recipients that are stored at the time of the
 /// request, each with its name as the row id. Recipients stored later are not included.
@@ -72,7 +73,8 @@ const MAX_PEEK_BYTES: usize = 1024;
         ("sheet" = Option<String>, Query, description = "The sheet of a workbook. Defaults to the first visible one that has a header."),
         ("country" = Option<String>, Query, description = "The country of phone numbers without a country code, such as `SE`, or `international` for numbers that lack only the plus."),
         ("decimal" = Option<String>, Query, description = "The decimal mark of numbers such as `1.200`: `point` or `comma`."),
-        ("date_order" = Option<String>, Query, description = "The order of dates such as `03/04/2027`: `dmy` or `mdy`.")
+        ("date_order" = Option<String>, Query, description = "The order of dates such as `03/04/2027`: `dmy` or `mdy`."),
+        ("consent" = Option<String>, Query, description = "What the values of consent columns mean: `COLUMN:VALUE=subscribed` or `COLUMN:VALUE=unsubscribed`, separated by commas. `*` stands for every value that is not understood, or for every consent column.")
     ),
     request_body(content(
         (String = "text/csv", example = "id,email,first_name\n7,ann@example.com,Ann\n"),

@@ -1,5 +1,7 @@
 //! Response types of the broadcast endpoints.
 
+use std::collections::BTreeMap;
+
 use belfry_core::text::duration::ConfigDuration;
 use belfry_domain::UnixMs;
 use belfry_domain::broadcast::{Broadcast, BroadcastCounts, RowProblem};
@@ -8,8 +10,10 @@ use belfry_service::broadcasts::columns::ColumnUse;
 use belfry_service::broadcasts::file::AudienceWarning;
 use belfry_service::broadcasts::preview::BroadcastPreview;
 use belfry_service::broadcasts::request::{BroadcastLocalTime, BroadcastRate};
+use belfry_service::broadcasts::stored_audience::RecipientFilter;
 use belfry_service::broadcasts::upload::UploadSummary;
 use belfry_service::broadcasts::upload_notes::{SelectionProgress, UploadNotes};
+use belfry_tables::ConsentValue;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -91,7 +95,7 @@ pub struct SelectionView {
     pub selected: u64,
 }
 
-/// The upload's `perhaps`, `warnings` and `damage`.
+/// The upload's `perhaps`, `warnings`, `damage`, `consent` and `recipients`.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AudienceNotes)]
 pub struct AudienceNotesView {
@@ -100,6 +104,14 @@ pub struct AudienceNotesView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub damage: Option<RowProblemView>,
+    /// The values of the file's columns that look like consent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub consent: Vec<ConsentValueView>,
+    /// What selected the stored recipients. Absent for a file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub recipients: Option<RuleView>,
 }
 
 /// Progress through the audience. `walked` rows have been processed and `left` rows remain. Each processed row is
@@ -169,6 +181,49 @@ pub struct AudienceUploadView {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub damage: Option<RowProblemView>,
+    /// The values of the file's columns that look like consent.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub consent: Vec<ConsentValueView>,
+    /// What selected the stored recipients. Absent for a file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub recipients: Option<RuleView>,
+}
+
+/// One value of a column that looks like consent. Never includes an address.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = ConsentValue)]
+pub struct ConsentValueView {
+    pub column: String,
+    /// The text in the file, or `(empty)`, `(date)`, or `(other)` for the values that are not shown.
+    pub value: String,
+    /// The `COLUMN:VALUE` by which the upload's `consent` parameter refers to it.
+    pub key: String,
+    /// The first line that has it.
+    pub line: u64,
+    pub rows: u64,
+    /// `subscribed`, `neutral` (no sign of an opt-out), `unsubscribed`, `bounced`, `complained` or `unknown`.
+    pub meaning: String,
+    /// `send` or `skip`. Another column may still skip a row.
+    pub effect: String,
+    /// True if the effect is a guess. To decide it, upload the file again with `consent`.
+    pub undecided: bool,
+}
+
+/// A selection of stored recipients, as it was requested. Empty for all recipients.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[schema(as = AudienceRule)]
+pub struct RuleView {
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(required = false)]
+    pub attributes: BTreeMap<String, String>,
+    #[serde(rename = "if", skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub condition: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub topic: Option<String>,
 }
 
 /// How a column of the audience was understood. One with neither `field` nor `variable` is not used.
@@ -190,7 +245,7 @@ pub struct ColumnView {
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = AudienceWarning)]
 pub struct WarningView {
-    /// The first line that the warning applies to.
+    /// The first line that the warning applies to, or 0 if it is about an option or the rule that selects recipients.
     pub line: u64,
     /// The number of rows that it applies to.
     pub rows: u64,
@@ -336,7 +391,19 @@ impl AudienceNotesView {
                 .collect(),
             warnings: notes.warnings.into_iter().map(WarningView::new).collect(),
             damage: notes.damage.map(RowProblemView::new),
+            consent: notes.consent.into_iter().map(ConsentValueView::from).collect(),
+            recipients: notes.filter.map(|RecipientFilter { attributes, condition, topic }| RuleView {
+                attributes,
+                condition,
+                topic,
+            }),
         }
+    }
+}
+
+impl From<ConsentValue> for ConsentValueView {
+    fn from(ConsentValue { column, value, key, line, rows, meaning, effect, undecided }: ConsentValue) -> Self {
+        Self { column, value, key, line, rows, meaning: meaning.name().into(), effect: effect.name().into(), undecided }
     }
 }
 
@@ -355,7 +422,8 @@ impl WarningView {
 
 impl AudienceUploadView {
     pub fn new(summary: UploadSummary, now: UnixMs) -> Self {
-        let AudienceNotesView { perhaps, warnings, damage } = AudienceNotesView::new(summary.notes);
+        let AudienceNotesView { perhaps, warnings, damage, consent, recipients } =
+            AudienceNotesView::new(summary.notes);
         Self {
             broadcast: BroadcastView::new(summary.broadcast, now),
             filling: summary.data_columns,
@@ -364,6 +432,8 @@ impl AudienceUploadView {
             columns: ColumnView::from_columns(summary.columns),
             warnings,
             damage,
+            consent,
+            recipients,
         }
     }
 }

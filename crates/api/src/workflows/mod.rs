@@ -15,8 +15,6 @@ pub mod trigger_view;
 pub(crate) mod triggers;
 pub(crate) mod validation;
 
+pub use belfry_directory::recipients::guests::TEST_RECIPIENT_PREFIX;
 pub use definitions::RUNS_REMAINING;
 pub use test_trigger::test_recipient_id;
-
-/// Starts the ids of the recipients that stand for dashboard users in test triggers.
-pub const TEST_RECIPIENT_PREFIX: &str = "belfry-test:";

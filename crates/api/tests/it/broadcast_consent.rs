@@ -143,6 +143,10 @@ async fn the_duplicates_of_an_opted_out_row_are_skipped_and_an_unknown_value_is_
     );
     let report = upload(&app, &path, CSV, &file).await.text;
     assert!(report.contains("of a row that has opted out") && report.contains("unrecognised value"), "{report}");
+    let answered = app.request(Method::PUT, &format!("{path}/audience?consent=Unsubscribed:perhaps=subscribed"));
+    let mut answered = answered.header("content-type", CSV);
+    answered.builder = answered.builder.body(file);
+    assert!(!answered.send().await.text.contains("unrecognised value"));
     broadcast_action(&app, &path, "start").await;
     let tasks = Arc::default();
     let fan_out = start_fan_out(&app, &tasks);

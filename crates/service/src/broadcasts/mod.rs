@@ -1,6 +1,7 @@
 //! Broadcasts: creating them, uploading an audience, and starting and stopping them. Each row goes through the accept
 //! path as if it had been submitted alone. State transitions are defined in [`belfry_domain::broadcast`].
 
+pub mod attributes;
 mod cancellation;
 mod cells;
 pub mod columns;
@@ -11,6 +12,7 @@ mod profile_data;
 pub mod request;
 pub mod row;
 pub mod row_service;
+mod rule_check;
 mod send_times;
 pub mod stored_audience;
 pub mod unsent;

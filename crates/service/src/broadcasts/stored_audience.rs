@@ -1,14 +1,14 @@
 //! Builds an audience from stored recipients or a topic: a snapshot of their current ids. Recipients added later are
 //! not included; the rows of recipients deleted later are refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::recipients::{MAX_RECIPIENT_PAGE_SIZE, Profile};
 use belfry_core::ports::topics::{MAX_TOPIC_PAGE_SIZE, TopicStore};
 use belfry_core::store_format::StoreFormat;
-use belfry_directory::recipients::guests::is_guest;
+use belfry_directory::recipients::guests::{is_guest, is_test_recipient};
 use belfry_domain::BroadcastId;
 use belfry_domain::workflow::EvaluationError;
 use belfry_request::fields::{FieldProblem, Problems};
@@ -18,13 +18,15 @@ use belfry_request::recipient::read_attributes;
 use belfry_request::schema::Kind;
 use belfry_sandbox::{Purpose, Requester};
 use belfry_tables::Options;
-use belfry_templates::conditions::{SelectRecipients, check_audience_condition};
+use belfry_templates::conditions::{SelectRecipients, attribute_uses, check_audience_condition};
 use belfry_templates::json::JsonEscaped;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::BroadcastService;
 use super::file::AudienceWarning;
 use super::row::AudienceRow;
+use super::rule_check::RuleCheck;
 use super::upload::{AudienceUpload, UploadError, UploadSummary};
 use super::upload_notes::SelectionProgress;
 
@@ -37,8 +39,8 @@ request! {
         pub recipients: Option<RecipientFilter> = nested().then(validate_filter).required(),
     }
 
-    /// Selects stored recipients. If empty, selects all of them. People whom a trigger named by email alone are
-    /// never selected.
+    /// Selects stored recipients. If empty, selects all of them. People whom a trigger named by email alone, and the
+    /// recipients that a dashboard user's test creates, are never selected.
     struct ChosenRecipients {
         /// Selects recipients that have all of these attributes with exactly these values.
         attributes: Field<BTreeMap<String, String>> = custom(Kind::ScalarMap, read_conditions),
@@ -51,7 +53,7 @@ request! {
 }
 
 /// Selects the stored recipients that make up an audience.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecipientFilter {
     /// A recipient must have all of these attributes, with exactly these values.
     pub attributes: BTreeMap<String, String>,
@@ -76,9 +78,21 @@ impl RecipientFilter {
         })
     }
 
-    fn matches(&self, id: &str, profile: &Profile) -> bool {
-        !is_guest(id) && self.attributes.iter().all(|(name, value)| profile.attributes.get(name) == Some(value))
+    /// Returns the names of the attributes that the filter reads.
+    #[must_use]
+    pub fn attribute_names(&self) -> BTreeSet<String> {
+        let uses = self.condition.as_deref().map(attribute_uses).unwrap_or_default();
+        self.attributes.keys().cloned().chain(uses.into_iter().map(|attribute| attribute.name)).collect()
     }
+
+    fn matches(&self, profile: &Profile) -> bool {
+        self.attributes.iter().all(|(name, value)| profile.attributes.get(name) == Some(value))
+    }
+}
+
+/// Whether the recipient is one that the application has stored, and so can be in an audience.
+pub(super) fn is_selectable(id: &str) -> bool {
+    !is_guest(id) && !is_test_recipient(id)
 }
 
 fn validate_filter(mut chosen: ChosenRecipients, problems: &mut Problems) -> Option<RecipientFilter> {
@@ -168,6 +182,7 @@ impl BroadcastService {
         topics: &dyn TopicStore,
     ) -> Result<Option<UploadSummary>, UploadError> {
         let Some(mut upload) = self.upload(owner, id, Options::default()).await? else { return Ok(None) };
+        upload.filter = Some(filter.clone());
         let result = match &filter.topic {
             Some(topic) => match self.use_topic_brand(owner, topic, &mut upload).await {
                 Ok(()) => copy_subscriber_pages(topics, owner, topic, &mut upload).await,
@@ -217,12 +232,15 @@ impl BroadcastService {
     ) -> Result<UploadSummary, UploadError> {
         let (store, clock) = (&self.directory.recipients.store, &self.platform.clock);
         let mut progress = SelectionProgress::default();
+        let mut rule_check = RuleCheck::new(filter);
         let mut cursor = None;
         let mut next_report_at = clock.monotonic();
         loop {
             let mut page = store.list_recipients(owner, cursor.as_deref(), MAX_RECIPIENT_PAGE_SIZE).await?;
             let page_len = page.recipients.len() as u64;
-            page.recipients.retain(|(id, profile)| filter.matches(id, profile));
+            page.recipients.retain(|(id, _)| is_selectable(id));
+            page.recipients.iter().for_each(|(_, profile)| rule_check.observe(profile));
+            page.recipients.retain(|(_, profile)| filter.matches(profile));
             let answers = self.evaluate_condition(owner, filter, &page.recipients).await?;
             for (position, ((recipient_id, _), answer)) in
                 (progress.checked + 1..).zip(page.recipients.into_iter().zip(answers))
@@ -239,6 +257,7 @@ impl BroadcastService {
             progress.checked += page_len;
             cursor = page.next_cursor;
             if cursor.is_none() {
+                upload.selection_warnings.extend(rule_check.warnings());
                 return upload.complete().await;
             }
             if clock.monotonic() >= next_report_at {

@@ -13,6 +13,7 @@ use belfry_tables::Options;
 use super::columns::{ColumnUse, describe_columns};
 use super::file::{AudienceReader, AudienceReport, AudienceWarning, OptOutFilter, RowIdDeriver, SCHEMA};
 use super::row::{AudienceRow, BroadcastContent, decode_chunk};
+use super::stored_audience::RecipientFilter;
 use super::upload_notes::{NotesKey, SelectionProgress, UploadNotes};
 use super::workbook::{WorkbookPermit, WorkbookStream};
 use super::{BroadcastService, dedup_window};
@@ -55,7 +56,7 @@ pub struct AudienceUpload<'d> {
     chunk_buffer: String,
     rows_in_chunk: usize,
     chunk_count: u32,
-    /// The number of chunks from which the duplicates of opted-out rows have been removed.
+    /// The number of chunks that [`Self::recheck_next_chunk`] has checked.
     checked_chunk_count: u32,
     row_count: u64,
     unreadable_row_count: u64,
@@ -63,6 +64,8 @@ pub struct AudienceUpload<'d> {
     notes_key: NotesKey,
     /// Warnings about a selection of stored recipients.
     pub(super) selection_warnings: Vec<AudienceWarning>,
+    /// What selects the stored recipients, unless the audience is a file.
+    pub(super) filter: Option<RecipientFilter>,
     /// Becomes [`Broadcast::audience_brand`].
     pub(super) topic_brand: Option<String>,
 }
@@ -133,6 +136,7 @@ impl BroadcastService {
             row_problems: Vec::new(),
             notes_key: NotesKey::new(&broadcast, upload.number),
             selection_warnings: Vec::new(),
+            filter: None,
             topic_brand: None,
         }))
     }
@@ -180,7 +184,7 @@ impl AudienceUpload<'_> {
         let has_more = batch.is_some();
         self.reader.add_items(batch.unwrap_or_default());
         self.add_parsed_rows().await?;
-        Ok(has_more || self.remove_opted_out_duplicates().await?)
+        Ok(has_more || self.recheck_next_chunk().await?)
     }
 
     /// Returns the memory that the opted-out rows take.
@@ -189,11 +193,12 @@ impl AudienceUpload<'_> {
         self.reader.opt_outs().memory_bytes()
     }
 
-    /// Checks the next stored chunk, since a row can come before the one that opts out. Returns false if none is left.
-    async fn remove_opted_out_duplicates(&mut self) -> Result<bool, UploadError> {
+    /// Checks the next stored chunk again, since a row can come before the one that opts out, or that shows its column
+    /// to be about consent. Returns false if none is left.
+    async fn recheck_next_chunk(&mut self) -> Result<bool, UploadError> {
         self.write_chunk().await?;
         let opt_outs = self.reader.opt_outs();
-        if opt_outs.is_empty() || self.checked_chunk_count == self.chunk_count {
+        if !opt_outs.must_check_earlier_rows() || self.checked_chunk_count == self.chunk_count {
             return Ok(false);
         }
         let store = &self.service.store;
@@ -204,8 +209,9 @@ impl AudienceUpload<'_> {
         };
         let stored = store.get_rows(chunk_id).await?.ok_or(UploadError::Refused(BroadcastError::UploadSuperseded))?;
         let rows = decode_chunk(&stored)?;
-        let (duplicates, others): (Vec<_>, Vec<_>) = rows.iter().partition(|row| opt_outs.is_duplicate(row));
-        if let Some(first) = duplicates.first() {
+        let (removed, others): (Vec<_>, Vec<_>) =
+            rows.iter().partition(|row| opt_outs.is_duplicate(row) || opt_outs.is_undecided(row));
+        if let Some(first) = removed.first() {
             let mut lines = Vec::from_iter(others.into_iter().map(AudienceRow::encode));
             if lines.is_empty() {
                 lines.push(AudienceRow::opted_out(first.line).encode());
@@ -214,7 +220,11 @@ impl AudienceUpload<'_> {
                 // An erasure has changed the chunk, so the next call reads it again.
                 return Ok(true);
             }
-            duplicates.iter().for_each(|row| opt_outs.warn_of_duplicate(row));
+            for row in removed {
+                if opt_outs.is_duplicate(row) {
+                    opt_outs.warn_of_duplicate(row);
+                }
+            }
             self.row_count -= (rows.len() - lines.len()) as u64;
         }
         self.checked_chunk_count += 1;
@@ -233,12 +243,12 @@ impl AudienceUpload<'_> {
             row_count: self.row_count,
             unreadable_row_count: self.unreadable_row_count,
         };
-        let AudienceReport { layout, data_columns, mut warnings, damage } =
+        let AudienceReport { layout, data_columns, mut warnings, damage, consent } =
             self.reader.build_report(self.content.uses_template());
         warnings.append(&mut self.selection_warnings);
         let columns = describe_columns(&layout, &data_columns, &self.content);
         let suggestions = non_field_columns(&columns).filter_map(suggest_field).collect();
-        let notes = UploadNotes { progress: None, suggestions, warnings, damage };
+        let notes = UploadNotes { progress: None, suggestions, warnings, damage, consent, filter: self.filter.clone() };
         // Stored first, so that the audience is never seen without its warnings.
         self.service.write_notes(self.notes_key, &notes).await?;
         let row_problems = &self.row_problems;

@@ -1,15 +1,19 @@
 //! What is known about an upload besides its rows: how far a selection has come, and the warnings that must be seen
-//! before the start. They hold no value from any row, and are kept beside the broadcast, so earlier releases can read that.
+//! before the start. They hold no address from the audience, and are kept beside the broadcast, so that earlier
+//! releases can read that.
 
 use belfry_core::crypto::vault::Document;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::broadcast_owner;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::broadcast::{ABANDON_TIMEOUT, Broadcast, BroadcastState, RowProblem};
 use belfry_domain::{Key, UnixMs};
+use belfry_tables::ConsentValue;
 use serde::{Deserialize, Serialize};
 
 use super::BroadcastService;
 use super::file::AudienceWarning;
+use super::stored_audience::RecipientFilter;
 
 /// How far a selection of stored recipients has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +30,12 @@ pub struct UploadNotes {
     pub warnings: Vec<AudienceWarning>,
     /// The first sign of damaged encoding or quoting.
     pub damage: Option<RowProblem>,
+    /// The values of the file's consent columns. Needs store format 0.5.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consent: Vec<ConsentValue>,
+    /// What selected the stored recipients. Needs store format 0.5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filter: Option<RecipientFilter>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -53,9 +63,15 @@ impl NotesKey {
 
 impl BroadcastService {
     pub(super) async fn write_notes(&self, key: NotesKey, notes: &UploadNotes) -> Result<(), StoreError> {
+        let mut notes = notes.clone();
+        if !self.platform.format.allows(StoreFormat::V0_5).await? {
+            // Version 0.4 cannot read a broadcast whose notes have these.
+            notes.consent.clear();
+            notes.filter = None;
+        }
         let write = |stored: &mut Option<StoredNotes>| {
-            *stored = (*notes != UploadNotes::default())
-                .then(|| StoredNotes { notes: notes.clone(), written_at: self.now() });
+            *stored =
+                (notes != UploadNotes::default()).then(|| StoredNotes { notes: notes.clone(), written_at: self.now() });
         };
         self.platform.vault.replace(key.0.into(), write).await
     }

@@ -30,8 +30,17 @@ pub fn unwrap_cell(text: &str) -> &str {
 }
 
 /// Replaces the full-width digits and punctuation of East Asian keyboards with their ASCII forms.
-fn to_half_width(text: &str) -> Cow<'_, str> {
+pub(crate) fn to_half_width(text: &str) -> Cow<'_, str> {
     const FULL_WIDTH_OFFSET: u32 = '０' as u32 - '0' as u32;
     let to_ascii = |c: char| ('！'..='～').contains(&c).then(|| char::from_u32(u32::from(c) - FULL_WIDTH_OFFSET))?;
     if text.is_ascii() { Cow::Borrowed(text) } else { text.chars().map(|c| to_ascii(c).unwrap_or(c)).collect() }
+}
+
+/// Whether the text could be an email address, a phone number or a link, and so must not be shown in a summary.
+#[must_use]
+pub fn is_address_like(text: &str) -> bool {
+    const MIN_PHONE_DIGITS: usize = 7;
+    text.contains(['@', '＠'])
+        || text.contains("://")
+        || text.chars().filter(|c| c.is_numeric()).count() >= MIN_PHONE_DIGITS
 }

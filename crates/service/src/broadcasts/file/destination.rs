@@ -10,11 +10,11 @@ use belfry_request::address;
 use belfry_request::phone::strip_trunk_prefix;
 use belfry_tables::values::phone::Country;
 use belfry_tables::values::{email, id, locale, number, phone, words, zone};
-use belfry_tables::{Header, OptOutColumn, Row};
+use belfry_tables::{ConsentColumn, Header, Row};
 use belfry_templates::json::JsonEscaped;
 use serde_json::json;
 
-use super::opt_outs::OptOutFilter;
+use super::opt_outs::{OptOutFilter, Skip};
 use super::row_ids::{ROUNDED_ID_WARNING, RowIdDeriver, SharedIdDetector};
 use super::warnings::Warnings;
 
@@ -144,18 +144,18 @@ impl RowBuilder {
         }
     }
 
-    /// As [`Self::build`], but returns `None` for a row that has opted out. An invalid row's opt-out counts too, because
-    /// the person may have another row.
+    /// As [`Self::build`], but returns `None` for a row that has opted out or may have. An invalid row's opt-out counts
+    /// too, because the person may have another row.
     pub fn build_unless_opted_out(
         &mut self,
         cells: &RowCells<'_>,
         header: &Header,
-        columns: &[OptOutColumn],
+        columns: &[ConsentColumn],
         row: &Row,
     ) -> Result<Option<(String, String)>, RowProblem> {
         let built = self.build(cells);
-        let has_opted_out = match &built {
-            Ok((id, to)) => self.opt_outs.skips(header, columns, row, id, to),
+        let skip = match &built {
+            Ok((id, to)) => self.opt_outs.check(header, columns, row, id, to),
             Err(_) => {
                 // With a recipient, even an empty one, the opt-out applies on channels for which the row has no address.
                 let mut to = json!({"recipient": ""});
@@ -164,10 +164,14 @@ impl RowBuilder {
                         to[cell.field] = json!(member.text);
                     }
                 }
-                self.opt_outs.skips(header, columns, row, cells.id.map_or("", |(_, id)| id), &to.to_string())
+                self.opt_outs.check(header, columns, row, cells.id.map_or("", |(_, id)| id), &to.to_string())
             }
         };
-        if has_opted_out { Ok(None) } else { built.map(Some) }
+        match skip {
+            Some(Skip::OptedOut) => Ok(None),
+            Some(Skip::Undecided) => built.map(|_| None),
+            None => built.map(Some),
+        }
     }
 }
 

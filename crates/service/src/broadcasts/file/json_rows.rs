@@ -9,7 +9,7 @@ use belfry_request::fields::Problems;
 use belfry_request::json::{Node, ParseJsonError, Value, parse};
 use belfry_request::object::{RequestObject as _, check_fields};
 use belfry_request::recipient::{RecipientRequest, read_to};
-use belfry_tables::{Header, MAX_COLUMNS, OptOutColumn, Options, Row};
+use belfry_tables::{ConsentColumn, Header, MAX_COLUMNS, Options, Row};
 use belfry_templates::json::JsonEscaped;
 
 use super::destination::{FieldCell, RowBuilder, RowCells};
@@ -25,7 +25,7 @@ type Members<'n, 'a> = &'n [(Cow<'a, str>, Node<'a>)];
 pub(super) struct JsonRows {
     /// The members of the latest flat record, as columns.
     header: Option<Header>,
-    opt_out_columns: Vec<OptOutColumn>,
+    consent_columns: Vec<ConsentColumn>,
 }
 
 impl JsonRows {
@@ -60,14 +60,14 @@ impl JsonRows {
         self.header.take_if(|header| !header.columns.iter().map(|column| column.name.as_str()).eq(names()));
         let header = self.header.get_or_insert_with(|| {
             let header = Header::new(line, names(), &SCHEMA, options);
-            self.opt_out_columns = OptOutColumn::find_all(&header, options);
+            self.consent_columns = ConsentColumn::find_all(&header, options);
             header
         });
         let row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or_default()));
         // `row` has empty cells for JSON booleans, so opt-outs are read from a second row that has them as text.
         let raw_row = Row::new(line, members.iter().map(|(_, value)| scalar_text(value).unwrap_or(value.raw)));
         let cells = row_cells(header, &row);
-        let Some((id, to)) = builder.build_unless_opted_out(&cells, header, &self.opt_out_columns, &raw_row)? else {
+        let Some((id, to)) = builder.build_unless_opted_out(&cells, header, &self.consent_columns, &raw_row)? else {
             return Ok(None);
         };
         let named_values = header.columns.iter().zip(members);

@@ -14,8 +14,8 @@ use std::collections::VecDeque;
 use belfry_domain::broadcast::{AudienceLayout, RowProblem};
 use belfry_request::fields::{FieldProblem, ProblemKind};
 use belfry_tables::{
-    EMAIL_SYNONYMS, Field, Item, JOINED_ROWS_MESSAGE, LOCALE_SYNONYMS, LineProblem, Options, PHONE_SYNONYMS, Schema,
-    TIME_ZONE_SYNONYMS, TableError, TableReader, Workbook,
+    ConsentValue, EMAIL_SYNONYMS, Field, Item, JOINED_ROWS_MESSAGE, LOCALE_SYNONYMS, LineProblem, Options,
+    PHONE_SYNONYMS, Schema, TIME_ZONE_SYNONYMS, TableError, TableReader, Workbook,
 };
 use destination::RowBuilder;
 use json_rows::JsonRows;
@@ -62,6 +62,7 @@ pub struct AudienceReport {
     pub warnings: Vec<AudienceWarning>,
     /// The first sign of damaged encoding or quoting.
     pub damage: Option<RowProblem>,
+    pub consent: Vec<ConsentValue>,
 }
 
 /// Parses an audience file that arrives in chunks. Rows are built one at a time, because a row with its column names
@@ -189,8 +190,9 @@ impl AudienceReader {
             }
             None => self.json_rows.layout(),
         };
-        warnings.extend(self.builder.opt_outs.warnings.to_vec());
-        AudienceReport { layout, data_columns, warnings, damage: self.damage.clone() }
+        warnings.extend(self.builder.opt_outs.warnings(&self.options));
+        let consent = self.builder.opt_outs.consent_values();
+        AudienceReport { layout, data_columns, warnings, damage: self.damage.clone(), consent }
     }
 }
 

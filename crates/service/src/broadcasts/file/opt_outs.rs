@@ -1,17 +1,19 @@
-//! Skips and counts the rows that a column of the file marks as opted out, and recognises their duplicates.
+//! Skips and counts the rows that a consent column marks as opted out, their duplicates, and the rows whose consent is
+//! not understood.
 
-use std::collections::HashSet;
+use std::cell::LazyCell;
+use std::collections::{HashMap, HashSet};
 use std::hash::BuildHasher as _;
 
 use belfry_accept::channels::parse_channel;
 use belfry_core::policy::Policy;
 use belfry_domain::ChannelKind;
 use belfry_domain::channel::AddressKind;
-use belfry_request::address;
-use belfry_tables::{Header, OptOutColumn, Row, TableError};
+use belfry_request::{address, json};
+use belfry_tables::{Consent, ConsentColumn, ConsentSurvey, ConsentValue, Effect, Header, Options, Row, TableError};
 use serde_json::Value;
 
-use super::warnings::Warnings;
+use super::warnings::{AudienceWarning, Warnings};
 use crate::broadcasts::row::AudienceRow;
 
 /// Bounds the memory of one upload.
@@ -19,6 +21,14 @@ const MAX_SKIPPED_ROWS: usize = 1_000_000;
 const DUPLICATE_WARNING: &str = "has the id, recipient or address of a row that has opted out, so it was skipped";
 const SKIPPED_WARNING: &str = "says that the recipient has opted out, so the row was skipped";
 const REQUIRED_WARNING: &str = "says that the recipient has opted out, but that does not stop a required class";
+const UNDECIDED_SKIPPED: &str = " that may be an opt-out, so the row was skipped";
+const UNDECIDED_SENT: &str = "; the column looks like consent, but is not understood, so the row is sent";
+
+pub(super) enum Skip {
+    OptedOut,
+    /// A value that is not understood may be an opt-out.
+    Undecided,
+}
 
 pub struct OptOutFilter {
     is_required: bool,
@@ -29,7 +39,11 @@ pub struct OptOutFilter {
     /// Hashes of the ids, recipients and addresses of the skipped rows.
     skipped: HashSet<u64>,
     /// Separate from the file's other warnings, so that they are not dropped when those reach their limit.
-    pub(super) warnings: Warnings,
+    warnings: Warnings,
+    survey: ConsentSurvey,
+    /// The columns whose unknown values were let through because nothing had shown that they are about consent, by their
+    /// names in the template data.
+    doubtful_columns: HashMap<String, ConsentColumn>,
 }
 
 impl Default for OptOutFilter {
@@ -41,6 +55,8 @@ impl Default for OptOutFilter {
             skipped_count: 0,
             skipped: HashSet::new(),
             warnings: Warnings::default(),
+            survey: ConsentSurvey::default(),
+            doubtful_columns: HashMap::new(),
         }
     }
 }
@@ -61,31 +77,85 @@ impl OptOutFilter {
         }
     }
 
-    /// Returns whether to skip the row, whose `to` object is given as JSON. Warns of each column that marks it.
-    pub(super) fn skips(&mut self, header: &Header, columns: &[OptOutColumn], row: &Row, id: &str, to: &str) -> bool {
-        let detail = if self.is_required { REQUIRED_WARNING } else { SKIPPED_WARNING };
+    /// Returns why to skip the row, whose `to` object is given as JSON. Warns of each column that marks it.
+    pub(super) fn check(
+        &mut self,
+        header: &Header,
+        columns: &[ConsentColumn],
+        row: &Row,
+        id: &str,
+        to: &str,
+    ) -> Option<Skip> {
+        // Parsed only if needed, because most rows have not opted out.
+        let parsed_to = LazyCell::new(|| serde_json::from_str::<Value>(to).unwrap_or_default());
         let mut has_opted_out = false;
+        let mut is_undecided = false;
         for column in columns {
-            let is_marked = column.has_opted_out(row) == Some(true);
-            if !is_marked && (self.is_required || !column.is_unrecognized(row)) {
+            if !column.applies_to_every_channel() && self.channels_of(column, &parsed_to).is_empty() {
                 continue;
             }
-            let to = serde_json::from_str(to).unwrap_or_default();
-            let mut channels = self.possible_channels(&to);
-            channels.retain(|channel| column.applies_to(header, *channel));
-            if channels.is_empty() {
-                continue;
-            }
-            let column = &header.columns[column.index];
-            let detail = if is_marked { detail } else { OptOutColumn::UNRECOGNIZED_WARNING };
-            self.warnings.add(column.data_name.as_deref().unwrap_or(&column.name), row.line, detail);
-            if is_marked && !self.is_required {
-                self.skipped.extend(self.identity_hashes(id, &to, &channels));
-                has_opted_out = true;
+            let consent = self.survey.observe(column, row);
+            let data_name = header.columns[column.index].data_name.as_deref().unwrap_or(&column.name);
+            if consent.is_opt_out() {
+                self.warnings.add(
+                    data_name,
+                    row.line,
+                    if self.is_required { REQUIRED_WARNING } else { SKIPPED_WARNING },
+                );
+                if !self.is_required {
+                    let channels = self.channels_of(column, &parsed_to);
+                    self.skipped.extend(self.identity_hashes(id, &parsed_to, &channels));
+                    has_opted_out = true;
+                }
+            } else if consent == Consent::Unknown && !self.is_required {
+                if self.survey.facts(column).is_about_consent {
+                    is_undecided = true;
+                } else if !self.doubtful_columns.contains_key(data_name) {
+                    self.doubtful_columns.insert(data_name.to_owned(), column.clone());
+                }
             }
         }
         self.skipped_count += usize::from(has_opted_out);
-        has_opted_out
+        if has_opted_out { Some(Skip::OptedOut) } else { is_undecided.then_some(Skip::Undecided) }
+    }
+
+    fn channels_of(&self, column: &ConsentColumn, to: &Value) -> Vec<ChannelKind> {
+        self.possible_channels(to).into_iter().filter(|channel| column.applies_to(*channel)).collect()
+    }
+
+    /// Lists the values of the consent columns.
+    pub(super) fn consent_values(&self) -> Vec<ConsentValue> {
+        let mut values = self.survey.values(|facts, consent| {
+            let is_skipped = consent.is_opt_out() || (consent == Consent::Unknown && facts.is_about_consent);
+            if is_skipped && !self.is_required { Effect::Skip } else { Effect::Send }
+        });
+        values.iter_mut().for_each(|value| value.undecided &= !self.is_required);
+        values
+    }
+
+    /// Returns the warnings about skipped rows, and one for each column with values that nobody has decided.
+    pub(super) fn warnings(&self, options: &Options) -> Vec<AudienceWarning> {
+        let mut undecided: Vec<AudienceWarning> = Vec::new();
+        for value in self.consent_values().into_iter().filter(|value| value.undecided) {
+            match undecided.last_mut().filter(|warning| warning.column == value.column) {
+                Some(warning) => warning.row_count += value.rows,
+                None => {
+                    let outcome = if value.effect == Effect::Skip { UNDECIDED_SKIPPED } else { UNDECIDED_SENT };
+                    let detail =
+                        format!("{}{outcome}; the consent option says what it means", ConsentColumn::UNRECOGNIZED);
+                    undecided.push(AudienceWarning {
+                        column: value.column,
+                        line: value.line,
+                        row_count: value.rows,
+                        detail,
+                    });
+                }
+            }
+        }
+        let unused_answers = self.survey.unused_answer_warnings(options).into_iter();
+        let unused_answers =
+            unused_answers.map(|detail| AudienceWarning { column: String::new(), line: 0, row_count: 0, detail });
+        self.warnings.to_vec().into_iter().chain(undecided).chain(unused_answers).collect()
     }
 
     pub(super) fn check_limit(&self) -> Result<(), TableError> {
@@ -97,8 +167,25 @@ impl OptOutFilter {
         Ok(())
     }
 
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.skipped_count == 0
+    /// Whether the end of the file has changed the verdict on rows that were let through.
+    pub(crate) fn must_check_earlier_rows(&self) -> bool {
+        self.skipped_count > 0
+            || self.doubtful_columns.values().any(|column| self.survey.facts(column).is_about_consent)
+    }
+
+    /// Whether a row that was let through has an unknown value in a column that later proved to be about consent.
+    pub(crate) fn is_undecided(&self, row: &AudienceRow) -> bool {
+        if self.doubtful_columns.is_empty() {
+            return false;
+        }
+        let Ok(data) = json::parse(row.template_data.as_bytes()) else { return false };
+        let to = serde_json::from_str(&row.to).unwrap_or_default();
+        self.doubtful_columns.iter().any(|(data_name, column)| {
+            let cell = data.member(data_name).map_or("", |cell| cell.text().unwrap_or(cell.raw));
+            self.survey.facts(column).is_about_consent
+                && column.read(cell) == Consent::Unknown
+                && !self.channels_of(column, &to).is_empty()
+        })
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

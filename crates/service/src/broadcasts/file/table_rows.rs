@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use belfry_core::text::suggestions::closest_match;
 use belfry_domain::broadcast::{AudienceLayout, CellFormats, FieldColumn};
 use belfry_tables::values::phone;
-use belfry_tables::{Column, Header, OptOutColumn, Options, Row, TableError};
+use belfry_tables::{Column, ConsentColumn, Header, Options, Row, TableError};
 use belfry_templates::json::JsonEscaped;
 
 use super::FilteredRow;
@@ -19,7 +19,7 @@ const ADDRESS_FIELDS: [&str; 5] = ["email", "phone", "recipient", "webhook", "ch
 pub(super) struct TableRows {
     header: Header,
     data_columns: Vec<DataColumn>,
-    opt_out_columns: Vec<OptOutColumn>,
+    consent_columns: Vec<ConsentColumn>,
 }
 
 struct DataColumn {
@@ -43,13 +43,13 @@ impl TableRows {
             })
         };
         let data_columns = header.columns.iter().enumerate().filter_map(to_data_column).collect();
-        let opt_out_columns = OptOutColumn::find_all(&header, options);
-        Ok(Self { header, data_columns, opt_out_columns })
+        let consent_columns = ConsentColumn::find_all(&header, options);
+        Ok(Self { header, data_columns, consent_columns })
     }
 
     pub fn parse(&mut self, row: &Row, builder: &mut RowBuilder) -> FilteredRow {
         let cells = row_cells(&self.header, row);
-        let Some((id, to)) = builder.build_unless_opted_out(&cells, &self.header, &self.opt_out_columns, row)? else {
+        let Some((id, to)) = builder.build_unless_opted_out(&cells, &self.header, &self.consent_columns, row)? else {
             return Ok(None);
         };
         let mut template_data = String::from("{");

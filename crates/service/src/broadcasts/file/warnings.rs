@@ -8,7 +8,7 @@ const MAX_WARNINGS: usize = 64;
 pub struct AudienceWarning {
     /// Empty if the warning is not about one column.
     pub column: String,
-    /// The first line that it applies to.
+    /// The first line that it applies to, or 0 if it is about an option or the rule that selects recipients.
     pub line: u64,
     /// The number of rows that it applies to.
     pub row_count: u64,

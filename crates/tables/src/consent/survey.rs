@@ -1,0 +1,219 @@
+//! Counts the values of a file's consent columns, in memory that does not grow with the file.
+
+use std::collections::{HashMap, HashSet};
+
+use belfry_core::text::column_name::comparison_key;
+use serde::{Deserialize, Serialize};
+
+use super::answers::{ANY, Answer, ValueName};
+use super::names::STATUS_NAMES;
+use super::{Consent, ConsentColumn};
+use crate::columns::MAX_COLUMNS;
+use crate::item::Row;
+use crate::options::Options;
+
+const MAX_LISTED_COLUMNS: usize = 24;
+/// Limits on the values of one column that are counted one by one.
+const MAX_VALUES: usize = 20;
+const MAX_UNKNOWN_VALUES: usize = 12;
+
+/// What an import or an audience does with the rows that have a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Effect {
+    Send,
+    Import,
+    Suppress,
+    Skip,
+}
+
+impl Effect {
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Send => "send",
+            Self::Import => "import",
+            Self::Suppress => "suppress",
+            Self::Skip => "skip",
+        }
+    }
+}
+
+/// One value of a consent column, and the rows that have it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConsentValue {
+    pub column: String,
+    /// The cell's text, or `(empty)`, `(date)` or `(other)`.
+    pub value: String,
+    /// The `COLUMN:VALUE` by which the `consent` option refers to it.
+    pub key: String,
+    /// The first line that has it.
+    pub line: u64,
+    pub rows: u64,
+    pub meaning: Consent,
+    pub effect: Effect,
+    /// Whether the effect is a guess, so that the user should be asked.
+    pub undecided: bool,
+}
+
+/// What a column's name and its cells so far say about it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ColumnFacts {
+    /// Whether the name alone shows that the column is about consent.
+    pub is_certain: bool,
+    /// Whether the name or some value shows it. An unknown value may then well be an opt-out.
+    pub is_about_consent: bool,
+    /// Whether some value is [`Consent::Subscribed`] or [`Consent::Neutral`].
+    pub has_subscribers: bool,
+    /// Whether the column says nothing about single rows: it is empty, or a plain `Status` with one value throughout, as
+    /// in a provider's list of suppressions.
+    pub is_uniform: bool,
+}
+
+#[derive(Clone)]
+struct ValueCount {
+    name: ValueName,
+    meaning: Consent,
+    /// Whether the value is understood without an answer.
+    is_known: bool,
+    line: u64,
+    rows: u64,
+}
+
+struct ColumnCounts {
+    name: String,
+    is_plain_status: bool,
+    facts: ColumnFacts,
+    values: Vec<ValueCount>,
+    has_too_many_values: bool,
+}
+
+#[derive(Default)]
+pub struct ConsentSurvey {
+    columns: Vec<ColumnCounts>,
+    positions: HashMap<String, usize>,
+    /// The subjects of the answers that have decided some cell.
+    used_answers: HashSet<String>,
+}
+
+impl ConsentSurvey {
+    /// Counts the row's cell in `column`, and returns what it means.
+    pub fn observe(&mut self, column: &ConsentColumn, row: &Row) -> Consent {
+        let cell = row.cell(column.index);
+        let meaning = column.read(cell);
+        self.used_answers.extend(column.answer_for(cell).map(Answer::subject));
+        if let Some(counts) = self.counts_of(column) {
+            counts.facts.is_about_consent = counts.facts.is_about_consent || column.is_evidence(cell);
+            counts.facts.has_subscribers |= matches!(meaning, Consent::Subscribed | Consent::Neutral);
+            let is_known = column.read_known(cell) != Consent::Unknown;
+            counts.add(ValueCount { name: ValueName::of(cell), meaning, is_known, line: row.line, rows: 1 });
+            counts.facts.is_uniform =
+                matches!(&counts.values[..], [only] if counts.is_plain_status || only.name.is_empty());
+        }
+        meaning
+    }
+
+    /// Returns `None` beyond the limit on columns, which only JSON records with ever new members can reach.
+    fn counts_of(&mut self, column: &ConsentColumn) -> Option<&mut ColumnCounts> {
+        if !self.positions.contains_key(&column.name) && self.columns.len() < MAX_COLUMNS {
+            let is_certain = column.kind.is_certain;
+            let facts = ColumnFacts { is_certain, is_about_consent: is_certain, ..ColumnFacts::default() };
+            self.positions.insert(column.name.clone(), self.columns.len());
+            let name = column.name.clone();
+            let is_plain_status = STATUS_NAMES.contains(&comparison_key(&name).as_str());
+            self.columns.push(ColumnCounts {
+                name,
+                is_plain_status,
+                facts,
+                values: Vec::new(),
+                has_too_many_values: false,
+            });
+        }
+        self.columns.get_mut(*self.positions.get(&column.name)?)
+    }
+
+    /// A column that has not been counted is taken to be about consent.
+    #[must_use]
+    pub fn facts(&self, column: &ConsentColumn) -> ColumnFacts {
+        let uncounted = ColumnFacts { is_certain: true, is_about_consent: true, ..ColumnFacts::default() };
+        self.positions.get(&column.name).map_or(uncounted, |position| self.columns[*position].facts)
+    }
+
+    /// Whether the file's [`Consent::Neutral`] rows are subscribers. They are if a column sets them apart from other
+    /// rows, or if two columns have them. One column in which every row is `active` may describe suppressions instead.
+    #[must_use]
+    pub fn are_neutral_rows_subscribed(&self) -> bool {
+        let is_neutral = |value: &ValueCount| value.meaning == Consent::Neutral;
+        let columns = self.columns.iter();
+        let with_neutral_rows = Vec::from_iter(
+            columns.filter(|column| column.facts.is_about_consent && column.values.iter().any(is_neutral)),
+        );
+        with_neutral_rows.len() > 1 || with_neutral_rows.iter().any(|column| !column.values.iter().all(is_neutral))
+    }
+
+    /// Returns a warning for each answer whose value no row has. It may be mistyped, so that an opt-out is missed.
+    #[must_use]
+    pub fn unused_answer_warnings(&self, options: &Options) -> Vec<String> {
+        let is_unused = |answer: &&Answer| answer.value_key != ANY && !self.used_answers.contains(&answer.subject());
+        let describe = |answer: &Answer| {
+            let value = ValueName::of(&answer.value_key).label;
+            format!("the consent option names the value `{value}` of `{:.64}`, which decides no row", answer.column)
+        };
+        options.answers.iter().filter(is_unused).take(MAX_VALUES).map(describe).collect()
+    }
+
+    /// Lists the values by column. If there are too many columns, those with unknown values are preferred.
+    pub fn values(&self, effect_of: impl Fn(ColumnFacts, Consent) -> Effect) -> Vec<ConsentValue> {
+        let mut columns = Vec::from_iter(&self.columns);
+        if columns.len() > MAX_LISTED_COLUMNS {
+            columns.sort_by_key(|column| column.values.iter().all(|value| value.meaning != Consent::Unknown));
+            columns.truncate(MAX_LISTED_COLUMNS);
+        }
+        let mut values = Vec::new();
+        for column in columns {
+            let column_key = comparison_key(&column.name);
+            values.extend(column.listed_values().into_iter().map(|value| ConsentValue {
+                column: column.name.clone(),
+                key: format!("{column_key}:{}", value.name.key),
+                value: value.name.label,
+                line: value.line,
+                rows: value.rows,
+                meaning: value.meaning,
+                effect: effect_of(column.facts, value.meaning),
+                undecided: value.meaning == Consent::Unknown,
+            }));
+        }
+        values
+    }
+}
+
+impl ColumnCounts {
+    fn add(&mut self, mut value: ValueCount) {
+        let unknown_count = self.values.iter().filter(|other| !other.is_known).count();
+        let is_full = self.values.len() >= MAX_VALUES || (!value.is_known && unknown_count >= MAX_UNKNOWN_VALUES);
+        if is_full && self.values.iter().all(|other| other.name.key != value.name.key) {
+            self.has_too_many_values = true;
+            value.name = ValueName::other();
+        }
+        merge(&mut self.values, value);
+    }
+
+    /// A column with many different values holds free text, which may be personal. Its rare values are not shown.
+    fn listed_values(&self) -> Vec<ValueCount> {
+        let mut listed = Vec::new();
+        for mut value in self.values.iter().cloned() {
+            if self.has_too_many_values && !value.is_known && value.rows == 1 {
+                value.name = ValueName::other();
+            }
+            merge(&mut listed, value);
+        }
+        listed
+    }
+}
+
+fn merge(values: &mut Vec<ValueCount>, value: ValueCount) {
+    match values.iter_mut().find(|other| other.name.key == value.name.key && other.meaning == value.meaning) {
+        Some(other) => other.rows += value.rows,
+        None => values.push(value),
+    }
+}

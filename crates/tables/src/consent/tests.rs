@@ -1,0 +1,116 @@
+use super::Consent::{Bounced, Complained, Neutral, Subscribed, Unknown, Unsubscribed};
+use super::*;
+use crate::item::Row;
+
+fn column(name: &str, answers: &[&str]) -> Option<ConsentColumn> {
+    let mut options = Options::default();
+    answers.iter().for_each(|answer| options.set("consent", answer).unwrap());
+    ConsentColumn::new(0, name, &options)
+}
+
+fn survey<'a>(column: &ConsentColumn, cells: impl IntoIterator<Item = &'a str>) -> ConsentSurvey {
+    let mut survey = ConsentSurvey::default();
+    for (line, cell) in (2..).zip(cells) {
+        survey.observe(column, &Row::new(line, [cell]));
+    }
+    survey
+}
+
+fn listed(survey: &ConsentSurvey) -> Vec<String> {
+    let values = survey.values(|_, _| Effect::Send).into_iter();
+    values.map(|value| format!("{} {} {}", value.value, value.rows, value.meaning.name())).collect()
+}
+
+#[test]
+fn consent_is_read_in_each_format() {
+    for (name, cell, expected) in [
+        ("Unsubscribed from all email", "true", Unsubscribed),
+        ("Unsubscribed from all email", "", Subscribed),
+        ("HasOptedOutOfEmail", "0", Subscribed),
+        ("Abgemeldet", "Ja", Unsubscribed),
+        ("email_disabled", "true", Unsubscribed),
+        ("Accepts Email Marketing", "no", Unsubscribed),
+        ("subscribed_to_emails", "false", Unsubscribed),
+        ("Subscribed", "TRUE", Subscribed),
+        ("Subscribed", "'false", Unsubscribed),
+        ("Subscribed", "2027-01-05", Subscribed),
+        ("Email Marketing Consent", "NEVER_SUBSCRIBED", Unsubscribed),
+        ("UNSUB_TIME", "2027-01-05 09:00:00", Unsubscribed),
+        ("UNSUB_TIME", "", Neutral),
+        ("CLEAN_TIME", "2027-01-05 09:00:00", Bounced),
+        ("Status", "Unsubscribed", Unsubscribed),
+        ("Status", "subscribed", Subscribed),
+        ("Status", "active", Neutral),
+        ("Status", "0", Unknown),
+        ("Status", "ｕｎｓｕｂｓｃｒｉｂｅｄ", Unsubscribed),
+        ("DNC", "yes", Unsubscribed),
+        ("Contactable", "no", Unsubscribed),
+        ("GDPR", "withdrawn", Unknown),
+        ("Email hard bounce reason", "UNKNOWN_USER", Bounced),
+        ("Email hard bounce reason", "", Neutral),
+        ("unsubscribe", "https://example.com/u/7", Neutral),
+        ("subscriber_type", "complained", Complained),
+        ("active_subscription", "false", Unknown),
+        ("subscribed_to_podcast", "false", Unknown),
+        ("Can unsubscribe", "false", Unknown),
+    ] {
+        assert_eq!(column(name, &[]).unwrap().read(cell), expected, "{name} {cell}");
+    }
+    for name in ["Unsubscribe link", "OPTIN_TIME", "subscriber", "Cookie consent", "subscription_id", "State"] {
+        assert_eq!(column(name, &[]), None, "{name}");
+    }
+}
+
+#[test]
+fn an_answer_decides_a_value_or_all_unknown_ones() {
+    let status = column("Status", &["status:On Hold=unsubscribed,*:*=subscribed", "STATUS:-1=unsubscribed"]).unwrap();
+    let meanings = ["on-hold", "-1", "1", "ann@example.com", "unsubscribed"].map(|cell| status.read(cell));
+    assert_eq!(meanings, [Unsubscribed, Unsubscribed, Subscribed, Subscribed, Unsubscribed]);
+    assert_eq!(column("Subscribed", &["subscribed:=unsubscribed"]).unwrap().read("NULL"), Unsubscribed);
+    assert_eq!(column("Utskick", &["utskick:nej=unsubscribed"]).unwrap().read("Nej"), Unsubscribed);
+    assert_eq!(column("Utskick", &["*:*=unsubscribed"]), None);
+    for invalid in ["status=unsubscribed", "status:gone=perhaps", ":gone=subscribed", ""] {
+        assert!(Options::default().set("consent", invalid).is_err(), "{invalid}");
+    }
+}
+
+#[test]
+fn an_answer_that_decides_no_row_is_reported() {
+    let mut options = Options::default();
+    options.set("consent", "status:canceled=unsubscribed,status:gone=unsubscribed,status:*=subscribed").unwrap();
+    let status = ConsentColumn::new(0, "Status", &options).unwrap();
+    let warnings = survey(&status, ["cancelled", "Gone"]).unused_answer_warnings(&options);
+    assert_eq!(warnings, ["the consent option names the value `canceled` of `status`, which decides no row"]);
+}
+
+#[test]
+fn each_listed_key_answers_its_value() {
+    let cells = ["", "2027-01-05", "a, b: c=d", "✗", "ann@example.com", "*"];
+    let name = "Newsletter: status";
+    for value in survey(&column(name, &[]).unwrap(), cells).values(|_, _| Effect::Send) {
+        let answered = column(name, &[&format!("{}=unsubscribed", value.key)]).unwrap();
+        let opted_out = cells.iter().filter(|cell| answered.read(cell) == Unsubscribed).count() as u64;
+        let expected = if value.value == "(other)" { 5 } else { 1 };
+        assert_eq!(opted_out, expected, "{}", value.key);
+    }
+}
+
+#[test]
+fn a_survey_is_bounded_and_shows_no_address() {
+    let status = column("status", &[]).unwrap();
+    let cells = ["Active", "active", "ann@example.com", "+46 70 123 45 67", "ftp://x.example/a", "gone"];
+    assert_eq!(listed(&survey(&status, cells)), ["Active 2 neutral", "(other) 3 unknown", "gone 1 unknown"]);
+    let names = Vec::from_iter((0..1_000).map(|number| format!("person {number}")));
+    let cells = ["gone", "gone"].into_iter().chain(names.iter().map(String::as_str)).chain(["bounced"]);
+    assert_eq!(listed(&survey(&status, cells)), ["gone 2 unknown", "(other) 1000 unknown", "bounced 1 bounced"]);
+}
+
+#[test]
+fn a_status_is_about_consent_once_a_value_shows_it() {
+    let status = column("status", &[]).unwrap();
+    for (cells, expected) in
+        [(["shipped", "paid", ""], false), (["cancelled", "active", ""], true), (["gone", "", "cleaned"], true)]
+    {
+        assert_eq!(survey(&status, cells).facts(&status).is_about_consent, expected, "{cells:?}");
+    }
+}
