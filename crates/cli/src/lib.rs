@@ -5,6 +5,7 @@ pub mod broadcast;
 pub mod cancel;
 pub mod categories;
 pub mod client;
+mod consent;
 mod context;
 mod csv;
 pub mod dead_letters;

@@ -12,7 +12,7 @@ use super::exit::{CommandError, Exit};
 
 const GZIP_SIGNATURE: [u8; 2] = [0x1f, 0x8b];
 
-#[derive(Args, Default)]
+#[derive(Args, Clone, Default)]
 pub struct TableArgs {
     /// Use a column as this field, such as Contact=email, or skip it with COLUMN=ignore; repeat for several
     #[arg(long, value_name = "COLUMN=FIELD")]
@@ -32,6 +32,10 @@ pub struct TableArgs {
     /// The order of dates such as 03/04/2027: dmy or mdy
     #[arg(long, value_name = "ORDER")]
     date_order: Option<String>,
+    /// What a value of a consent column means, such as status:cancelled=unsubscribed or 'status:*=subscribed' for all
+    /// that are not understood; repeat for several
+    #[arg(long, value_name = "COLUMN:VALUE=MEANING")]
+    pub consent: Vec<String>,
 }
 
 impl TableArgs {
@@ -40,6 +44,7 @@ impl TableArgs {
         // Commas separate the mappings, so remove them from column names. This is safe because column names are matched
         // without punctuation.
         let mappings: Vec<String> = self.map.iter().map(|mapping| remove_commas_from_mapping(mapping)).collect();
+        let answers: Vec<String> = self.consent.iter().map(|answer| remove_commas_from_mapping(answer)).collect();
         let flag_values = [
             ("map", (!mappings.is_empty()).then(|| mappings.join(","))),
             ("encoding", self.encoding.clone()),
@@ -47,6 +52,7 @@ impl TableArgs {
             ("country", self.country.clone()),
             ("decimal", self.decimal.clone()),
             ("date_order", self.date_order.clone()),
+            ("consent", (!answers.is_empty()).then(|| answers.join(","))),
         ];
         flag_values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
     }

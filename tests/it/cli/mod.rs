@@ -6,6 +6,7 @@ mod body_memory;
 mod broadcast;
 mod cancel;
 mod check_config;
+mod contact_lists;
 mod doctor;
 mod first_run;
 mod imports;

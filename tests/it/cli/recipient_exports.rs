@@ -175,3 +175,69 @@ fn a_onesignal_opt_out_spares_other_devices_and_a_second_import_adds_the_app() {
     });
     assert_eq!(switches, [json!({}), json!({"apns": false})]);
 }
+
+#[test]
+fn a_date_is_stored_in_one_form_or_reported() {
+    let importer = Importer::start();
+    let file = "id,attributes.joined,attributes.seen,attributes.renews,attributes.app\n\
+        mia,25.11.2025,11/25/2025,03/04/2027,10.11.12\nole,04.03.2027,03/04/2027 14:40,,2.4.0";
+    let output = importer.import(file, &[], 0);
+    assert!(
+        output.contains("line 2: renews is stored as text") && output.matches("stored as text").count() == 1,
+        "{output}"
+    );
+    let mia = |renews: &str| json!({"attributes": {"joined": "2025-11-25", "seen": "2025-11-25", "renews": renews, "app": "10.11.12"}});
+    importer.assert_stored("mia", &mia("03/04/2027"));
+    importer.assert_stored(
+        "ole",
+        &json!({"attributes": {"joined": "2027-03-04", "seen": "2027-03-04T14:40:00", "app": "2.4.0"}}),
+    );
+    importer.import(file, &["--date-order", "dmy"], 0);
+    importer.assert_stored("mia", &mia("2027-04-03"));
+}
+
+#[test]
+fn a_json_object_in_a_cell_gives_attributes() {
+    let importer = Importer::start();
+    let file =
+        |id: &str| format!("id,email,tags\n{id},{id}@example.com,\"{{\"\"plan\"\":\"\"pro\"\",\"\"seats\"\":3}}\"");
+    assert!(!importer.import(&file("mia"), &["--attribute", "tags.plan"], 0).contains("warning"));
+    importer.assert_stored("mia", &json!({"attributes": {"plan": "pro"}}));
+    let output = importer.import(&file("ole"), &["--attribute", "tags", "--attribute", "city"], 0);
+    assert!(
+        output.contains("no row has a value for --attribute city") && !output.contains("attribute tags"),
+        "{output}"
+    );
+    importer.assert_stored("ole", &json!({"attributes": {"plan": "pro", "seats": "3"}}));
+}
+
+#[test]
+fn a_token_belongs_to_the_row_that_was_last_active_in_either_order() {
+    let importer = Importer::start();
+    let read = |arguments: &[&str]| -> Value {
+        serde_json::from_str(&run(importer.dir.path(), &[arguments, &["--output", "json"]].concat(), &[]).stdout)
+            .unwrap()
+    };
+    for round in [1, 2] {
+        let [first, second, third] = ["a", "b", "c"].map(|letter| format!("{letter}{round}").repeat(32));
+        let mut rows = [
+            format!("s1,{first},0,1,ann{round},2026-01-01 10:00:00"),
+            format!("s2,{first},0,1,bob{round},2026-09-01 10:00:00"),
+            format!("s3,{second},0,1,,2026-01-01 10:00:00"),
+            format!("s4,{second},0,1,cat{round},2026-09-01 10:00:00"),
+            format!("s5,{third},0,1,dan{round},2026-01-01 10:00:00"),
+            format!("s6,{third},0,-2,dan{round},2026-09-01 10:00:00"),
+        ];
+        if round == 2 {
+            rows.reverse();
+        }
+        let file =
+            format!("id,identifier,device_type,notification_types,external_user_id,last_active\n{}", rows.join("\n"));
+        let output = importer.import(&file, &["--app", "shop"], 0);
+        assert!(output.contains("Devices: 2 added, 0 known") && output.matches("same token").count() == 3, "{output}");
+        let devices = ["ann", "bob", "cat", "dan"]
+            .map(|name| read(&["recipients", "show", &format!("{name}{round}")])["devices"][0]["id"].clone());
+        assert_eq!(json!(devices), json!([null, "s2", "s4", null]));
+        assert_eq!(read(&["preferences", "show", &format!("dan{round}")])["every"], json!({"apns": false}));
+    }
+}

@@ -3,6 +3,9 @@
 use belfry_api::broadcasts::view::{ColumnView, WarningView};
 
 pub fn format_warning(warning: &WarningView) -> String {
+    if warning.line == 0 {
+        return format!("warning: {}\n", warning.detail);
+    }
     let more_rows_suffix = if warning.rows > 1 { format!(" and {} more", warning.rows - 1) } else { String::new() };
     let column_prefix = warning.column.as_ref().map(|column| format!("{column} ")).unwrap_or_default();
     format!("warning: line {}{more_rows_suffix}: {column_prefix}{}\n", warning.line, warning.detail)

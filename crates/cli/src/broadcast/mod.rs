@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use belfry_api::broadcasts::view::{BroadcastView, PreviewView};
+use belfry_api::broadcasts::view::{AudienceUploadView, BroadcastView, PreviewView};
 use belfry_client::{Method, Page, Pager, Request};
 use belfry_domain::BroadcastId;
 use clap::{Args, Subcommand};
@@ -17,6 +17,7 @@ use serde_json::json;
 
 use super::CommandContext;
 use super::client::{ApiResponse, Client, ServerArgs};
+use super::consent;
 use super::exit::{CommandError, Exit};
 use super::progress::Progress;
 use super::table_file::{TableArgs, TableFile};
@@ -108,7 +109,7 @@ pub async fn run(context: &CommandContext, command: &BroadcastCommand) -> anyhow
         BroadcastCommand::Send(args) => send::run(context, &connect(args.server())?, args).await,
         BroadcastCommand::Create(args) => print_broadcast(context, &connect(args.server())?.create(args).await?),
         BroadcastCommand::Upload(args) => {
-            let response = connect(&args.server)?.set_audience(args.id, &args.audience).await?;
+            let response = connect(&args.server)?.set_audience(args.id, &args.audience, true).await?;
             response.print(context, "an audience", format_upload)
         }
         BroadcastCommand::Preview(args) => {
@@ -177,9 +178,21 @@ impl BroadcastClient {
         self.client.retrying().post(&path, None, String::new()).await?.error_for_status()
     }
 
-    async fn set_audience(&self, id: BroadcastId, audience: &AudienceArgs) -> Result<ApiResponse, CommandError> {
+    /// With `may_ask`, a terminal asks about the consent values that are not understood, and the file is uploaded again.
+    async fn set_audience(
+        &self,
+        id: BroadcastId,
+        audience: &AudienceArgs,
+        may_ask: bool,
+    ) -> Result<ApiResponse, CommandError> {
         if let Some(file) = &audience.file {
-            return self.upload(id, file, &audience.table).await;
+            let response = self.upload(id, file, &audience.table).await?;
+            let upload: AudienceUploadView = response.parse("an audience")?;
+            let answers = if may_ask { consent::ask(&upload.consent)? } else { None };
+            let Some(answers) = answers else { return Ok(response) };
+            let mut table = audience.table.clone();
+            table.consent.push(answers);
+            return self.upload(id, file, &table).await;
         }
         let mut attributes = json!({});
         for attribute in &audience.attributes {

@@ -46,7 +46,7 @@ pub(super) async fn run(
     // A running or finished broadcast already has its audience, so it is not uploaded again.
     if ["draft", "ready"].contains(&broadcast.state.as_str()) {
         let upload_response: AudienceUploadView =
-            client.set_audience(id, &args.audience).await?.parse("an audience")?;
+            client.set_audience(id, &args.audience, !args.yes).await?.parse("an audience")?;
         eprint!("{}", format_upload(&upload_response));
         if let Some(damage) = upload_response.damage.as_ref().filter(|_| args.yes) {
             let message = format!(

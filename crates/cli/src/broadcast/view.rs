@@ -6,6 +6,7 @@ use belfry_api::broadcasts::view::{
 use belfry_domain::plural;
 use serde_json::{Value, json};
 
+use super::super::consent;
 use super::super::terminal::{OutputStyle, format_table};
 use super::file_report::{format_columns, format_warning};
 
@@ -102,6 +103,7 @@ pub fn format_upload(upload: &AudienceUploadView) -> String {
     for ColumnSuggestionView { column, meant: suggestion } in &upload.perhaps {
         text.push_str(&format!("Unknown column {column}; did you mean {suggestion}?\n"));
     }
+    text.push_str(&consent::format_values(&upload.consent));
     text.extend(upload.warnings.iter().map(format_warning));
     text
 }

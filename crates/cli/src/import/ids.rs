@@ -3,7 +3,7 @@
 use belfry_core::text::column_name::comparison_key;
 use belfry_core::text::recipient_id::{INVALID_ID_MESSAGE, is_valid_id};
 use belfry_tables::values::{id, number, words};
-use belfry_tables::{Field, Header, OptOutColumn, Options, Row};
+use belfry_tables::{ConsentColumn, Field, Header, Options, Row};
 
 pub const RECIPIENT: Field = Field {
     name: "recipient",
@@ -41,7 +41,7 @@ pub struct IdParser {
     alternative_columns: Vec<usize>,
     /// The exporting service's own `id`, for the people to whom the application has given no external id.
     fallback_column: Option<usize>,
-    opt_out_columns: Vec<OptOutColumn>,
+    pub consent_columns: Vec<ConsentColumn>,
 }
 
 impl IdParser {
@@ -56,12 +56,12 @@ impl IdParser {
             id_column,
             alternative_columns,
             fallback_column,
-            opt_out_columns: OptOutColumn::find_all(&header, options),
+            consent_columns: ConsentColumn::find_all(&header, options),
             header,
         })
     }
 
-    pub fn column_name(&self, index: usize) -> &str {
+    fn column_name(&self, index: usize) -> &str {
         &self.header.columns[index].name
     }
 
@@ -119,9 +119,6 @@ impl IdParser {
         if RECIPIENT.synonyms.contains(&comparison_key(recipient).as_str()) {
             warn("looks like a header; if it is one, remove the lines above it".into());
         }
-        for column in self.opt_out_columns.iter().filter(|column| column.is_unrecognized(row)) {
-            warn(format!("{} {}", self.column_name(column.index), OptOutColumn::UNRECOGNIZED_WARNING));
-        }
         Ok(Some(recipient))
     }
 
@@ -141,8 +138,8 @@ impl IdParser {
     }
 
     /// Returns the columns that say that the row's recipient has opted out.
-    pub fn opt_outs(&self, row: &Row) -> impl Iterator<Item = OptOutColumn> {
-        self.opt_out_columns.iter().copied().filter(move |column| column.has_opted_out(row) == Some(true))
+    pub fn opt_outs(&self, row: &Row) -> impl Iterator<Item = &ConsentColumn> {
+        self.consent_columns.iter().filter(move |column| column.read(row.cell(column.index)).is_opt_out())
     }
 }
 

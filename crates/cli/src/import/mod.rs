@@ -8,8 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::BuildHasher as _;
 use std::path::{Path, PathBuf};
 
+use belfry_api::broadcasts::view::ConsentValueView;
 use belfry_domain::plural;
-use belfry_tables::{Header, Item, JOINED_ROWS_MESSAGE, Options, Row, Schema};
+use belfry_tables::{
+    ColumnFacts, Consent, ConsentColumn, ConsentSurvey, Effect, Header, Item, JOINED_ROWS_MESSAGE, Options, Row, Schema,
+};
 use clap::Args;
 use futures::future::try_join_all;
 use reqwest::StatusCode;
@@ -20,6 +23,7 @@ use self::ids::{CHOOSE_COLUMN_HINT, IdParser};
 use self::opt_outs::{OptOut, OptOutResult};
 use crate::CommandContext;
 use crate::client::Client;
+use crate::consent;
 use crate::exit::{CommandError, Exit};
 use crate::progress::Progress;
 use crate::table_file::{TableArgs, file_error, read_table};
@@ -87,6 +91,11 @@ pub trait Target {
         0
     }
 
+    /// Returns what was asked for and is in no row.
+    fn file_warnings(&self, _survey: &Self::Survey) -> Vec<String> {
+        Vec::new()
+    }
+
     fn observe(&self, _header: &Header, _row: &Row, _survey: &mut Self::Survey) {}
 
     fn item(&self, id: &str, header: &Header, row: &Row, survey: &Self::Survey, warn: impl FnMut(String)) -> Value;
@@ -98,6 +107,9 @@ pub struct FileArgs {
     file: PathBuf,
     #[command(flatten)]
     pub table: TableArgs,
+    /// List the values of the file's consent columns and their effects, and store nothing
+    #[arg(long)]
+    dry_run: bool,
 }
 
 #[derive(Serialize)]
@@ -118,6 +130,8 @@ struct Report {
     /// The numbers of devices, by what happened to them.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     devices: BTreeMap<String, u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    consent: Vec<ConsentValueView>,
     errors: Vec<LineMessage>,
     warnings: Vec<LineMessage>,
     unlisted_warnings: usize,
@@ -131,7 +145,33 @@ struct FileCheck<S> {
     row_count: usize,
     /// The recipients to skip, each with the name of the column in which they have opted out.
     skipped_ids: HashMap<String, String>,
+    consent: ConsentSurvey,
     survey: S,
+}
+
+/// Returns what becomes of a row with this consent. Leaving a person out of a topic costs them its messages, but without
+/// a profile they get no login codes either. So a profile is left out only if the column's name says what it is about.
+fn consent_effect<T: Target>(column: ColumnFacts, consent: Consent) -> Effect {
+    let may_be_opt_out = if T::STORES_OPT_OUTS { column.is_certain } else { column.is_about_consent };
+    match consent {
+        Consent::Subscribed | Consent::Neutral => Effect::Import,
+        Consent::Unknown if !may_be_opt_out => Effect::Import,
+        _ if consent.is_opt_out() && T::STORES_OPT_OUTS => Effect::Suppress,
+        _ => Effect::Skip,
+    }
+}
+
+/// Warns of the row's consent values that are not understood, and returns whether one of them leaves it out.
+fn is_undecided<T: Target>(parser: &IdParser, row: &Row, survey: &ConsentSurvey, mut warn: impl FnMut(String)) -> bool {
+    let mut is_skipped = false;
+    for column in parser.consent_columns.iter().filter(|column| column.read(row.cell(column.index)) == Consent::Unknown)
+    {
+        let skips = consent_effect::<T>(survey.facts(column), Consent::Unknown) == Effect::Skip;
+        let outcome = if skips { "so the row was skipped" } else { "which does not count as an opt-out" };
+        warn(format!("{} {}, {outcome}; {}", column.name, ConsentColumn::UNRECOGNIZED, consent::ANSWER_HINT));
+        is_skipped |= skips;
+    }
+    is_skipped
 }
 
 struct Import<'a, T: Target> {
@@ -159,7 +199,18 @@ pub async fn run<T: Target>(
 ) -> anyhow::Result<Exit> {
     let mut options = args.table.to_options()?;
     options.json_paths = target.json_paths();
-    let file_check = check_file(target, &args.file, &options)?;
+    let list_consent = |check: &FileCheck<T::Survey>| consent::to_views(check.consent.values(consent_effect::<T>));
+    let mut file_check = check_file(target, &args.file, &options)?;
+    if args.dry_run {
+        return consent::print_dry_run(context.output.format, file_check.row_count, &list_consent(&file_check));
+    }
+    if consent::ask_and_apply(&list_consent(&file_check), &mut options)? {
+        file_check = check_file(target, &args.file, &options)?;
+    }
+    let consent_values = list_consent(&file_check);
+    if context.output.format == Format::Table {
+        eprint!("{}", consent::format_values(&consent_values));
+    }
     let progress = Progress::new("rows", Some(file_check.row_count));
     let count_names = [T::COUNTS, &[T::REMAINDER]].concat();
     let mut import = Import {
@@ -177,7 +228,7 @@ pub async fn run<T: Target>(
     };
     let result = import.send_file(args, &options).await;
     import.progress.finish();
-    let mut report = import.report;
+    let mut report = Report { consent: consent_values, ..import.report };
     if let Err(error) = result {
         let message =
             format!("{error}\n{} so far. Run the same command again to finish.", report.describe_counts(T::COUNTS));
@@ -208,10 +259,13 @@ fn check_file<T: Target>(target: &T, path: &Path, options: &Options) -> Result<F
         {
             parser.check_unambiguous(&row).map_err(|reason| file_error(path, reason))?;
             target.observe(&parser.header, &row, &mut check.survey);
+            for column in &parser.consent_columns {
+                check.consent.observe(column, &row);
+            }
             if let Some(column) = parser.opt_outs(&row).next().filter(|_| !T::STORES_OPT_OUTS)
                 && let Ok(Some(id)) = parser.parse(&row, drop)
             {
-                check.skipped_ids.insert(id.to_owned(), parser.column_name(column.index).to_owned());
+                check.skipped_ids.insert(id.to_owned(), column.name.clone());
             }
         }
     }
@@ -245,13 +299,17 @@ impl<T: Target> Import<'_, T> {
                 Item::Note(note) => self.report.warn(note.line, note.message, note.is_corruption),
                 Item::Json { .. } => {}
             }
-            if self.chunk.len() == MAX_CHUNK_ROWS || self.chunk_bytes >= MAX_CHUNK_BYTES {
+            if self.chunk.len().max(self.opt_outs.len()) >= MAX_CHUNK_ROWS || self.chunk_bytes >= MAX_CHUNK_BYTES {
                 self.send_chunk().await?;
             }
         }
         self.send_chunk().await?;
         if let Some(line) = self.first_stored_line.filter(|_| T::EXPECTS_ADDRESSES && !self.has_stored_address) {
             self.report.warn(line, NO_ADDRESS_WARNING.into(), false);
+        }
+        let unused_answers = self.file_check.consent.unused_answer_warnings(options);
+        for warning in self.target.file_warnings(&self.file_check.survey).into_iter().chain(unused_answers) {
+            self.report.warn(self.first_stored_line.unwrap_or(1), warning, false);
         }
         Ok(())
     }
@@ -267,18 +325,23 @@ impl<T: Target> Import<'_, T> {
                 warn(format!("{column} says that the recipient has opted out, so the row was skipped"));
                 return Ok(None);
             }
+            let is_undecided = is_undecided::<T>(parser, row, &self.file_check.consent, &mut warn);
             let item = self.target.item(id, &parser.header, row, &self.file_check.survey, warn);
             for column in parser.opt_outs(row) {
-                self.opt_outs.extend(OptOut::from_column(row.line, &item, &parser.header, column));
+                self.opt_outs.extend(OptOut::from_column(row, &item, column));
             }
             self.opt_outs.extend(self.target.opt_out(id, &parser.header, row, &self.file_check.survey));
+            // The opt-outs in the row's other columns are stored all the same.
+            if is_undecided {
+                return Ok(None);
+            }
             if T::REFUSES_CONFLICTS && !self.target.has_rows_per_person(&parser.header) {
                 let hash = self.first_rows.hasher().hash_one(&item);
                 let (line, first_hash) = *self.first_rows.entry(id.to_owned()).or_insert((row.line, hash));
                 if hash != first_hash {
                     // The profile keeps the first row's addresses, so the opt-out must also name the recipient.
                     for column in parser.opt_outs(row) {
-                        self.opt_outs.extend(OptOut::from_column(row.line, &json!({"id": id}), &parser.header, column));
+                        self.opt_outs.extend(OptOut::from_column(row, &json!({"id": id}), column));
                     }
                     return Err(format!("repeats the id of line {line} with other values"));
                 }

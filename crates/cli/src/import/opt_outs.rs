@@ -1,24 +1,26 @@
-//! Stores what a file's opt-out columns say about an imported recipient.
+//! Stores what a file's consent columns say about an imported recipient.
 
 use belfry_client::Request;
-use belfry_core::text::column_name::comparison_key;
 use belfry_domain::ChannelKind;
+use belfry_domain::suppression::SuppressionKind;
 use belfry_request::address;
-use belfry_tables::{Header, OptOutColumn};
+use belfry_tables::{ConsentColumn, Row};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use crate::client::{Client, path_segment};
 use crate::exit::CommandError;
 
-const MARKETING: &str = "marketing";
+/// The class that an opt-out in a column such as `Accepts Marketing` is limited to.
+pub const MARKETING: &str = "marketing";
 
-/// An unsubscribe of the row's address or, if it has none, a preference of its recipient.
+/// A suppression of the row's address or, if it has none, a preference of its recipient.
 pub struct OptOut {
     pub line: u64,
     recipient: String,
     channel: ChannelKind,
     address: Option<String>,
+    kind: SuppressionKind,
     /// A column such as `Accepts Marketing` must not stop order confirmations.
     is_marketing_only: bool,
     /// For push: the masked tokens that the file lists as not subscribed.
@@ -45,25 +47,32 @@ impl OptOut {
         address: Option<String>,
         inactive_tokens: Vec<String>,
     ) -> Self {
-        Self { line, recipient: recipient.to_owned(), channel, address, is_marketing_only: false, inactive_tokens }
+        let kind = SuppressionKind::Unsubscribe;
+        Self {
+            line,
+            recipient: recipient.to_owned(),
+            channel,
+            address,
+            kind,
+            is_marketing_only: false,
+            inactive_tokens,
+        }
     }
 
     /// Returns one opt-out for each channel that the column is about.
-    pub fn from_column(line: u64, profile: &Value, header: &Header, column: OptOutColumn) -> Vec<Self> {
+    pub fn from_column(row: &Row, profile: &Value, column: &ConsentColumn) -> Vec<Self> {
+        let consent = column.read(row.cell(column.index));
         let email = profile["email"].as_str().and_then(|text| Some(address::parse_mailbox(text).ok()?.email.0));
         let phone = profile["phone"].as_str().map(str::to_owned);
-        [(ChannelKind::Email, email), (ChannelKind::Sms, phone)]
-            .into_iter()
-            .filter(|(channel, _)| column.applies_to(header, *channel))
-            .map(|(channel, address)| Self {
-                line,
-                recipient: profile["id"].as_str().unwrap_or_default().to_owned(),
-                channel,
-                address,
-                is_marketing_only: comparison_key(&header.columns[column.index].name).contains(MARKETING),
-                inactive_tokens: Vec::new(),
+        let to_opt_out = |(channel, address)| {
+            let kind = consent.suppression_kind(channel).filter(|_| column.applies_to(channel))?;
+            Some(Self {
+                kind,
+                is_marketing_only: column.is_marketing_only() && kind == SuppressionKind::Unsubscribe,
+                ..Self::new(row.line, profile["id"].as_str().unwrap_or_default(), channel, address, Vec::new())
             })
-            .collect()
+        };
+        [(ChannelKind::Email, email), (ChannelKind::Sms, phone)].into_iter().filter_map(to_opt_out).collect()
     }
 
     async fn has_other_device(&self, client: &Client) -> Result<bool, CommandError> {
@@ -101,8 +110,8 @@ impl OptOut {
         let channel = self.channel.name();
         if let Some(address) = &self.address {
             let category = is_marketing_only.then_some(MARKETING);
-            let body = json!({"channel": channel, "address": address, "kind": "unsubscribe", "category": category,
-                "keep_longer": true});
+            let body = json!({"channel": channel, "address": address, "kind": self.kind.name(),
+                "category": category, "keep_longer": true});
             return Request::from_path(Method::POST, "/v1/suppressions").json(&body);
         }
         let off = json!({channel: false});

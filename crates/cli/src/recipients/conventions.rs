@@ -1,11 +1,12 @@
-//! Infers from a whole file how it writes phone numbers and amounts, which one cell does not always show.
+//! Infers from a whole file how it writes phone numbers, amounts and dates, which one cell does not always show.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use belfry_tables::Options;
-use belfry_tables::values::ConventionEvidence;
 use belfry_tables::values::number::{self, DecimalMark};
 use belfry_tables::values::phone::{self, Country};
+use belfry_tables::values::time::{self, CellTime, DateOrder};
+use belfry_tables::values::{ConventionEvidence, Interpretation};
 
 const LOOKS_INTERNATIONAL_MESSAGE: &str =
     "is valid in two countries, and the column looks international; use --country international";
@@ -13,6 +14,8 @@ const LOOKS_INTERNATIONAL_MESSAGE: &str =
 #[derive(Default)]
 pub struct Conventions {
     pub subscribers: super::onesignal::Subscribers,
+    /// The `--attribute` paths for which some row has a value.
+    pub matched_paths: HashSet<String>,
     phones: ConventionEvidence<Country>,
     attributes: HashMap<String, AttributeColumn>,
 }
@@ -23,6 +26,20 @@ struct AttributeColumn {
     has_text: bool,
     /// Only from cells with both marks, such as `1,234.50`: `1,2` may be a list, and `1.10` a version.
     decimal_mark: ConventionEvidence<DecimalMark>,
+    /// Whether some cell has digits and is not a date, as in a column of versions or codes.
+    has_other_digits: bool,
+    date_order: ConventionEvidence<DateOrder>,
+}
+
+/// Reads a date, but not a number that could be a Unix time.
+fn read_date(text: &str) -> Option<Interpretation<CellTime, DateOrder>> {
+    time::read(text).filter(|_| text.parse::<f64>().is_err())
+}
+
+/// Whether the text starts with a year, and is either in ISO form already or may be a version such as `2026.1.5`.
+fn is_kept_as_written(text: &str) -> bool {
+    text.split_once(['-', '.'])
+        .is_some_and(|(year, _)| year.len() == 4 && year.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 impl Conventions {
@@ -40,6 +57,32 @@ impl Conventions {
             Some(_) => {}
             None => column.has_text = true,
         }
+        match read_date(text) {
+            Some(date) => column.date_order.observe(line, &date),
+            None => column.has_other_digits |= text.contains(char::is_numeric),
+        }
+    }
+
+    /// Returns a date in ISO form, which conditions can compare: `2027-03-04` for `04.03.2027`. Returns `None` if the
+    /// text is stored as it is.
+    pub fn to_iso_date(
+        &self,
+        name: &str,
+        text: &str,
+        options: &Options,
+        mut warn: impl FnMut(String),
+    ) -> Option<String> {
+        let column = self.attributes.get(name)?;
+        let date = read_date(text).filter(|_| !is_kept_as_written(text))?;
+        let has_full_year = text.split(|c: char| !c.is_ascii_digit()).any(|digits| digits.len() == 4);
+        // `10.11.12` and `1.2.2026` may be versions, and `10-11-12` a code.
+        let is_certain = text.contains('/') || text.contains(char::is_alphabetic) || !column.has_other_digits;
+        let order = options.date_order.or(column.date_order.convention());
+        let resolved = date.resolve(order).filter(|_| is_certain && (has_full_year || options.date_order.is_some()));
+        if resolved.is_none() && is_certain {
+            warn(format!("{name} is stored as text that conditions cannot compare; if it is a date, use --date-order"));
+        }
+        resolved.map(|date| date.to_string())
     }
 
     /// Checks that a number without a plus sign can be read as one of the default country.

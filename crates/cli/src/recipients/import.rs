@@ -6,8 +6,8 @@ use belfry_request::address;
 use belfry_request::recipient::{INVALID_AVATAR_MESSAGE, is_avatar_url};
 use belfry_tables::values::{email, locale, phone, unwrap_cell, words, zone};
 use belfry_tables::{
-    Column, EMAIL_SYNONYMS, Field, Header, LOCALE_SYNONYMS, OptOutColumn, Options, PHONE_SYNONYMS, Row, Schema,
-    TIME_ZONE_SYNONYMS,
+    Column, ConsentColumn, EMAIL_SYNONYMS, Field, Header, LOCALE_SYNONYMS, Options, PHONE_SYNONYMS, Row, Schema,
+    TIME_ZONE_SYNONYMS, spread_json_cell,
 };
 use serde_json::{Value, json};
 
@@ -32,32 +32,62 @@ pub struct Profiles<'a> {
     pub app: Option<&'a str>,
 }
 
+struct Attribute {
+    name: String,
+    text: String,
+    /// The name of its column, or its path in a JSON object.
+    source: String,
+}
+
 impl Profiles<'_> {
     /// Attributes are opt-in, because a user export may have columns such as a password hash.
-    fn attribute_name<'a>(&'a self, column: &'a Column) -> Option<&'a str> {
-        let chosen = self.attributes.iter().find(|name| comparison_key(name) == comparison_key(&column.name));
+    fn attribute_name<'a>(&'a self, column_name: &'a str, is_dropped: impl FnOnce() -> bool) -> Option<&'a str> {
+        let chosen = self.attributes.iter().find(|name| comparison_key(name) == comparison_key(column_name));
         let mut objects = self.attributes.iter().map(String::as_str).chain(["attributes"]);
-        let member = objects.find_map(|object| {
-            let (start, rest) = column.name.split_at_checked(object.len())?;
-            rest.strip_prefix('.').filter(|_| start.eq_ignore_ascii_case(object))
-        });
-        chosen.and_then(|path| path.rsplit('.').next()).or(member.filter(|_| !column.is_dropped(&self.options)))
+        let member = objects.find_map(|object| member_path(column_name, object));
+        chosen.and_then(|path| path.rsplit('.').next()).or_else(|| member.filter(|_| !is_dropped()))
     }
 
-    /// Returns the name and text of each attribute that has a value.
-    fn attribute_cells<'a>(&'a self, header: &'a Header, row: &'a Row) -> Vec<(&'a str, &'a str)> {
+    fn column_attribute<'a>(&'a self, column: &'a Column) -> Option<&'a str> {
+        self.attribute_name(&column.name, || column.is_dropped(&self.options))
+    }
+
+    /// Whether `--attribute` names the column, or a member of the JSON objects in it.
+    fn is_requested(&self, column: &Column) -> bool {
+        let names_it =
+            |path: &String| path.eq_ignore_ascii_case(&column.name) || member_path(path, &column.name).is_some();
+        self.attributes.iter().any(names_it)
+    }
+
+    /// Returns each attribute that has a value. A cell with a JSON object is read like the same object in a JSON file.
+    fn attribute_cells(&self, header: &Header, row: &Row) -> Vec<Attribute> {
         let is_escaped = has_escaped_text(header, row);
-        let to_attribute = |(column, cell): (&'a Column, &'a str)| {
-            let name = self.attribute_name(column)?;
+        let mut attributes = Vec::new();
+        let mut add = |source: &str, name: Option<&str>, text: &str| {
+            let name = name.filter(|_| has_value(text));
+            attributes.extend(name.map(|name| Attribute {
+                name: name.to_owned(),
+                text: text.to_owned(),
+                source: source.to_owned(),
+            }));
+        };
+        for (column, cell) in header.columns.iter().zip(row.cells()) {
             let text = match cell.strip_prefix('\'') {
                 Some(rest) if is_escaped => rest,
                 // As in 's-Hertogenbosch.
                 Some(rest) if rest.starts_with(char::is_alphabetic) && !rest.ends_with('\'') => cell,
                 _ => unwrap_cell(cell),
             };
-            has_value(text).then_some((name, text))
-        };
-        header.columns.iter().zip(row.cells()).filter_map(to_attribute).collect()
+            if text.starts_with('{')
+                && self.is_requested(column)
+                && let Some(members) = spread_json_cell(&column.name, text, self.attributes)
+            {
+                members.iter().for_each(|(path, text)| add(path, self.attribute_name(path, || false), text));
+            } else {
+                add(&column.name, self.column_attribute(column), text);
+            }
+        }
+        attributes
     }
 
     /// Returns the zone from another column, such as the `timezone_id` beside a `timezone` that holds seconds.
@@ -70,7 +100,7 @@ impl Profiles<'_> {
     fn add_subscription(
         &self,
         item: &mut Value,
-        Subscription { id, channel, identifier, status }: Subscription<'_>,
+        Subscription { id, channel, identifier, status, .. }: Subscription<'_>,
         is_subscribed_on: impl Fn(ChannelKind) -> bool,
     ) -> Result<(), String> {
         let is_best_source = status == Status::Subscribed && channel.is_push();
@@ -110,6 +140,12 @@ impl Profiles<'_> {
             _ => is_avatar_url(cell).then(|| cell.to_owned()).ok_or(INVALID_AVATAR_MESSAGE),
         }
     }
+}
+
+/// Returns `plan` for the path `metadata.plan` and the object `metadata`.
+fn member_path<'p>(path: &'p str, object: &str) -> Option<&'p str> {
+    let (start, rest) = path.split_at_checked(object.len())?;
+    rest.strip_prefix('.').filter(|_| start.eq_ignore_ascii_case(object))
 }
 
 fn address_field(channel: ChannelKind) -> &'static str {
@@ -223,12 +259,15 @@ impl Target for Profiles<'_> {
 
     fn header_warning(&self, header: &Header) -> Option<String> {
         let is_unused = |column: &&Column| {
-            column.field.is_none() && self.attribute_name(column).is_none() && !column.is_dropped(&self.options)
+            column.field.is_none()
+                && self.column_attribute(column).is_none()
+                && !self.is_requested(column)
+                && !column.is_dropped(&self.options)
         };
-        let opt_outs = OptOutColumn::find_all(header, &self.options);
+        let consent_columns = ConsentColumn::find_all(header, &self.options);
         let time_zones = header.alternative_columns(&TIME_ZONE, &self.options);
         let columns = header.columns.iter().enumerate().filter(|(index, _)| !time_zones.contains(index));
-        let columns = columns.filter(|(index, _)| opt_outs.iter().all(|column| column.index != *index));
+        let columns = columns.filter(|(index, _)| consent_columns.iter().all(|column| column.index != *index));
         let export = Columns::find(header);
         let columns = columns.filter(|(index, _)| export.is_none_or(|export| !export.contains(*index)));
         let names = columns.map(|(_, column)| column).filter(is_unused).map(|column| column.name.as_str());
@@ -237,13 +276,26 @@ impl Target for Profiles<'_> {
             .then(|| format!("not imported: {names}; keep a column with --attribute COLUMN or --map COLUMN=FIELD"))
     }
 
+    fn file_warnings(&self, conventions: &Conventions) -> Vec<String> {
+        let is_missed = |path: &&String| !conventions.matched_paths.contains(*path);
+        self.attributes
+            .iter()
+            .filter(is_missed)
+            .map(|path| format!("no row has a value for --attribute {path}"))
+            .collect()
+    }
+
     fn observe(&self, header: &Header, row: &Row, conventions: &mut Conventions) {
         conventions.subscribers.observe(header, row);
         if let Some(index) = header.column_index("phone") {
             conventions.observe_phone(row.line, row.cell(index), &self.options);
         }
-        for (name, text) in self.attribute_cells(header, row) {
-            conventions.observe_attribute(row.line, name, text);
+        for Attribute { name, text, source } in self.attribute_cells(header, row) {
+            conventions.observe_attribute(row.line, &name, &text);
+            let matches = |path: &&String| {
+                comparison_key(path) == comparison_key(&source) || member_path(&source, path).is_some()
+            };
+            conventions.matched_paths.extend(self.attributes.iter().filter(matches).cloned());
         }
     }
 
@@ -281,13 +333,22 @@ impl Target for Profiles<'_> {
                 None => {}
             }
         }
-        for (name, text) in self.attribute_cells(header, row) {
-            let number = conventions.to_plain_number(name, text, &self.options, &mut warn);
-            item["attributes"][name] = number.unwrap_or_else(|| to_one_line([text])).into();
+        for Attribute { name, text, .. } in self.attribute_cells(header, row) {
+            let date = conventions.to_iso_date(&name, &text, &self.options, &mut warn);
+            let value = date.or_else(|| conventions.to_plain_number(&name, &text, &self.options, &mut warn));
+            item["attributes"][name] = value.unwrap_or_else(|| to_one_line([text.as_str()])).into();
         }
         if let Some(export) = Columns::find(header) {
             let is_subscribed_on = |channel| conventions.subscribers.contains(header, row, channel);
-            let subscription = export.read(row).map_err(str::to_owned);
+            let mut subscription = export.read(row).map_err(str::to_owned);
+            if let Ok(own) = &mut subscription
+                && let Some(line) = conventions.subscribers.superseding_line(header, row, own)
+            {
+                warn(format!(
+                    "line {line} has the same token and takes precedence; the row is imported without its device"
+                ));
+                own.status = Status::Unreachable;
+            }
             if let Err(detail) =
                 subscription.and_then(|found| self.add_subscription(&mut item, found, is_subscribed_on))
             {

@@ -1,14 +1,17 @@
 //! Reads OneSignal's export of subscriptions, which has one row for each of a person's devices and addresses.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use belfry_core::message::Address;
 use belfry_core::text::column_name::comparison_key;
 use belfry_domain::ChannelKind;
 use belfry_request::address;
 use belfry_tables::values::number::{self, DecimalMark};
+use belfry_tables::values::time::{self, CellTime};
 use belfry_tables::values::{id, unwrap_cell, words};
 use belfry_tables::{Header, Row};
+use jiff::Timestamp;
+use jiff::tz::Offset;
 
 use crate::import::ids::RECIPIENT;
 
@@ -24,6 +27,7 @@ pub struct Columns {
     device_type: usize,
     invalid_identifier: Option<usize>,
     notification_types: Option<usize>,
+    last_active: Option<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,16 +44,51 @@ pub struct Subscription<'r> {
     /// The push token, email address or phone number.
     pub identifier: &'r str,
     pub status: Status,
+    last_active: Option<Timestamp>,
 }
 
 /// What all of an export's rows say about its people.
 #[derive(Default)]
 pub struct Subscribers {
-    /// The channels on which each person has a subscribed row.
-    subscribed: HashSet<(String, ChannelKind)>,
+    /// The number of subscribed rows that each person has on each channel, without the superseded ones.
+    subscribed: HashMap<(String, ChannelKind), u32>,
     /// The masked tokens of each person's other push rows.
     inactive_tokens: HashMap<String, Vec<String>>,
+    /// The row that decides whose each push token is. A phone that is reinstalled or changes hands has several rows.
+    token_rows: HashMap<Token, TokenRow>,
     pub unreachable_count: u64,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+struct Token {
+    channel: ChannelKind,
+    text: String,
+}
+
+struct TokenRow {
+    line: u64,
+    person: Option<String>,
+    subscription_id: String,
+    status: Status,
+    last_active: Option<Timestamp>,
+}
+
+impl Subscription<'_> {
+    fn token(&self) -> Option<Token> {
+        let text = if self.channel == ChannelKind::Apns {
+            self.identifier.to_ascii_lowercase()
+        } else {
+            self.identifier.to_owned()
+        };
+        (self.channel.is_push() && !text.is_empty()).then_some(Token { channel: self.channel, text })
+    }
+}
+
+impl TokenRow {
+    /// The row that was last active wins. Among equals an opt-out does, then a subscription, and then the first row.
+    fn precedence(&self) -> impl PartialOrd + use<> {
+        (self.last_active, self.status == Status::OptedOut, self.status == Status::Subscribed)
+    }
 }
 
 fn person<'r>(header: &Header, row: &'r Row) -> Option<&'r str> {
@@ -59,14 +98,37 @@ fn person<'r>(header: &Header, row: &'r Row) -> Option<&'r str> {
 impl Subscribers {
     pub fn observe(&mut self, header: &Header, row: &Row) {
         let Some(Ok(subscription)) = Columns::find(header).map(|columns| columns.read(row)) else { return };
-        let Subscription { channel, identifier, status, .. } = subscription;
+        let Subscription { id, channel, identifier, status, last_active } = subscription;
         self.unreachable_count += u64::from(status == Status::Unreachable && channel.is_push());
-        let Some(person) = person(header, row).map(str::to_owned) else { return };
-        if status == Status::Subscribed {
-            self.subscribed.insert((person, channel));
-        } else if channel.is_push() {
-            self.inactive_tokens.entry(person).or_default().push(address::mask(channel, &Address(identifier.into())));
+        let person = person(header, row).map(str::to_owned);
+        if let Some(person) = person.clone() {
+            if status == Status::Subscribed {
+                *self.subscribed.entry((person, channel)).or_default() += 1;
+            } else if channel.is_push() {
+                self.inactive_tokens
+                    .entry(person)
+                    .or_default()
+                    .push(address::mask(channel, &Address(identifier.into())));
+            }
         }
+        let Some(token) = subscription.token() else { return };
+        let new_row = TokenRow { line: row.line, person, subscription_id: id.to_owned(), status, last_active };
+        let superseded = match self.token_rows.get(&token) {
+            Some(current) if current.precedence() >= new_row.precedence() => Some(new_row),
+            _ => self.token_rows.insert(token, new_row),
+        };
+        if let Some(TokenRow { person: Some(person), status: Status::Subscribed, .. }) = superseded {
+            self.subscribed.entry((person, channel)).and_modify(|count| *count -= 1);
+        }
+    }
+
+    /// Returns the line of the row that takes this subscribed row's token away from it, if there is one.
+    pub fn superseding_line(&self, header: &Header, row: &Row, own: &Subscription<'_>) -> Option<u64> {
+        let winner = self.token_rows.get(&own.token()?)?;
+        let is_same = winner.subscription_id == own.id
+            && winner.status == own.status
+            && winner.person.as_deref() == person(header, row);
+        (own.status == Status::Subscribed && !is_same).then_some(winner.line)
     }
 
     /// Returns the masked tokens with which the person in this row is not subscribed.
@@ -86,7 +148,8 @@ impl Subscribers {
 
     /// Whether the person in this row has a subscribed row on `channel`.
     pub fn contains(&self, header: &Header, row: &Row, channel: ChannelKind) -> bool {
-        person(header, row).is_some_and(|person| self.subscribed.contains(&(person.to_owned(), channel)))
+        person(header, row)
+            .is_some_and(|person| self.subscribed.get(&(person.to_owned(), channel)).is_some_and(|count| *count > 0))
     }
 }
 
@@ -94,6 +157,14 @@ fn read_integer(cell: &str) -> Option<i64> {
     let text = number::read(cell)?.resolve(Some(DecimalMark::Point))?;
     let (integer, fraction) = text.split_once('.').unwrap_or((&text, ""));
     integer.parse().ok().filter(|_| fraction.bytes().all(|digit| digit == b'0'))
+}
+
+fn read_time(cell: &str) -> Option<Timestamp> {
+    match time::read(cell)?.resolve(None)? {
+        CellTime::Instant(at) => Some(at),
+        CellTime::Local(at) => Offset::UTC.to_timestamp(at).ok(),
+        CellTime::Day(day) => Offset::UTC.to_timestamp(day.at(0, 0, 0, 0)).ok(),
+    }
 }
 
 impl Columns {
@@ -106,12 +177,13 @@ impl Columns {
             id: position("id")?,
             invalid_identifier: position("invalididentifier"),
             notification_types: position("notificationtypes"),
+            last_active: position("lastactive"),
         })
     }
 
     pub fn contains(self, index: usize) -> bool {
         [self.id, self.identifier, self.device_type].contains(&index)
-            || [self.invalid_identifier, self.notification_types].contains(&Some(index))
+            || [self.invalid_identifier, self.notification_types, self.last_active].contains(&Some(index))
     }
 
     /// Says which of the export's optional columns are missed.
@@ -162,6 +234,7 @@ impl Columns {
         } else {
             Status::Subscribed
         };
-        Ok(Subscription { id: cell(self.id), channel, identifier, status })
+        let last_active = optional_cell(self.last_active).and_then(read_time);
+        Ok(Subscription { id: cell(self.id), channel, identifier, status, last_active })
     }
 }

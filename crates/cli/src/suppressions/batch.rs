@@ -16,6 +16,8 @@ const MAX_BATCH_BYTES: usize = 4 * 1024 * 1024;
 pub struct ChosenRow {
     pub line: u64,
     pub body: String,
+    /// Tried first. A server without the class `marketing` refuses it.
+    pub marketing_body: Option<String>,
     expires_at: Timestamp,
 }
 
@@ -33,6 +35,7 @@ impl Batch {
         let row = ChosenRow {
             line,
             body: request.to_body().to_string(),
+            marketing_body: request.to_marketing_body().map(|body| body.to_string()),
             expires_at: request.until.unwrap_or(Timestamp::MAX),
         };
         self.body_bytes += row.body.len();
@@ -55,7 +58,7 @@ impl Batch {
     /// Adds a row of an export, which lists each suppression once.
     pub fn add_exported(&mut self, line: u64, body: String) {
         self.body_bytes += body.len();
-        self.rows.push(ChosenRow { line, body, expires_at: Timestamp::MAX });
+        self.rows.push(ChosenRow { line, body, marketing_body: None, expires_at: Timestamp::MAX });
     }
 
     pub const fn is_full(&self) -> bool {
@@ -74,6 +77,7 @@ fn suppression_key(request: &SuppressionRequest) -> String {
         request.channel.name(),
         request.kind.name(),
         request.category.as_deref().unwrap_or_default(),
+        if request.is_marketing_only { "marketing only" } else { "" },
         request.brand.as_deref().unwrap_or_default(),
         &address,
     ]
@@ -92,7 +96,9 @@ mod tests {
             channel: ChannelKind::Email,
             address: address.into(),
             kind,
+            has_stated_cause: false,
             category: None,
+            is_marketing_only: false,
             brand: None,
             until: until.map(|second| Timestamp::from_second(second).unwrap()),
             note: None,

@@ -5,16 +5,19 @@ use std::cell::Cell;
 use std::path::PathBuf;
 
 use belfry_domain::suppression::SuppressionKind;
-use belfry_tables::{Item, JOINED_ROWS_MESSAGE, Options, Row};
+use belfry_tables::{ConsentSurvey, Item, JOINED_ROWS_MESSAGE, Options, Row};
 use clap::Args;
 use futures::stream;
 use futures::stream::StreamExt as _;
+use reqwest::StatusCode;
 
 use super::super::CommandContext;
 use super::super::client::{Client, ServerArgs};
+use super::super::consent;
 use super::super::exit::{CommandError, Exit};
 use super::super::progress::Progress;
 use super::super::table_file::{TableArgs, read_table};
+use super::super::terminal::Format;
 use super::batch::{Batch, ChosenRow};
 use super::kinds;
 use super::report::ImportReport;
@@ -30,11 +33,15 @@ pub struct ImportArgs {
     /// A list of addresses, a provider's export, or a table with the columns address and optionally channel, kind,
     /// category, only_brand, until and note; CSV, .xlsx or JSON, and may be gzipped
     file: PathBuf,
-    /// Kind for rows that name none: manual, hard_bounce, complaint or unsubscribe; default: manual
+    /// Kind for rows that name none: manual, hard_bounce, complaint or unsubscribe; default: what a consent column
+    /// says, or else manual
     #[arg(long, value_parser = parse_kind)]
     kind: Option<SuppressionKind>,
     #[command(flatten)]
     table: TableArgs,
+    /// List the values of the file's consent columns and their effects, and store nothing
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -51,12 +58,28 @@ fn parse_kind(text: &str) -> Result<SuppressionKind, &'static str> {
 
 pub async fn run(context: &CommandContext, args: &ImportArgs, client: &Client) -> anyhow::Result<Exit> {
     let mut options = args.table.to_options()?;
-    let file_summary = FileSummary::from_items(read_table(&args.file, &SCHEMA, &options)?)?;
+    let summarize =
+        |options: &Options| FileSummary::from_items(read_table(&args.file, &SCHEMA, options)?, options, args.kind);
+    let list_consent = |summary: &FileSummary| consent::to_views(summary.consent_values());
+    let mut file_summary = summarize(&options)?;
+    if args.dry_run {
+        return consent::print_dry_run(context.output.format, file_summary.rows, &list_consent(&file_summary));
+    }
+    if consent::ask_and_apply(&list_consent(&file_summary), &mut options)? {
+        file_summary = summarize(&options)?;
+    }
+    let mut report = ImportReport::new(context.output.format);
+    report.consent = list_consent(&file_summary);
+    file_summary.consent.unused_answer_warnings(&options).iter().for_each(|warning| report.warn(1, warning));
+    if context.output.format == Format::Table {
+        eprint!("{}", consent::format_values(&report.consent));
+    }
     options.date_order = options.date_order.or(file_summary.date_order);
     let mut import = Import {
         parser: None,
         batch: Batch::default(),
-        report: ImportReport::new(context.output.format),
+        consent: file_summary.consent,
+        report,
         progress: Progress::new("rows", Some(file_summary.rows)),
     };
     let result = import.send_file(args, &options, client).await;
@@ -73,6 +96,7 @@ struct Import<'o> {
     /// Set once a header has been read.
     parser: Option<RowParser<'o>>,
     batch: Batch,
+    consent: ConsentSurvey,
     report: ImportReport,
     progress: Progress,
 }
@@ -116,8 +140,8 @@ impl<'o> Import<'o> {
         if let Some(request) = parser.restore_request(row) {
             return self.batch.add_exported(row.line, request.to_string());
         }
-        match parser.parse(row) {
-            Ok(request) => match parser.screen(row, &request) {
+        match parser.parse(row, &self.consent) {
+            Ok(request) => match parser.screen(row, &request, &self.consent) {
                 Verdict::Import { warnings } => {
                     request.warnings.iter().chain(&warnings).for_each(|warning| self.report.warn(row.line, warning));
                     self.report.duplicate_count += usize::from(!self.batch.add(row.line, &request));
@@ -134,8 +158,15 @@ impl<'o> Import<'o> {
     async fn send_batch(&mut self, client: &Client) -> Result<(), CommandError> {
         // After a failure no new request starts, but those in flight are still awaited so that the counts are accurate.
         let is_aborted = Cell::new(false);
-        let submit_row = |ChosenRow { line, body, .. }| async move {
-            (line, client.retrying().post(super::SUPPRESSIONS_PATH, None, body).await)
+        let submit_row = |ChosenRow { line, body, marketing_body, .. }| async move {
+            let client = client.retrying();
+            if let Some(marketing_body) = marketing_body {
+                let result = client.post(super::SUPPRESSIONS_PATH, None, marketing_body).await;
+                if !result.as_ref().is_ok_and(|response| response.status == StatusCode::UNPROCESSABLE_ENTITY) {
+                    return (line, result);
+                }
+            }
+            (line, client.post(super::SUPPRESSIONS_PATH, None, body).await)
         };
         let rows = self.batch.take().into_iter().take_while(|_| !is_aborted.get());
         let mut responses = stream::iter(rows.map(submit_row)).buffer_unordered(MAX_CONCURRENT_REQUESTS);

@@ -70,12 +70,19 @@ pub fn is_temporary(text: &str) -> bool {
     }
 }
 
+/// A column with the time of the event that caused a suppression.
+#[derive(Clone, Copy)]
+pub struct EventColumn {
+    pub index: usize,
+    pub kind: SuppressionKind,
+}
+
 /// Infers the kind of every row in an export from a column name, such as Mailchimp's `UNSUB_TIME` or `CLEAN_TIME`.
-pub fn infer_from_header(header: &Header) -> Option<SuppressionKind> {
-    header.columns.iter().find_map(|column| {
+pub fn infer_from_header(header: &Header) -> Option<EventColumn> {
+    header.columns.iter().enumerate().find_map(|(index, column)| {
         let normalized_name = column_name::comparison_key(&column.name);
         let event_name = ["time", "date", "at"].iter().find_map(|suffix| normalized_name.strip_suffix(suffix))?;
-        parse(event_name).filter(|kind| *kind != SuppressionKind::Manual)
+        parse(event_name).filter(|kind| *kind != SuppressionKind::Manual).map(|kind| EventColumn { index, kind })
     })
 }
 

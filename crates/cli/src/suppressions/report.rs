@@ -2,6 +2,7 @@
 
 use std::collections::BinaryHeap;
 
+use belfry_api::broadcasts::view::ConsentValueView;
 use belfry_domain::plural;
 use belfry_tables::Header;
 use reqwest::StatusCode;
@@ -39,6 +40,7 @@ pub struct ImportReport {
     columns: Vec<(String, Option<&'static str>)>,
     /// Whether the file's encoding or quoting is damaged, so that addresses may have been missed.
     pub is_damaged: bool,
+    pub consent: Vec<ConsentValueView>,
 }
 
 impl ImportReport {
@@ -54,6 +56,7 @@ impl ImportReport {
             warnings: Vec::new(),
             columns: Vec::new(),
             is_damaged: false,
+            consent: Vec::new(),
         }
     }
 
@@ -154,11 +157,15 @@ impl ImportReport {
             .iter()
             .map(|Warning { first_line: line, row_count: rows, detail }| json!({ "line": line, "rows": rows, "detail": detail }));
         let columns = self.columns.iter().map(|(name, field)| json!({ "name": name, "field": field }));
-        json!({
+        let mut report = json!({
             "rows": self.row_count(), "suppressed": self.created_count, "before": self.existing_count, "repeats": self.duplicate_count,
             "wrong": errors.collect::<Value>(), "warnings": warnings.collect::<Value>(),
             "skipped": self.skipped_count, "columns": columns.collect::<Value>(),
-        })
+        });
+        if !self.consent.is_empty() {
+            report["consent"] = json!(self.consent);
+        }
+        report
     }
 
     fn format_details(&self, errors: &[(u64, String)]) -> String {

@@ -8,13 +8,14 @@ use belfry_domain::suppression::SuppressionKind;
 use belfry_request::address;
 use belfry_tables::values::time::{self, CellTime};
 use belfry_tables::values::{email, phone, words};
-use belfry_tables::{EMAIL_SYNONYMS, Field, Header, Options, PHONE_SYNONYMS, Row, Schema};
+use belfry_tables::{ConsentSurvey, EMAIL_SYNONYMS, Field, Header, Options, PHONE_SYNONYMS, Row, Schema};
 use jiff::Timestamp;
 use jiff::tz::Offset;
 use serde_json::{Value, json};
 
-use super::kinds;
+use super::kinds::{self, EventColumn};
 use super::screening::{RowScreener, Verdict};
+use crate::import::opt_outs::MARKETING;
 
 pub static SCHEMA: Schema = Schema {
     fields: &[
@@ -61,7 +62,11 @@ pub struct SuppressionRequest {
     pub channel: ChannelKind,
     pub address: String,
     pub kind: SuppressionKind,
+    /// Whether the row or `--kind` names a cause that holds whatever the contact's consent is.
+    pub has_stated_cause: bool,
     pub category: Option<String>,
+    /// Whether to limit the suppression to the class `marketing`, if the server has that class.
+    pub is_marketing_only: bool,
     pub brand: Option<String>,
     pub until: Option<Timestamp>,
     pub note: Option<String>,
@@ -86,13 +91,24 @@ impl SuppressionRequest {
         }
         body
     }
+
+    /// Returns the body to try before [`Self::to_body`], if there is one.
+    pub fn to_marketing_body(&self) -> Option<Value> {
+        self.is_marketing_only.then(|| {
+            let mut body = self.to_body();
+            body["category"] = MARKETING.into();
+            body
+        })
+    }
 }
 
 /// Parses the rows below one header.
 pub struct RowParser<'o> {
     header: Header,
     options: &'o Options,
-    default_kind: SuppressionKind,
+    /// From `--kind`.
+    default_kind: Option<SuppressionKind>,
+    event_column: Option<EventColumn>,
     screen: RowScreener,
 }
 
@@ -104,15 +120,23 @@ impl<'o> RowParser<'o> {
         if let Some(index) = header.column_index("phone").filter(|_| has_other_address) {
             header.columns[index].field = None;
         }
-        let default_kind =
-            default_kind.or_else(|| kinds::infer_from_header(&header)).unwrap_or(SuppressionKind::Manual);
+        let event_column = kinds::infer_from_header(&header);
         let screen = RowScreener::new(&mut header, options);
-        Self { header, options, default_kind, screen }
+        Self { header, options, default_kind, event_column, screen }
     }
 
     /// Decides whether to send or skip the request that was parsed from a row.
-    pub fn screen(&self, row: &Row, request: &SuppressionRequest) -> Verdict {
-        self.screen.check(&self.header, row, request)
+    pub fn screen(&self, row: &Row, request: &SuppressionRequest, survey: &ConsentSurvey) -> Verdict {
+        self.screen.check(&self.header, row, request, survey)
+    }
+
+    /// Counts the row's consent values in the first pass over the file.
+    pub fn observe(&self, row: &Row, survey: &mut ConsentSurvey) {
+        if self.screen.has_consent_columns()
+            && let Ok(request) = self.parse(row, survey)
+        {
+            self.screen.observe(row, &request, survey);
+        }
     }
 
     pub const fn header(&self) -> &Header {
@@ -135,7 +159,7 @@ impl<'o> RowParser<'o> {
 
     /// # Errors
     /// The row has no usable address. The message says what is expected and never quotes the row.
-    pub fn parse(&self, row: &Row) -> Result<SuppressionRequest, String> {
+    pub fn parse(&self, row: &Row, survey: &ConsentSurvey) -> Result<SuppressionRequest, String> {
         let mut warnings = Vec::new();
         let (channel, address) = self.parse_address(row, &mut warnings)?;
         let [kind, reason, category, note] = ["kind", "reason", "category", "note"].map(|field| self.cell(row, field));
@@ -143,7 +167,20 @@ impl<'o> RowParser<'o> {
         if let (Some((column, _)), None) = (kind, explicit_kind) {
             warnings.push(format!("{column} {UNKNOWN_KIND_WARNING}"));
         }
-        let kind = explicit_kind.or_else(|| kinds::parse(reason?.1)).unwrap_or(self.default_kind);
+        let row_kind = explicit_kind.or_else(|| kinds::parse(reason?.1));
+        let has_time = |column: &EventColumn| row.cell(column.index).contains(char::is_numeric);
+        let event_kind = self.event_column.filter(has_time).map(|column| column.kind);
+        let is_failure =
+            |kind: &SuppressionKind| matches!(kind, SuppressionKind::HardBounce | SuppressionKind::Complaint);
+        let failure_kind = self.default_kind.or(event_kind).filter(is_failure);
+        let stated_kind = row_kind.or(self.default_kind).or(failure_kind);
+        let implied = self.screen.opt_out(row, channel).or_else(|| self.screen.guess(row, channel, survey));
+        let implied = implied.filter(|_| stated_kind.is_none());
+        let header_kind = self.event_column.map(|column| column.kind);
+        let kind =
+            stated_kind.or(implied.map(|implied| implied.kind)).or(header_kind).unwrap_or(SuppressionKind::Manual);
+        let has_stated_cause = row_kind.or(failure_kind).is_some();
+        let is_marketing_only = category.is_none() && implied.is_some_and(|implied| implied.is_marketing_only);
         let until = self.cell(row, "until").and_then(|(column, text)| {
             self.parse_until(text).map_err(|detail| warnings.push(format!("{column} {detail}"))).ok()
         });
@@ -152,7 +189,18 @@ impl<'o> RowParser<'o> {
         let can_have_brand = matches!(kind, SuppressionKind::Unsubscribe | SuppressionKind::Manual);
         let brand = self.cell(row, "only_brand").filter(|_| can_have_brand).map(|(_, text)| text.to_owned());
         let note = note.or(reason).map(|(_, text)| to_note(text)).filter(|note| !note.is_empty());
-        Ok(SuppressionRequest { channel, address, kind, category, brand, until, note, warnings })
+        Ok(SuppressionRequest {
+            channel,
+            address,
+            kind,
+            has_stated_cause,
+            category,
+            is_marketing_only,
+            brand,
+            until,
+            note,
+            warnings,
+        })
     }
 
     /// Returns the row's channel and address. Without a channel cell, the channel is inferred from the address.

@@ -2,12 +2,14 @@
 //! opted out, and temporary failures.
 
 use belfry_core::text::column_name;
+use belfry_domain::ChannelKind;
 use belfry_domain::suppression::SuppressionKind;
 use belfry_tables::values::time;
-use belfry_tables::{Header, OptOutColumn, Options, Row};
+use belfry_tables::{ColumnFacts, Consent, ConsentColumn, ConsentSurvey, Effect, Header, Options, Row};
 
 use super::kinds;
 use super::rows::SuppressionRequest;
+use crate::consent::ANSWER_HINT;
 
 /// The label under which the import report lists a column that is used to filter rows.
 const STATUS_LABEL: &str = "status";
@@ -30,9 +32,52 @@ pub enum Verdict {
     Skip { warning: String },
 }
 
+/// The suppression that a consent column asks for.
+#[derive(Clone, Copy)]
+pub struct ImpliedSuppression {
+    pub kind: SuppressionKind,
+    pub is_marketing_only: bool,
+}
+
+impl ImpliedSuppression {
+    fn strictness(&self) -> u8 {
+        match self.kind {
+            SuppressionKind::Unsubscribe => u8::from(!self.is_marketing_only),
+            SuppressionKind::Complaint => 2,
+            _ => 3,
+        }
+    }
+}
+
+/// What one column says about a row.
+struct Reading<'c> {
+    column: &'c ConsentColumn,
+    consent: Consent,
+}
+
+impl Reading<'_> {
+    fn implied(&self, kind: SuppressionKind) -> ImpliedSuppression {
+        let is_marketing_only = kind == SuppressionKind::Unsubscribe && self.column.is_marketing_only();
+        ImpliedSuppression { kind, is_marketing_only }
+    }
+}
+
+/// Returns what becomes of a row with this consent, unless it names a cause such as a bounce.
+pub fn consent_effect(survey: &ConsentSurvey, column: ColumnFacts, consent: Consent) -> Effect {
+    let is_skipped = match consent {
+        Consent::Subscribed => true,
+        Consent::Neutral => !column.is_uniform || (column.is_about_consent && survey.are_neutral_rows_subscribed()),
+        // If no known value marks the subscribers, this one may.
+        Consent::Unknown if column.is_about_consent => !column.has_subscribers,
+        Consent::Unknown => !column.is_uniform,
+        Consent::Unsubscribed | Consent::Bounced | Consent::Complained => false,
+    };
+    if is_skipped { Effect::Skip } else { Effect::Suppress }
+}
+
 /// Decides which rows under one header are skipped or get a warning.
 pub struct RowScreener {
-    opt_out_columns: Vec<OptOutColumn>,
+    consent_columns: Vec<ConsentColumn>,
     /// The indexes of the columns that may report a temporary failure.
     failure_columns: Vec<usize>,
     /// The indexes of the ignored columns whose name suggests an expiry date.
@@ -40,10 +85,10 @@ pub struct RowScreener {
 }
 
 impl RowScreener {
-    /// Finds the opt-out, failure and expiry columns. Labels the opt-out and failure columns in `header`, so that they
+    /// Finds the consent, failure and expiry columns. Labels the consent and failure columns in `header`, so that they
     /// are not reported as ignored.
     pub fn new(header: &mut Header, options: &Options) -> Self {
-        let opt_out_columns = OptOutColumn::find_all(header, options);
+        let consent_columns = ConsentColumn::find_all(header, options);
         let (mut failure_columns, mut ignored_expiry_columns) = (Vec::new(), Vec::new());
         for (index, column) in header.columns.iter_mut().enumerate() {
             match column.field {
@@ -54,35 +99,114 @@ impl RowScreener {
                     failure_columns.push(index);
                     column.field = Some(STATUS_LABEL);
                 }
-                None if opt_out_columns.iter().any(|opt_out| opt_out.index == index) => {
+                None if suggests_expiry(&column.name) => ignored_expiry_columns.push(index),
+                None if consent_columns.iter().any(|consent| consent.index == index) => {
                     column.field = Some(STATUS_LABEL)
                 }
-                None if suggests_expiry(&column.name) => ignored_expiry_columns.push(index),
                 None => {}
             }
         }
-        Self { opt_out_columns, failure_columns, ignored_expiry_columns }
+        Self { consent_columns, failure_columns, ignored_expiry_columns }
+    }
+
+    pub const fn has_consent_columns(&self) -> bool {
+        !self.consent_columns.is_empty()
+    }
+
+    /// Whether the cell is a provider's status such as `5.1.1` or `blocked`, and not a consent that nobody understands.
+    fn is_failure_status(&self, column: &ConsentColumn, row: &Row) -> bool {
+        let cell = row.cell(column.index);
+        self.failure_columns.contains(&column.index)
+            && column.read(cell) == Consent::Unknown
+            && (kinds::parse(cell).is_some() || kinds::is_temporary(cell))
+    }
+
+    /// Returns the row's consent on `channel`, by column.
+    fn readings(&self, row: &Row, channel: ChannelKind) -> Vec<Reading<'_>> {
+        let columns = self
+            .consent_columns
+            .iter()
+            .filter(|column| column.applies_to(channel) && !self.is_failure_status(column, row));
+        columns.map(|column| Reading { column, consent: column.read(row.cell(column.index)) }).collect()
+    }
+
+    /// Returns the strictest suppression that the row's consent columns ask for.
+    pub fn opt_out(&self, row: &Row, channel: ChannelKind) -> Option<ImpliedSuppression> {
+        let readings = self.readings(row, channel);
+        let implied =
+            readings.iter().filter_map(|reading| Some(reading.implied(reading.consent.suppression_kind(channel)?)));
+        implied.max_by_key(ImpliedSuppression::strictness)
+    }
+
+    /// Returns the suppression for a value that is not understood, in a column that is about consent. It may be no
+    /// opt-out at all, so it must not block login codes.
+    pub fn guess(&self, row: &Row, channel: ChannelKind, survey: &ConsentSurvey) -> Option<ImpliedSuppression> {
+        let readings = self.readings(row, channel);
+        let mut unknown = readings.iter().filter(|reading| reading.consent == Consent::Unknown);
+        Some(
+            unknown
+                .find(|reading| survey.facts(reading.column).is_about_consent)?
+                .implied(SuppressionKind::Unsubscribe),
+        )
+    }
+
+    /// Whether the row names a cause of its own. An address that bounced or complained is suppressed even if its owner
+    /// never opted out.
+    fn has_other_cause(&self, row: &Row, request: &SuppressionRequest) -> bool {
+        request.has_stated_cause || self.consent_columns.iter().any(|column| self.is_failure_status(column, row))
+    }
+
+    /// Counts the row's consent values, if they decide what becomes of it.
+    pub fn observe(&self, row: &Row, request: &SuppressionRequest, survey: &mut ConsentSurvey) {
+        let has_other_cause = self.has_other_cause(row, request);
+        for Reading { column, consent } in self.readings(row, request.channel) {
+            if consent.is_opt_out() || !has_other_cause {
+                survey.observe(column, row);
+            }
+        }
+    }
+
+    /// Decides about a row in which no column states an opt-out or another cause.
+    fn check_consent(&self, row: &Row, channel: ChannelKind, survey: &ConsentSurvey) -> Verdict {
+        let readings = self.readings(row, channel);
+        let skips = |reading: &&Reading<'_>| {
+            consent_effect(survey, survey.facts(reading.column), reading.consent) == Effect::Skip
+        };
+        let may_be_opt_out = |reading: &&Reading<'_>| {
+            reading.consent == Consent::Unknown && survey.facts(reading.column).is_about_consent
+        };
+        let deciding = (readings.iter().find(|reading| reading.consent == Consent::Subscribed))
+            .or_else(|| readings.iter().find(may_be_opt_out))
+            .or_else(|| readings.iter().find(skips))
+            .or(readings.first());
+        let Some(reading) = deciding else { return Verdict::Import { warnings: Vec::new() } };
+        let is_skipped = skips(&reading);
+        let Reading { column, consent } = reading;
+        let name = &column.name;
+        let warning = match (consent, is_skipped) {
+            (Consent::Unknown, true) => {
+                format!("{name} {}, so the row was skipped; {ANSWER_HINT}", ConsentColumn::UNRECOGNIZED)
+            }
+            (Consent::Unknown, false) => {
+                format!("{name} {}, and the address is suppressed; {ANSWER_HINT}", ConsentColumn::UNRECOGNIZED)
+            }
+            (_, true) => format!("{name} {NOT_OPTED_OUT_WARNING}"),
+            (_, false) => format!("{name} {UNCONFIRMED_WARNING}"),
+        };
+        if is_skipped { Verdict::Skip { warning } } else { Verdict::Import { warnings: vec![warning] } }
     }
 
     /// Decides whether to import or skip a row, and with which warnings.
-    pub fn check(&self, header: &Header, row: &Row, request: &SuppressionRequest) -> Verdict {
+    pub fn check(&self, header: &Header, row: &Row, request: &SuppressionRequest, survey: &ConsentSurvey) -> Verdict {
         let format_warning = |index: usize, detail: &str| format!("{} {detail}", header.columns[index].name);
         let cell = |field: &str| header.column_index(field).map_or("", |index| row.cell(index));
-        let columns = || self.opt_out_columns.iter().filter(|column| column.applies_to(header, request.channel));
-        let opt_out_values = || columns().filter_map(|column| Some((column.index, column.has_opted_out(row)?)));
-        let has_opted_out = opt_out_values().any(|(_, has_opted_out)| has_opted_out);
-        // An address that bounced or complained is suppressed even if its owner never opted out.
-        let has_other_cause = matches!(request.kind, SuppressionKind::HardBounce | SuppressionKind::Complaint)
-            || kinds::parse(cell("kind")).or_else(|| kinds::parse(cell("reason"))).is_some();
+        let has_opted_out = self.opt_out(row, request.channel).is_some();
         let mut warnings = Vec::new();
-        if !has_opted_out && !has_other_cause {
-            // Either sign alone is inconclusive: a suppression can be active, and an opt-out's date can be unknown.
-            let active_column = columns().find(|column| column.is_active(row)).map(|column| column.index);
-            let undated_column = columns().find(|column| column.lacks_time(row)).map(|column| column.index);
-            if let Some(index) = opt_out_values().next().map(|(index, _)| index).or(undated_column.and(active_column)) {
-                return Verdict::Skip { warning: format_warning(index, NOT_OPTED_OUT_WARNING) };
+        if !has_opted_out && !self.has_other_cause(row, request) {
+            match self.check_consent(row, request.channel, survey) {
+                Verdict::Import { warnings: consent_warnings } => warnings = consent_warnings,
+                skip @ Verdict::Skip { .. } => return skip,
             }
-            warnings.extend(active_column.or(undated_column).map(|index| format_warning(index, UNCONFIRMED_WARNING)));
         }
         if request.until.is_some() {
             return Verdict::Import { warnings };
@@ -126,7 +250,9 @@ mod tests {
         let items: Vec<Item> = Items::new(file.as_bytes(), &SCHEMA, options).map(Result::unwrap).collect();
         let [Item::Header(header), Item::Row(row)] = &items[..] else { panic!("{items:?}") };
         let parser = RowParser::new(header.clone(), options, None);
-        parser.screen(row, &parser.parse(row).unwrap())
+        let mut survey = ConsentSurvey::default();
+        parser.observe(row, &mut survey);
+        parser.screen(row, &parser.parse(row, &survey).unwrap(), &survey)
     }
 
     fn screen(columns: &str, cells: &str) -> Verdict {

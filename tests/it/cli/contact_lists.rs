@@ -1,0 +1,138 @@
+//! Tests that audiences and imports agree on who has opted out, in the forms in which newsletter services export it.
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::run;
+use super::server_process::ServerProcess;
+use super::terminal::Terminal;
+
+/// A list in which only the first row wants the newsletter.
+struct ContactList {
+    columns: &'static str,
+    rows: &'static [&'static str],
+    /// The suppression of each further row.
+    kinds: &'static [&'static str],
+}
+
+const LISTS: &[ContactList] = &[
+    ContactList { columns: "subscribed_to_emails", rows: &["true", "false"], kinds: &["unsubscribe"] },
+    ContactList {
+        columns: "active_subscription,email_disabled",
+        rows: &["false,false", "false,true"],
+        kinds: &["unsubscribe"],
+    },
+    ContactList {
+        columns: "subscriber_type,unsubscription_date",
+        rows: &["regular,", "unsubscribed,2026-05-06 07:08:09+00:00", "complained,"],
+        kinds: &["unsubscribe", "complaint"],
+    },
+    ContactList {
+        columns: "status",
+        rows: &["enabled", "blocklisted", "bounced"],
+        kinds: &["unsubscribe", "hard_bounce"],
+    },
+    ContactList {
+        columns: "Email Marketing Consent",
+        rows: &["SUBSCRIBED", "UNSUBSCRIBED", "NEVER_SUBSCRIBED"],
+        kinds: &["unsubscribe of marketing", "unsubscribe of marketing"],
+    },
+    ContactList { columns: "unsubscribed", rows: &["f", "t"], kinds: &["unsubscribe"] },
+];
+
+struct Importer {
+    _server: ServerProcess,
+    dir: TempDir,
+}
+
+impl Importer {
+    fn start() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        Self { _server: ServerProcess::start(dir.path(), &["--port", "0"], &[]), dir }
+    }
+
+    /// Writes `list.csv`, in which row N has the address `PREFIX-N@example.com`.
+    fn write(&self, prefix: &str, columns: &str, rows: &[&str]) {
+        let lines = rows
+            .iter()
+            .enumerate()
+            .map(|(index, cells)| format!("{prefix}-{index},{prefix}-{index}@example.com,{cells}"));
+        let file = format!("id,email,{columns}\n{}\n", Vec::from_iter(lines).join("\n"));
+        std::fs::write(self.dir.path().join("list.csv"), file).unwrap();
+    }
+
+    #[track_caller]
+    fn json(&self, arguments: &[&str]) -> Value {
+        let output = run(self.dir.path(), &[arguments, &["--output", "json"]].concat(), &[]);
+        assert_eq!(output.code, 0, "{arguments:?}: {output:?}");
+        serde_json::from_str(&output.stdout).unwrap()
+    }
+
+    fn create_broadcast(&self) -> String {
+        let broadcast = self.json(&["broadcast", "create", "--name", "news", "--subject", "News", "--text", "Hello"]);
+        broadcast["id"].as_str().unwrap().to_owned()
+    }
+
+    /// Describes the suppressions of the row's address.
+    fn suppressions(&self, prefix: &str, index: usize) -> String {
+        let found = self.json(&["suppressions", "check", &format!("{prefix}-{index}@example.com")]);
+        let describe = |suppression: &Value| match suppression["category"].as_str() {
+            Some(category) => format!("{} of {category}", suppression["kind"].as_str().unwrap()),
+            None => suppression["kind"].as_str().unwrap().to_owned(),
+        };
+        Vec::from_iter(found["data"].as_array().unwrap().iter().map(describe)).join(", ")
+    }
+}
+
+#[test]
+fn an_audience_and_both_imports_agree_on_each_list() {
+    let importer = Importer::start();
+    let broadcast = importer.create_broadcast();
+    for (number, ContactList { columns, rows, kinds }) in LISTS.iter().enumerate() {
+        for command in ["recipients", "suppressions"] {
+            let prefix = format!("{command}{number}");
+            importer.write(&prefix, columns, rows);
+            importer.json(&[command, "import", "list.csv"]);
+            let stored = Vec::from_iter((0..rows.len()).map(|index| importer.suppressions(&prefix, index)));
+            assert_eq!(stored, [&[""], *kinds].concat(), "{command} import of {columns}");
+        }
+        assert_eq!(
+            importer.json(&["broadcast", "upload", &broadcast, "list.csv"])["broadcast"]["rows"],
+            1,
+            "{columns}"
+        );
+        let preview = importer.json(&["broadcast", "preview", &broadcast]);
+        assert_eq!(preview["sendable"], 1, "the row that is left is not a suppressed one: {columns}");
+    }
+}
+
+#[test]
+fn a_terminal_asks_about_unknown_values_and_a_flag_answers_for_scripts() {
+    let importer = Importer::start();
+    let broadcast = importer.create_broadcast();
+    let rows = ["active", "lapsed", "vip"];
+    importer.write("script", "status", &rows);
+    let dry_run = importer.json(&["suppressions", "import", "list.csv", "--dry-run"]);
+    let lapsed = json!({"column": "status", "value": "lapsed", "key": "status:lapsed", "line": 3, "rows": 1,
+        "meaning": "unknown", "effect": "suppress", "undecided": true});
+    assert_eq!((&dry_run["consent"][1], importer.suppressions("script", 1).as_str()), (&lapsed, ""));
+    let answers = ["--consent", "status:lapsed=unsubscribed", "--consent", "*:*=subscribed"];
+    importer.json(&[&["recipients", "import", "list.csv"][..], &answers].concat());
+    assert_eq!([1, 2].map(|index| importer.suppressions("script", index)), ["unsubscribe", ""]);
+
+    for command in [&["recipients", "import"][..], &["suppressions", "import"], &["broadcast", "upload", &broadcast]] {
+        importer.write(command[0], "status", &rows);
+        let mut terminal = Terminal::start(importer.dir.path(), &[command, &["list.csv"]].concat());
+        terminal.wait_for_text("status is lapsed in 1 row. Is that an opt-out?");
+        terminal.type_text("\ny\n");
+        terminal.wait_for_text("status is vip in 1 row");
+        terminal.type_text("n\n");
+        let (status, output) = terminal.wait_for_exit();
+        assert!(status.success(), "{output}");
+        if command[0] == "broadcast" {
+            assert_eq!(importer.json(&["broadcast", "show", &broadcast])["rows"], 2);
+        } else {
+            assert_eq!([0, 1, 2].map(|index| importer.suppressions(command[0], index)), ["", "unsubscribe", ""]);
+        }
+    }
+}
