@@ -3314,7 +3314,7 @@ export interface components {
             detail: string;
             /**
              * Format: int64
-             * @description The first line that the warning applies to, or 0 if it is about the rule that selects stored recipients.
+             * @description The first line that the warning applies to, or 0 if it is about an option or the rule that selects recipients.
              */
             line: number;
             /**

@@ -17,7 +17,7 @@ class AudienceWarning:
 
     Attributes:
         detail (str):
-        line (int): The first line that the warning applies to, or 0 if it is about the rule that selects stored
+        line (int): The first line that the warning applies to, or 0 if it is about an option or the rule that selects
             recipients.
         rows (int): The number of rows that it applies to.
         column (str | Unset):
