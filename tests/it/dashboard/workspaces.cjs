@@ -272,7 +272,7 @@ async function broadcastToFile({ url, api, KEY }, notification, rows) {
 const outboxOf = async ({ api }, address) => (await api("GET", `/v1/outbox?to=${address}`)).messages;
 
 async function stopsMarketingButNotLoginCodes(stage) {
-  const { page, api, send, until, open, enter, click, confirm } = stage;
+  const { api, send, until, open, enter, click, confirm } = stage;
   const dialog = dialogOf(stage);
   const email = "noa@example.com";
   const offer = { class: "marketing", content: { subject: "Autumn sale", text: "Half price." } };
