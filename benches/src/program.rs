@@ -11,6 +11,8 @@ use crate::email_api_sink::{EmailApiSink, RESEND};
 use crate::installation::Installation;
 use crate::stores::StoreKind;
 
+const RUN_VALGRIND: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/run-valgrind");
+
 #[derive(Clone)]
 pub(crate) struct Program {
     pub path: PathBuf,
@@ -34,7 +36,7 @@ impl Program {
         let mut command = match &self.cachegrind_output {
             None => Command::new(&self.path),
             Some(output) => {
-                let mut valgrind = Command::new("valgrind");
+                let mut valgrind = Command::new(RUN_VALGRIND);
                 valgrind.args(["--tool=cachegrind", "--cache-sim=no", "--fair-sched=yes"]);
                 valgrind.arg(format!("--cachegrind-out-file={}", output.display())).arg(&self.path);
                 valgrind

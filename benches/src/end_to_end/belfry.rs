@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::run::{CpuTimes, RunResult, System, measure, warm_up_count};
+use crate::http_load::CONNECTIONS;
 use crate::installation::Installation;
 use crate::metrics::{CLAIMED_AT_ACCEPT, ENDED, MOVED};
 use crate::plan::BenchPlan;
@@ -17,14 +18,20 @@ pub(super) struct Setup {
     pub store: StoreKind,
     /// The load generator's connections are spread evenly over the nodes.
     pub node_count: usize,
+    pub connections: usize,
     /// Whether Postgres has the history and the records, as recommended.
     pub has_history: bool,
     pub workload: Workload,
 }
 
 impl Setup {
-    pub(super) const DEFAULT: Self =
-        Self { store: StoreKind::Redis, node_count: 1, has_history: false, workload: Workload::Webhook };
+    pub(super) const DEFAULT: Self = Self {
+        store: StoreKind::Redis,
+        node_count: 1,
+        connections: CONNECTIONS,
+        has_history: false,
+        workload: Workload::Webhook,
+    };
 
     pub(super) const fn of(workload: Workload) -> Self {
         Self { workload, ..Self::DEFAULT }
@@ -35,6 +42,7 @@ struct Belfry {
     installation: Installation,
     postgres: Option<PostgresServer>,
     workload: Workload,
+    connections: usize,
 }
 
 pub(super) async fn run(plan: &BenchPlan, setup: Setup, count: usize) -> Result<RunResult> {
@@ -48,7 +56,7 @@ pub(super) async fn run(plan: &BenchPlan, setup: Setup, count: usize) -> Result<
         installation.add_node().await?;
     }
     workload.set_up(&installation, warm_up_count(count) + count).await?;
-    let belfry = Belfry { installation, postgres, workload };
+    let belfry = Belfry { installation, postgres, workload, connections: setup.connections };
     let result = measure(&belfry, workload, &sink, count).await?;
     belfry.installation.stop().await?;
     if let Some(postgres) = belfry.postgres {
@@ -60,6 +68,10 @@ pub(super) async fn run(plan: &BenchPlan, setup: Setup, count: usize) -> Result<
 impl System for Belfry {
     fn addresses(&self) -> Vec<String> {
         self.installation.nodes.iter().map(|node| node.address.clone()).collect()
+    }
+
+    fn connections(&self) -> usize {
+        self.connections
     }
 
     async fn wait_for_background_work(&self, total_messages: usize) -> Result<()> {

@@ -14,7 +14,9 @@ use crate::sampling::per_item;
 use crate::workload::Workload;
 
 /// Messages in the longer of the two runs. The shorter one sends a tenth as many.
-const MESSAGE_COUNT: usize = 4_000;
+const MESSAGE_COUNT: usize = 2_000;
+/// Valgrind makes a node so slow that more concurrent requests would time out or be deferred.
+const CONNECTIONS: usize = 4;
 
 pub(crate) async fn compare_instructions(plan: &BenchPlan, report: &mut Report) -> Result<()> {
     let baseline_name = if plan.baseline.is_some() { "baseline" } else { "itself" };
@@ -47,7 +49,7 @@ async fn count_instructions(plan: &BenchPlan, workload: Workload, count: usize) 
     let output = target_dir().join("bench/cachegrind.out");
     let mut plan = plan.clone();
     plan.program.cachegrind_output = Some(output.clone());
-    belfry::run(&plan, Setup::of(workload), count).await?;
+    belfry::run(&plan, Setup { connections: CONNECTIONS, ..Setup::of(workload) }, count).await?;
     let profile = fs::read_to_string(&output).with_context(|| format!("cannot read {}", output.display()))?;
     fs::remove_file(&output)?;
     let summary = profile.lines().find_map(|line| line.strip_prefix("summary:"));

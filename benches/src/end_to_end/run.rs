@@ -53,6 +53,10 @@ pub(super) struct CpuTimes {
 pub(super) trait System {
     fn addresses(&self) -> Vec<String>;
 
+    fn connections(&self) -> usize {
+        CONNECTIONS
+    }
+
     /// Waits for follow-up work, such as moving records to history. `total_messages` counts from startup.
     async fn wait_for_background_work(&self, _total_messages: usize) -> Result<()> {
         Ok(())
@@ -80,7 +84,8 @@ pub(super) async fn measure(system: &impl System, workload: Workload, sink: &Sin
 async fn run_once(system: &impl System, workload: Workload, sink: &Sink, numbers: Range<usize>) -> Result<RunResult> {
     let (count, total_messages) = (numbers.len(), numbers.end);
     let requests = workload.requests(sink, numbers).into();
-    let load = HttpLoad { addresses: system.addresses(), connections: CONNECTIONS, requests, expected_status: "202" };
+    let connections = system.connections();
+    let load = HttpLoad { addresses: system.addresses(), connections, requests, expected_status: "202" };
     let expected_count = sink.received_count() + count;
     let claimed_before = system.claimed_at_accept_count().await?;
     let (cpu_before, benchmark_before) = (system.cpu_times()?, self_cpu_time()?);
