@@ -1,0 +1,431 @@
+//! Reads and checks the fields of a request, and collects the problems of all of them.
+
+use std::collections::HashSet;
+
+use belfry_core::message::{Address, Mailbox, RenderedContent};
+use belfry_core::policy::Route;
+use belfry_domain::escalation::Escalation;
+use belfry_domain::notification::Collapse;
+use belfry_domain::{ChannelKind, Class, Priority};
+use belfry_request::address;
+use belfry_request::fields::{FieldProblem, Problems};
+use belfry_request::json::{Node, RawJson};
+use belfry_request::object::RequestObject as _;
+use belfry_request::recipient::ParsedRecipient;
+use belfry_sandbox::{Purpose, Requester};
+use belfry_templates::cells::Cells;
+use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, Destinations, InlineMessage, RenderInputs};
+use belfry_templates::push::PushFormat;
+use serde_json::value::RawValue;
+
+use super::{MAX_DELIVERIES, Refusal, Submission, ValidationContext};
+use crate::address_slot::{AddressSlot, device_scope, slot_pointer};
+use crate::inline::{self, ParsedContent};
+use crate::request::NewNotification;
+use crate::{
+    brands, categories, channels, digest_items, provider_limits, push, recent_renders, send_window, unreadable,
+};
+
+/// Validates one request, regardless of the region it belongs to.
+pub(crate) async fn validate_in_any_region<'a>(
+    node: &Node<'_>,
+    extra_member: Option<&str>,
+    context: ValidationContext<'a>,
+) -> Result<Submission<'a>, Refusal> {
+    let mut problems = Problems::default();
+    let Some(request) = read_request(node, extra_member, &mut problems) else {
+        return Err(to_refusal(problems, false, false));
+    };
+    let context = context.for_template(node.member("template").and_then(Node::text));
+    let mut validator = RequestValidator::new(request, node, context, problems);
+    let (class, category) = validator.read_class().await;
+    let is_digest_class = class.is_some_and(|class| context.is_digest_class(class));
+    let mut parsed_to = validator.request.to.take().map(ParsedRecipient::from).unwrap_or_default();
+    let mut skipped_devices = context.request_context.recipients.fill_from_profile(&mut parsed_to);
+    let ParsedRecipient { to, locale, time_zone } = parsed_to;
+    let names_recipient = to.recipient.is_some();
+    let (source, (cc, bcc)) = validator.read_source(locale.as_deref(), is_digest_class);
+    let mut to = push::with_selected_devices(Destinations { cc, bcc, ..to });
+    drop_copies_to_recipient(&mut to);
+    let escalation = validator.resolve_escalation(class);
+    let selection = validator.select_channels(class, escalation.as_ref(), &mut to).await;
+    skipped_devices.retain(|device| selection.considered.contains(&device.channel));
+    let slots = validator.build_slots(&selection.channels, &to, source.as_ref());
+    validator.check_sender(source.as_ref(), &slots);
+    let brand = brands::read_brand(&mut validator.request, context, &slots, &mut validator.problems);
+    let scope = validator.request.scope.take(&mut validator.problems);
+    let reference = validator.request.reference.take(&mut validator.problems);
+    let group = validator.request.group.take(&mut validator.problems);
+    validator.request.unique.take(&mut validator.problems);
+    let collapse = validator.read_collapse();
+    let RequestValidator { request, problems, .. } = &mut validator;
+    let digest = digest_items::read_digest_key(request, node, class, is_digest_class, problems);
+    let (send_at, expires_at) = send_window::read_send_window(request, (context.now, time_zone.as_deref()), problems);
+    let metadata = request.metadata.take(problems);
+    let is_too_old = validator.check_too_old(class);
+    if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
+        let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
+        context.add_links(class, category.as_deref(), &mut inputs, &slots);
+        if let Some(hashes) = validator.render_content_hashes(class, &mut inputs, &slots, is_digest_class).await {
+            return validator.finish(Submission {
+                class,
+                category,
+                inputs,
+                slots,
+                escalation,
+                skipped_devices,
+                skipped_channels: selection.skipped,
+                content_hashes: hashes,
+                messages: Vec::new(),
+                capable_routes: Vec::new(),
+                scope,
+                reference,
+                group,
+                collapse,
+                digest,
+                send_at: context.send_at.or(send_at),
+                expires_at,
+                metadata,
+            });
+        }
+    }
+    Err(to_refusal(validator.problems, is_too_old, names_recipient))
+}
+
+/// Drops a Cc or Bcc that is the recipient's own address. The caller may not know that address, and the email arrives
+/// there anyway.
+fn drop_copies_to_recipient(to: &mut Destinations) {
+    let Some(recipient) = to.email.as_ref().filter(|_| !to.cc.is_empty() || !to.bcc.is_empty()) else { return };
+    let own_address = address::normalize(ChannelKind::Email, &recipient.email.0);
+    for copies in [&mut to.cc, &mut to.bcc] {
+        copies.retain(|copy| address::normalize(ChannelKind::Email, &copy.email.0) != own_address);
+    }
+}
+
+fn read_request<'a>(
+    node: &Node<'a>,
+    extra_member: Option<&str>,
+    problems: &mut Problems,
+) -> Option<NewNotification<'a>> {
+    let extended_names = extra_member.map(|name| [NewNotification::field_names(), &[name]].concat());
+    NewNotification::read_known(node, extended_names.as_deref().unwrap_or(NewNotification::field_names()), problems)
+}
+
+/// Builds the refusal. If the request names a stored recipient, the refusal is transient, because the errors may be
+/// caused by that recipient's current data.
+fn to_refusal(problems: Problems, too_old: bool, names_recipient: bool) -> Refusal {
+    let transient = problems.permanent.is_empty();
+    let too_old = too_old && transient && problems.transient.len() == 1;
+    Refusal { too_old, transient: transient || names_recipient, errors: problems.into_sorted() }
+}
+
+struct RequestValidator<'c, 'n, 'a> {
+    request: NewNotification<'a>,
+    node: &'n Node<'a>,
+    context: ValidationContext<'c>,
+    problems: Problems,
+    messages: Vec<RenderedContent>,
+    capable_routes: Vec<(ChannelKind, Vec<Route>)>,
+    is_hidden_in_browsers: bool,
+}
+
+impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
+    fn new(
+        request: NewNotification<'a>,
+        node: &'n Node<'a>,
+        context: ValidationContext<'c>,
+        problems: Problems,
+    ) -> Self {
+        Self {
+            request,
+            node,
+            context,
+            problems,
+            capable_routes: Vec::new(),
+            messages: Vec::new(),
+            is_hidden_in_browsers: false,
+        }
+    }
+
+    /// Applies what rendering has found to a valid request.
+    fn finish(self, mut submission: Submission<'c>) -> Result<Submission<'c>, Refusal> {
+        submission.messages = self.messages;
+        submission.capable_routes = self.capable_routes;
+        if self.is_hidden_in_browsers
+            && let Some(problem) = push::leave_out_browsers(&mut submission, self.context.format)
+        {
+            return Err(Refusal { too_old: false, transient: true, errors: vec![problem] });
+        }
+        Ok(submission)
+    }
+
+    /// Returns the class, and the category if it is not the class.
+    async fn read_class(&mut self) -> (Option<&'c Class>, Option<String>) {
+        let names = categories::read_class_and_category(&mut self.request, self.context, &mut self.problems).await;
+        let Some((name, category)) = names else { return (None, None) };
+        if self.is_held(&name, &[]) {
+            return (None, category);
+        }
+        let class = self.context.policy.classes.get(&name);
+        if class.is_none() {
+            let class_names: Vec<_> = self.context.policy.classes.keys().map(String::as_str).collect();
+            let detail = format!("is not a configured class; must be one of {}", class_names.join(", "));
+            self.problems.add_transient(FieldProblem::new("/class", detail));
+        }
+        (class, category)
+    }
+
+    /// Whether the request must wait for a stored setting. If so, adds that as a problem.
+    fn is_held(&mut self, class: &str, channels: &[ChannelKind]) -> bool {
+        let environment = &self.context.request_context.caller.environment;
+        let is_held = self.context.policy.held.includes(class, environment, channels.iter().copied());
+        if is_held {
+            self.problems.add_transient(unreadable::settings());
+        }
+        is_held
+    }
+
+    /// Selects the channels, and adds the stored recipient's destinations for them to `to`.
+    async fn select_channels(
+        &mut self,
+        class: Option<&Class>,
+        escalation: Option<&Escalation>,
+        to: &mut Destinations,
+    ) -> channels::ChannelSelection {
+        if let Some(destinations) = &self.context.request_context.recipients.destinations
+            && let Err(problem) = destinations.fill(to, self.node, class, escalation).await
+        {
+            self.problems.add_transient(problem);
+            return channels::ChannelSelection::default();
+        }
+        let environment = &self.context.request_context.caller.environment;
+        let addressing = channels::Addressing { to, policy: self.context.policy, environment };
+        let selection = channels::select_channels(&mut self.request, class, escalation, addressing, &mut self.problems);
+        if class.is_some_and(|class| self.is_held(&class.name, &selection.channels)) {
+            return channels::ChannelSelection::default();
+        }
+        to.stored.retain(|stored| selection.channels.contains(&stored.channel));
+        selection
+    }
+
+    /// Renders the message for every slot and returns the hashes, or records why it cannot be rendered or sent.
+    async fn render_content_hashes(
+        &mut self,
+        class: &Class,
+        frozen: &mut RenderInputs,
+        slots: &[AddressSlot],
+        is_digest_class: bool,
+    ) -> Option<Vec<String>> {
+        let inputs = &*frozen;
+        let mut has_unread_badge = false;
+        let (context, mut unsupported_problem) = (self.context, None::<FieldProblem>);
+        let mut message_bytes = 0;
+        let mut inspect = |index: usize, message: RenderedContent| {
+            has_unread_badge |= matches!(&message, RenderedContent::Push { settings, .. } if settings.has_unread_badge);
+            self.is_hidden_in_browsers |= push::is_hidden_in_browser(&slots[index], &message);
+            unsupported_problem = unsupported_problem.take().or_else(|| push::check_addressing(&inputs.to, &message));
+            if unsupported_problem.is_none() {
+                match provider_limits::check_content(&context, &class.name, inputs, &slots[index], &message) {
+                    Ok(routes) if routes.is_empty() => {}
+                    Ok(routes) => self.capable_routes.push((slots[index].channel, routes)),
+                    Err(problem) => unsupported_problem = Some(problem),
+                }
+            }
+            message_bytes += recent_renders::estimated_bytes(&message);
+            if message_bytes <= recent_renders::MAX_NOTIFICATION_BYTES && index == self.messages.len() {
+                self.messages.push(message);
+            }
+        };
+        let tenant = &context.request_context.caller.tenant;
+        let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
+        let rendered = match &context.request_context.templates.render_cache {
+            Some(cache) => cache.render_and_hash(context.content_check, requester, inputs, slots, &mut inspect).await,
+            None => context.content_check.render_and_hash(requester, inputs, slots, &mut inspect).await,
+        };
+        if has_unread_badge {
+            // The hashes hold, because such a push is rendered the same in every format.
+            frozen.push_format = PushFormat::V3;
+        }
+        match unsupported_problem.map_or(rendered, |problem| Err(vec![problem])) {
+            Ok(hashes) => Some(hashes),
+            Err(render_problems) => {
+                for problem in render_problems {
+                    let problem = if is_digest_class { digest_items::to_request_problem(problem) } else { problem };
+                    self.problems.add_transient(problem);
+                }
+                None
+            }
+        }
+    }
+
+    /// Returns the escalation to use. A request that names its channels gets all of them at once instead.
+    fn resolve_escalation(&self, class: Option<&Class>) -> Option<Escalation> {
+        let class_escalation = self.context.policy.admission_rules(&class?.name).escalation.as_ref();
+        self.context.escalation.or(class_escalation).filter(|_| !self.request.channels.is_present()).cloned()
+    }
+
+    /// Reads the message's source (template or inline content), with its Cc and Bcc.
+    fn read_source(
+        &mut self,
+        locale: Option<&str>,
+        is_digest_class: bool,
+    ) -> (Option<ContentSource>, (Vec<Mailbox>, Vec<Mailbox>)) {
+        let no_cc_or_bcc = (Vec::new(), Vec::new());
+        match (self.request.template.is_present(), self.node.member("content")) {
+            (true, Some(node)) => {
+                let ParsedContent { inline, cc, bcc } =
+                    inline::read_envelope(&mut self.request.content, node, &mut self.problems);
+                (self.read_template(locale, Some(Box::new(inline)), is_digest_class), (cc, bcc))
+            }
+            (false, None) => {
+                self.problems.add("", "must have template or content");
+                (None, no_cc_or_bcc)
+            }
+            (true, None) => (self.read_template(locale, None, is_digest_class), no_cc_or_bcc),
+            (false, Some(_)) => {
+                if self.request.data.is_present() {
+                    self.problems.add("/data", "is allowed only with template, not with inline content");
+                }
+                let ParsedContent { inline, cc, bcc } =
+                    self.request.content.take(&mut self.problems).unwrap_or_default();
+                let relayed = self.context.relayed.cloned().map(Box::new);
+                (Some(ContentSource::Inline(Box::new(InlineMessage { relayed, ..inline }))), (cc, bcc))
+            }
+        }
+    }
+
+    fn read_template(
+        &mut self,
+        locale: Option<&str>,
+        envelope: Option<Box<InlineMessage>>,
+        is_digest_class: bool,
+    ) -> Option<ContentSource> {
+        let data = &mut self.request.data;
+        let raw_data = if data.is_present() { data.take(&mut self.problems).map(RawJson::as_str) } else { Some("{}") };
+        let raw_data = raw_data.map(|own| self.context.data.unwrap_or(own));
+        let template_name = self.request.template.take(&mut self.problems)?;
+        match self.context.content_check.pin_template(&template_name, locale) {
+            Ok(template) => {
+                let data = if is_digest_class {
+                    digest_items::single_item_digest_data(raw_data?, self.context.now)
+                } else {
+                    raw_data?.to_owned()
+                };
+                let data = RawValue::from_string(data).ok()?;
+                let cells = self.context.cells.cloned();
+                let cells = if is_digest_class { Cells::for_digest(vec![cells]) } else { cells }.map(Box::new);
+                Some(ContentSource::Template { template, data, envelope, cells, rules: self.context.rules })
+            }
+            Err(problem) => {
+                self.problems.add_transient(problem);
+                None
+            }
+        }
+    }
+
+    /// Returns one slot per distinct address on `channels`, and reports missing content and unroutable devices.
+    fn build_slots(
+        &mut self,
+        channels: &[ChannelKind],
+        to: &Destinations,
+        source: Option<&ContentSource>,
+    ) -> Vec<AddressSlot> {
+        let mut slots: Vec<AddressSlot> = Vec::new();
+        for &channel in channels {
+            for (name, address) in to.iter_slots(channel) {
+                slots.push(AddressSlot { channel, name: name.into_owned(), address: Address(address.to_owned()) });
+            }
+            if let Some(ContentSource::Inline(content)) = source
+                && let Some((pointer, detail)) = inline::find_missing_part(content, channel)
+                && !self.problems.has_any_at(pointer)
+            {
+                // Transient for webhooks: a request with `"webhook": null` may have been accepted earlier, and its
+                // retry must still be recognized as a duplicate.
+                match channel {
+                    ChannelKind::Webhook => self.problems.add_transient(FieldProblem::new(pointer, detail)),
+                    _ => self.problems.add(pointer, detail),
+                }
+            }
+        }
+        if slots.len() > MAX_DELIVERIES {
+            let detail = format!("must result in at most {MAX_DELIVERIES} deliveries, got {}", slots.len());
+            self.problems.add("/to", detail);
+        }
+        self.check_device_routes(to, &slots);
+        self.deduplicate_slots(slots)
+    }
+
+    /// Refuses an email from another tenant's domain. The only other source of a sender is the brand.
+    fn check_sender(&mut self, source: Option<&ContentSource>, slots: &[AddressSlot]) {
+        let tenant = &self.context.request_context.caller.tenant;
+        let from = source.and_then(|source| source.inline_content()?.from.as_ref());
+        let sender = self.context.relayed.and_then(|relayed| relayed.original.sender.as_ref());
+        for (pointer, mailbox) in [("/content/from", from), ("/content/sender", sender)] {
+            if let Some(mailbox) = mailbox
+                && slots.iter().any(|slot| slot.channel == ChannelKind::Email)
+                && self.context.policy.senders.belongs_to_other_tenant(tenant, mailbox)
+            {
+                let detail = "is on a domain that the operator has assigned to other tenants (senders.<name>.tenants)";
+                self.problems.add_transient(FieldProblem::new(pointer, detail));
+            }
+        }
+    }
+
+    /// Keeps one slot per address, and reports duplicates. Stored devices with the same token are not reported, since
+    /// the caller can neither see nor fix them.
+    fn deduplicate_slots(&mut self, slots: Vec<AddressSlot>) -> Vec<AddressSlot> {
+        if slots.len() < 2 {
+            return slots;
+        }
+        let mut seen_addresses = HashSet::new();
+        let mut unique_slots = Vec::with_capacity(slots.len());
+        for slot in slots {
+            if seen_addresses.insert((slot.channel, address::normalize(slot.channel, &slot.address.0).into_owned())) {
+                unique_slots.push(slot);
+            } else if !slot.name.starts_with(DEVICE_SLOT_PREFIX) {
+                self.problems.add(slot_pointer(&slot), "duplicates another address in this notification");
+            }
+        }
+        unique_slots
+    }
+
+    /// Checks that some provider serves the app of each device given in the request. A delivery to a stored device
+    /// instead waits until such a provider is configured.
+    fn check_device_routes(&mut self, to: &Destinations, slots: &[AddressSlot]) {
+        let environment = &self.context.request_context.caller.environment;
+        for slot in slots {
+            let Some(device) = to.device(&slot.name).filter(|device| device.id.is_none()) else { continue };
+            let route = self.context.policy.route(slot.channel, environment, &slot.address.0, device_scope(device));
+            if route.is_err() {
+                let detail =
+                    format!("belongs to an app or environment that no provider in channels.{} serves", slot.channel);
+                self.problems.add_transient(FieldProblem::new(slot_pointer(slot), detail));
+            }
+        }
+    }
+
+    fn read_collapse(&mut self) -> Option<Collapse> {
+        let version = self.request.version.take(&mut self.problems);
+        let key = self.request.collapse.take(&mut self.problems);
+        if self.request.version.is_present() && !self.request.collapse.is_present() {
+            self.problems.add("/version", "is allowed only together with collapse");
+        }
+        key.map(|key| Collapse { key, version })
+    }
+
+    /// Rejects an intent older than the deduplication window, so that it is never mistaken for a new one. Returns
+    /// whether it is too old.
+    fn check_too_old(&mut self, class: Option<&Class>) -> bool {
+        let intent_at = self.request.intent_at.take(&mut self.problems);
+        let is_too_old = match (intent_at, class) {
+            (Some(at), Some(class)) => self.context.now.since(at) > class.dedup_window,
+            _ => false,
+        };
+        if is_too_old {
+            let detail =
+                "is older than the deduplication window, so it is no longer known whether this request is a duplicate";
+            self.problems.add_transient(FieldProblem::new("/intent_at", detail));
+        }
+        is_too_old
+    }
+}
