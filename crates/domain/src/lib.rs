@@ -56,6 +56,7 @@ pub mod timeline;
 pub mod wait_reasons;
 pub mod warm_up;
 pub mod workflow;
+pub mod written;
 pub mod zone;
 
 pub use action::{Action, ActionRequest};

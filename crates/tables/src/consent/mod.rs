@@ -12,6 +12,7 @@ mod tests;
 use belfry_core::text::column_name::comparison_key;
 use belfry_domain::ChannelKind;
 use belfry_domain::suppression::SuppressionKind;
+use belfry_domain::written::words::parse_flag;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::answers::Answer;
@@ -188,13 +189,4 @@ impl ConsentColumn {
 
 const fn subscribed_if(is_subscribed: bool) -> Consent {
     if is_subscribed { Consent::Subscribed } else { Consent::Unsubscribed }
-}
-
-fn parse_flag(cell: &str) -> Option<bool> {
-    match cell {
-        // A data frame writes a column with gaps as floats.
-        "1" | "1.0" => Some(true),
-        "0" | "0.0" => Some(false),
-        _ => words::parse_boolean(cell).or_else(|| words::parse_yes_or_no(cell)),
-    }
 }

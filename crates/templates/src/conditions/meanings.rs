@@ -2,9 +2,9 @@
 
 use std::cmp::Ordering;
 
-use jiff::Timestamp;
-use jiff::civil::{Date, Time};
-use jiff::fmt::temporal::Pieces;
+use belfry_domain::written::time::{DateOrder, WrittenTime, parse_time, parse_unix_time};
+use belfry_domain::written::words::parse_flag;
+use jiff::civil::Time;
 use jiff::tz::Offset;
 use minijinja::Value;
 use minijinja::value::ValueKind;
@@ -15,17 +15,12 @@ pub(super) const TEXT_RULES: TextRules = TextRules { are_equal, order };
 
 /// Longer text is only text.
 const MAX_BYTES: usize = 64;
-const TRUE_WORDS: &[&str] = &["true", "1", "1.0", "t", "y", "yes", "on", "ja", "oui", "wahr", "vrai"];
-const FALSE_WORDS: &[&str] =
-    &["false", "0", "0.0", "f", "n", "no", "off", "nein", "non", "nej", "nee", "falsch", "faux", "falso"];
 const AMBIGUOUS_DATE: OrderError =
     "is compared as a date, but its day and month could be swapped; write dates as 2027-03-04";
 
 /// Returns what a word such as `yes`, `f` or `0` says.
 pub(super) fn to_flag(value: &Value) -> Option<bool> {
-    let text = value.as_str()?.trim();
-    let is_one_of = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
-    if is_one_of(TRUE_WORDS) { Some(true) } else { is_one_of(FALSE_WORDS).then_some(false) }
+    parse_flag(value.as_str()?.trim())
 }
 
 fn are_equal(left: &Value, right: &Value) -> bool {
@@ -59,7 +54,7 @@ fn order(left: &Value, right: &Value) -> Option<Result<Ordering, OrderError>> {
 
 fn order_texts(left: &str, right: &str) -> Option<Result<Ordering, OrderError>> {
     // Beside a year, `25.11.2025` is not version 25.
-    let is_date_and_number = |date: &str, number: &str| is_digits(number) && !read_date(date).is_empty();
+    let is_date_and_number = |date: &str, number: &str| is_digits(number) && !read_moment(date).is_empty();
     let may_be_versions = || !is_date_and_number(left, right) && !is_date_and_number(right, left);
     order_times(left, right).or_else(|| order_versions(left, right).filter(|_| may_be_versions()).map(Ok))
 }
@@ -81,88 +76,48 @@ fn order_times(left: &str, right: &str) -> Option<Result<Ordering, OrderError>> 
     }
     let left_readings = read_moment(left);
     let right_readings = read_moment(right);
-    let mut orders = left_readings.iter().flat_map(|left| right_readings.iter().map(move |right| left.compare(*right)));
+    let mut orders =
+        left_readings.iter().flat_map(|left| right_readings.iter().map(move |right| compare_moments(*left, *right)));
     let first = orders.next()?;
     Some(if orders.all(|other| other == first) { Ok(first) } else { Err(AMBIGUOUS_DATE) })
 }
 
-/// A date, with only as much detail as its text has.
-#[derive(Clone, Copy)]
-struct Moment {
-    date: Date,
-    time: Option<Time>,
-    offset: Option<Offset>,
-}
-
-impl Moment {
-    /// Compares by the details that both have, so a date without a time equals every time on that day.
-    fn compare(self, other: Self) -> Ordering {
-        match (self.instant().zip(other.instant()), self.time.zip(other.time)) {
-            (Some((own, other)), _) => own.cmp(&other),
-            (None, Some((own_time, other_time))) => self.date.cmp(&other.date).then(own_time.cmp(&other_time)),
-            (None, None) => self.date.cmp(&other.date),
-        }
-    }
-
-    fn instant(self) -> Option<Timestamp> {
-        self.offset?.to_timestamp(self.date.to_datetime(self.time?)).ok()
+/// Compares by the details that both have, so a date without a time equals every time on that day.
+fn compare_moments(left: WrittenTime, right: WrittenTime) -> Ordering {
+    match (left.instant().zip(right.instant()), left.time.zip(right.time)) {
+        (Some((left, right)), _) => left.cmp(&right),
+        (None, Some((left_time, right_time))) => left.date.cmp(&right.date).then(left_time.cmp(&right_time)),
+        (None, None) => left.date.cmp(&right.date),
     }
 }
 
-/// Returns what the text may mean: nothing if it is not a date, and two dates for `03/04/2027`.
-fn read_moment(text: &str) -> Vec<Moment> {
+/// Returns what the text may mean in each order of day and month: nothing if it is not a date.
+fn read_moment(text: &str) -> Vec<WrittenTime> {
     if is_digits(text) {
-        return Vec::from_iter(read_unix_time(text));
+        let utc = parse_unix_time(text).map(|timestamp| Offset::UTC.to_datetime(timestamp));
+        return Vec::from_iter(utc.map(|utc| WrittenTime {
+            date: utc.date(),
+            time: Some(utc.time()),
+            offset: Some(Offset::UTC),
+        }));
     }
-    let iso_text = text.strip_suffix(" UTC").map_or_else(|| text.to_owned(), |rest| format!("{rest}Z"));
-    if let Some(pieces) = Pieces::parse(&iso_text).ok().filter(|_| text.as_bytes().get(4) == Some(&b'-')) {
-        return vec![Moment { date: pieces.date(), time: pieces.time(), offset: pieces.to_numeric_offset() }];
-    }
-    let (date, time) = text.split_once(' ').unwrap_or((text, ""));
-    let time_of_day = parse_time_of_day(time);
-    if time_of_day.is_none() && !time.is_empty() {
+    // `10.11.12` and `2026.1.2` are versions.
+    let is_year = |number: &str| number.len() == 4 && is_digits(number);
+    let has_full_year = text.split(|c: char| !c.is_ascii_digit()).any(is_year);
+    if !has_full_year || text.split('.').next().is_some_and(is_year) {
         return Vec::new();
     }
-    read_date(date).into_iter().map(|date| Moment { date, time: time_of_day, offset: None }).collect()
-}
-
-fn read_unix_time(digits: &str) -> Option<Moment> {
-    let timestamp = match digits.len() {
-        10 => Timestamp::from_second(digits.parse().ok()?),
-        13 => Timestamp::from_millisecond(digits.parse().ok()?),
-        _ => return None,
-    };
-    let date_time = Offset::UTC.to_datetime(timestamp.ok()?);
-    Some(Moment { date: date_time.date(), time: Some(date_time.time()), offset: Some(Offset::UTC) })
-}
-
-/// Reads a date of three numbers, of which the year has four digits. With dots, the day comes first.
-fn read_date(text: &str) -> Vec<Date> {
-    let parts: Vec<&str> = text.split(['.', '/', '-']).collect();
-    let to_date =
-        |year: &str, month: &str, day: &str| Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?).ok();
-    let dates = match parts[..] {
-        [day, month, year] if year.len() == 4 && text.contains('.') => [to_date(year, month, day), None],
-        [first, second, year] if year.len() == 4 => [to_date(year, second, first), to_date(year, first, second)],
-        [year, month, day] if year.len() == 4 && !text.contains('.') => [to_date(year, month, day), None],
-        _ => [None, None],
-    };
-    dates.into_iter().flatten().collect()
+    let text = text.to_ascii_lowercase();
+    [DateOrder::DayFirst, DateOrder::MonthFirst]
+        .into_iter()
+        .filter_map(|order| WrittenTime::parse(&text, order))
+        .collect()
 }
 
 /// Parses `9:30`, `09:30:15` or `9:30 pm`.
 fn parse_time_of_day(text: &str) -> Option<Time> {
-    let (hour, rest) = text.split_once(':')?;
-    let (rest, suffix) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit() && c != ':').unwrap_or(rest.len()));
-    let (minute, second) = rest.split_once(':').unwrap_or((rest, "00"));
-    let hour = hour.parse::<i8>().ok().filter(|_| hour.len() <= 2 && minute.len() == 2 && second.len() == 2)?;
-    let hour = match suffix.trim().to_ascii_lowercase().as_str() {
-        "" => hour,
-        "am" if (1..=12).contains(&hour) => hour % 12,
-        "pm" if (1..=12).contains(&hour) => hour % 12 + 12,
-        _ => return None,
-    };
-    Time::new(hour, minute.parse().ok()?, second.parse().ok()?, 0).ok()
+    let (time, offset) = parse_time(&text.to_ascii_lowercase())?;
+    offset.is_none().then_some(time)
 }
 
 /// Its fields are in the order of their precedence, as in Semantic Versioning.
