@@ -107,6 +107,23 @@ fn an_audience_and_both_imports_agree_on_each_list() {
 }
 
 #[test]
+fn a_script_reaches_nobody_whose_consent_is_not_understood() {
+    let importer = Importer::start();
+    let broadcast = importer.create_broadcast();
+    let upload = |options: &[&str]| {
+        importer.json(&[&["broadcast", "upload", &broadcast, "list.csv"][..], options].concat())["broadcast"]["rows"]
+            .take()
+    };
+    importer.write("order", "status", &["shipped", "withdrawn"]);
+    assert_eq!(upload(&[]), 2);
+    importer.write("gdpr", "GDPR", &["", "given", "withdrawn"]);
+    assert_eq!([upload(&[]), upload(&["--consent", "gdpr:given=subscribed"])], [1, 2]);
+    importer.json(&["recipients", "import", "list.csv", "--consent", "gdpr:given=subscribed"]);
+    let is_stored = |id: &str| run(importer.dir.path(), &["recipients", "show", id], &[]).code == 0;
+    assert_eq!(["gdpr-1", "gdpr-2"].map(is_stored), [true, false]);
+}
+
+#[test]
 fn a_terminal_asks_about_unknown_values_and_a_flag_answers_for_scripts() {
     let importer = Importer::start();
     let broadcast = importer.create_broadcast();

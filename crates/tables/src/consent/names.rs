@@ -28,6 +28,10 @@ const OPT_IN_STEMS: &[&str] = &[
     "acceptsmarketing",
     "acceptsemailmarketing",
     "marketingconsent",
+    "consent",
+    "gdprconsent",
+    "emailpermission",
+    "einwilligung",
     "contactable",
     "mailable",
     "emailable",
@@ -38,7 +42,31 @@ const SCOPES: &[&str] = &["", "all", "email", "emails", "sms", "marketing", "new
 /// Names of columns that hold either a yes or no, or something else, such as a newsletter's title.
 const LIKELY_OPT_IN_NAMES: &[&str] = &["newsletter", "marketing", "marketingemails", "emailmarketing"];
 pub(super) const STATUS_NAMES: &[&str] = &["status", "emailstatus", "memberstatus", "contactstatus"];
-/// A column with one of these in its name may be about consent.
+/// A name in which a word starts with one of these can only be about consent.
+const CERTAIN_HINTS: &[&str] = &[
+    "consent",
+    "gdpr",
+    "dsgvo",
+    "einwilligung",
+    "emailpermission",
+    "optin",
+    "optedin",
+    "optout",
+    "optedout",
+    "subscribed",
+    "unsubscri",
+    "donotemail",
+    "donotmail",
+    "donotcontact",
+    "donotsend",
+    "mailable",
+    "emailable",
+    "contactable",
+    "blocklist",
+    "blacklist",
+    "suppressed",
+];
+/// A column with one of these anywhere in its name may be about consent.
 const HINTS: &[&str] = &[
     "subscri",
     "unsub",
@@ -76,6 +104,8 @@ const DETAIL_WORDS: &[&str] = &[
     "ip",
     "name",
     "title",
+    "text",
+    "version",
     "source",
     "reason",
     "method",
@@ -131,8 +161,10 @@ impl ColumnKind {
             Some(Self { format, is_certain: true, ..status })
         } else if LIKELY_OPT_IN_NAMES.contains(&key.as_str()) {
             Some(Self { format: Format::OptIn, ..status })
+        } else if has_hint(name, &key) {
+            Some(Self { is_certain: has_certain_hint(name), ..status })
         } else {
-            (STATUS_NAMES.contains(&key.as_str()) || has_hint(name, &key)).then_some(status)
+            STATUS_NAMES.contains(&key.as_str()).then_some(status)
         }
     }
 
@@ -172,6 +204,13 @@ fn matches_pattern(key: &str, stems: &[&str], is_valid_suffix: impl Fn(&str) -> 
 
 fn is_scope(suffix: &str) -> bool {
     SCOPES.contains(&suffix.strip_prefix("to").unwrap_or(suffix))
+}
+
+fn has_certain_hint(name: &str) -> bool {
+    let name = to_snake_case(name);
+    let words = Vec::from_iter(name.split('_'));
+    let mut endings = (0..words.len()).map(|start| words[start..].concat());
+    endings.any(|ending| CERTAIN_HINTS.iter().any(|hint| ending.starts_with(hint)))
 }
 
 fn has_hint(name: &str, key: &str) -> bool {

@@ -106,6 +106,21 @@ fn a_survey_is_bounded_and_shows_no_address() {
 }
 
 #[test]
+fn a_name_that_can_only_mean_consent_needs_no_known_value() {
+    let is_about_consent = |name: &str| {
+        let column = column(name, &[]).unwrap();
+        survey(&column, ["withdrawn"]).facts(&column).is_about_consent
+    };
+    for name in ["GDPR", "gdpr_status", "Consent", "DoubleOptIn state", "Can unsubscribe", "subscribed_to_podcast"] {
+        assert!(is_about_consent(name), "{name}");
+    }
+    for name in ["status", "active_subscription", "Newsletter", "Marketing segment", "unsubmitted", "adopt_info"] {
+        assert!(!is_about_consent(name), "{name}");
+    }
+    assert_eq!(["yes", "no"].map(|cell| column("Consent", &[]).unwrap().read(cell)), [Subscribed, Unsubscribed]);
+}
+
+#[test]
 fn a_status_is_about_consent_once_a_value_shows_it() {
     let status = column("status", &[]).unwrap();
     for (cells, expected) in
