@@ -164,6 +164,8 @@ fn use_switches(api: &Api) {
     for name in ["switched", "refused"] {
         api.call(&format!("PUT /v1/recipients/{name}"), json!({"email": format!("{name}@example.com")}));
     }
+    // Only a class with messages of its own has a switch that spares its categories.
+    send(api, "own-message", email("marketing", json!({"email": "own@example.com"})), "accepted");
     switch(api, "switched", "email", false);
     api.call("PUT /v1/preferences/refused", json!({"categories": {"tips": {"email": true}}}));
     switch(api, "refused", "all", false);

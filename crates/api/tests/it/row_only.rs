@@ -45,6 +45,30 @@ async fn a_key_and_a_token_store_the_same() {
 }
 
 #[tokio::test]
+async fn a_token_differs_only_on_a_switch_of_a_class_that_is_sent_itself_and_get_shows_that() {
+    for (sent, channel, is_same) in [
+        (None, "email", true),
+        (Some("mentions"), "email", true),
+        (Some("marketing"), "chat", true),
+        (Some("marketing"), "email", false),
+    ] {
+        let tracker = Tracker::new().await;
+        if let Some(category) = sent {
+            tracker.ok("POST /v1/notifications", message("north", category)).await;
+        }
+        let mut shown = Vec::new();
+        for bearer in [tracker.app.api_key.clone(), token(&tracker).await] {
+            tracker.ok("DELETE /v1/preferences/ann", Value::Null).await;
+            patch_as(&tracker, &bearer, &json!({"categories": {"marketing": {channel: false}}})).await;
+            let preferences = tracker.app.get("/v1/preferences/ann").await.json();
+            shown.push(json!([preferences["categories"], preferences["row_only"]]));
+        }
+        assert_eq!(shown[0] == shown[1], is_same, "{sent:?} {channel}: {shown:?}");
+        assert_eq!(tracker.received().await.is_empty(), is_same && channel == "email", "{sent:?} {channel}");
+    }
+}
+
+#[tokio::test]
 async fn the_requests_of_a_0_4_screen_change_one_row_if_the_class_has_one() {
     let tracker = Tracker::new().await;
     tracker.ok("POST /v1/notifications", message("north", "marketing")).await;

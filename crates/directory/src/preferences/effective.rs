@@ -17,6 +17,8 @@ pub struct EffectivePreference {
     pub required: bool,
     /// Whether a screen lists it by default.
     pub is_in_use: bool,
+    /// Like `is_in_use`, but false for a class that is listed only because no message has been recorded yet.
+    pub is_known_in_use: bool,
     /// Set for a class that a screen can turn off or on as a whole.
     pub is_class_enabled: Option<bool>,
     /// Whether each channel is enabled. Covers the class's own channels and `channels_in_use`.
@@ -45,7 +47,9 @@ impl PreferenceService {
                     None => BTreeSet::new(),
                 };
                 let rules = snapshot.precedence(snapshot.kind(name));
-                let is_sent = usage.is_empty() || usage.contains_key(name) || !workflow_channels.is_empty();
+                let is_sent = usage.contains_key(name) || !workflow_channels.is_empty();
+                // People must be able to opt in before the first message.
+                let is_known_in_use = is_sent || name != class.name || rules.class_defaults.disables_any();
                 let mut channels = channels_in_use(&catalog.policy, class, workflow_channels, known_channel);
                 channels.extend(usage.get(name).into_iter().flat_map(BTreeMap::keys));
                 let groups = channels.into_iter().map(|channel| Vec::from_iter(channel.spec().group.channels()));
@@ -55,8 +59,8 @@ impl PreferenceService {
                 effective.push(EffectivePreference {
                     category: name.to_owned(),
                     required: class.required,
-                    // People must be able to opt in before the first message.
-                    is_in_use: is_sent || name != class.name || rules.class_defaults.disables_any(),
+                    is_in_use: is_known_in_use || usage.is_empty(),
+                    is_known_in_use,
                     channels: channels.map(|channel| (*channel, rules.decide(*channel).is_on)).collect(),
                     channels_in_use,
                     is_class_enabled: snapshot.is_class_enabled(name),

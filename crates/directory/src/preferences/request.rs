@@ -259,11 +259,12 @@ impl SettingsChange {
     }
 
     /// Reads the request as one from a screen of version 0.4, which had no `row_only` or `class_enabled`. Removes and
-    /// returns the settings that stand for those. Such a screen has no switch for a class that is not one of its `rows`,
-    /// so that class's channels stay plain settings, and cover its categories.
+    /// returns the settings that stand for those. A class's channels stay plain settings, and so cover its categories,
+    /// unless the class has messages of its own and its row has a switch for each of them.
     pub fn take_screen_changes(&mut self, snapshot: &Snapshot<'_>, rows: &[EffectivePreference]) -> ScreenChanges {
-        let has_row = |name: &str| {
-            rows.iter().any(|row| row.category == name && row.is_in_use && !row.channels_in_use.is_empty())
+        let has_switch = |name: &str, channel: ChannelKind| {
+            let own_rows = rows.iter().filter(|row| row.category == name && row.is_known_in_use);
+            own_rows.flat_map(|row| &row.channels_in_use).any(|shown| shown.spec().group == channel.spec().group)
         };
         let mut classes = BTreeMap::new();
         self.unset.retain(|SwitchName { category, channel }| {
@@ -274,7 +275,9 @@ impl SettingsChange {
         });
         let mut switches = BTreeMap::new();
         self.categories.retain(|name, toggles| {
-            if !toggles.channels.is_empty() && snapshot.has_categories(name) && !has_row(name.as_str()) {
+            if snapshot.has_categories(name)
+                && !toggles.channels.keys().all(|channel| has_switch(name.as_str(), *channel))
+            {
                 return true;
             }
             if let Some(is_on) = toggles.all.take_if(|_| snapshot.is_optional_class(name)) {
