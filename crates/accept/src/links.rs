@@ -11,6 +11,7 @@ use belfry_core::crypto::tracked_links::TrackedLink;
 use belfry_core::message::EmailMessage;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::policy::{Policy, PolicySource};
+use belfry_directory::recipients::guests::is_guest;
 use belfry_domain::delivery::PRIMARY_SLOT;
 use belfry_domain::engagement::Track;
 use belfry_domain::{ChannelKind, Class, DeliveryId, NotificationId, UnixMs};
@@ -74,6 +75,7 @@ impl LinkSealer {
             self.current_key(policy).seal(&LinkPayload {
                 tenant: caller.tenant.clone(),
                 environment: caller.environment.clone(),
+                email: recipient.as_deref().is_none_or(is_guest).then(|| slot.address.0.clone()),
                 recipient,
                 address: Some(address),
                 category: unsubscribe.then(|| category.unwrap_or(&class.name).to_owned()),

@@ -79,6 +79,16 @@ pub struct HolderConsent {
     pub unsubscribes: Vec<Suppression>,
 }
 
+impl HolderConsent {
+    /// Whether the recipient has turned the message off. `rules` are the message's, and their preferences are not read.
+    #[must_use]
+    pub fn has_opted_out(&self, rules: Precedence<'_>, subject: &CallSubject<'_>, now: UnixMs) -> bool {
+        let decision = Precedence { preferences: &self.preferences, ..rules }.decide(subject.channel);
+        (!decision.is_on && matches!(decision.level, Level::Workspace | Level::General))
+            || suppression::find_blocking(&self.unsubscribes, subject, now).is_some()
+    }
+}
+
 /// The data that admission checks read before a call. Not used for a class that is no longer configured: its rules are
 /// unknown, so its deliveries wait.
 #[derive(Clone, Copy)]
@@ -114,12 +124,7 @@ impl AdmissionContext<'_> {
 
     /// People can share an address, so it takes all of them to stop a message.
     fn holders_block_reason(&self, now: UnixMs) -> Option<Reason> {
-        let has_opted_out = |holder: &HolderConsent| {
-            let rules = Precedence { preferences: &holder.preferences, ..self.precedence() };
-            let decision = rules.decide(self.subject.channel);
-            (!decision.is_on && matches!(decision.level, Level::Workspace | Level::General))
-                || suppression::find_blocking(&holder.unsubscribes, &self.subject, now).is_some()
-        };
+        let has_opted_out = |holder: &HolderConsent| holder.has_opted_out(self.precedence(), &self.subject, now);
         let detail = match self.holders.len() {
             0 => return None,
             1 => "the setting of the stored recipient who has this address".to_owned(),

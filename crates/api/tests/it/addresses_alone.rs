@@ -1,8 +1,12 @@
 //! Messages that name only an address: whose opt-outs stop them, where they are listed, and how support stops them.
 
 use belfry_admin::users::Role;
+use belfry_core::ports::api_keys::KeyPermission;
+use reqwest::Method;
 use serde_json::{Value, json};
 
+use crate::json_variants::stored_inputs;
+use crate::recipient_pages::visit;
 use crate::test_tracker::Tracker;
 
 const STOP: &str = "/admin/api/stop-email";
@@ -89,6 +93,62 @@ async fn an_unsubscribe_at_an_earlier_address_counts() {
     tracker.suppress(json!({"kind": "unsubscribe"})).await;
     tracker.ok("PUT /v1/recipients/ann", json!({"email": "new@example.com"})).await;
     assert!(!is_sent(&tracker, email("marketing", "new@example.com")).await);
+}
+
+#[tokio::test]
+async fn the_pages_of_such_an_email_show_and_undo_the_opt_outs_of_the_holders() {
+    for (page, form, confirmation) in
+        [("/preferences", "shown=mentions/email&on=mentions/email", "Saved."), ("", "action=resubscribe", "is sent to")]
+    {
+        let tracker = Tracker::new().await;
+        let request = |category: &str| {
+            let mut request = email("marketing", "new@example.com");
+            request["category"] = category.into();
+            request["to"]["locale"] = "en".into();
+            request
+        };
+        let receipt = tracker.ok("POST /v1/notifications", request("mentions")).await;
+        let inputs = stored_inputs(&tracker.app, &receipt).await;
+        let path = format!("/u/{}", inputs["links"]["tokens"]["to"].as_str().unwrap());
+        let is_shown_off =
+            async || visit(&tracker.app, Method::GET, &path, None).await.text.contains("no longer be sent");
+
+        tracker.ok("PUT /v1/recipients/bob", json!({"email": "new@example.com"})).await;
+        tracker.ok("PUT /v1/recipients/cy", json!({"email": "new@example.com"})).await;
+        opt_out(&tracker, "bob").await;
+        assert!(!is_shown_off().await, "Cy still wants it");
+        opt_out(&tracker, "cy").await;
+        // Ann brings an unsubscribe from her earlier address.
+        tracker.suppress(json!({"kind": "unsubscribe"})).await;
+        tracker.ok("PUT /v1/recipients/ann", json!({"email": "new@example.com"})).await;
+        assert!(is_shown_off().await);
+
+        let response = visit(&tracker.app, Method::POST, &format!("{path}{page}"), Some(form)).await;
+        assert!(response.text.contains(confirmation), "{}", response.text);
+        assert!(is_sent(&tracker, request("mentions")).await, "{form}");
+        assert!(!is_sent(&tracker, request("comments")).await, "{form}");
+        for recipient in ["ann", "bob"] {
+            let mut by_id = request("mentions");
+            by_id["to"]["recipient"] = recipient.into();
+            assert!(is_sent(&tracker, by_id).await, "{form}: {recipient}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_link_of_the_longest_address_and_names_opens() {
+    let mut tracker = Tracker::new().await;
+    let name = "n".repeat(64);
+    tracker.app.api_key = tracker.app.create_api_key(&name, "live", "main", &KeyPermission::ALL).await;
+    tracker.ok(&format!("PUT /v1/brands/{name}"), json!({"name": "Long", "workspace": true})).await;
+    tracker.ok(&format!("PUT /v1/categories/{name}"), json!({"class": "marketing"})).await;
+    let address = format!("a@{}.example", vec!["d".repeat(60); 4].join("."));
+    let mut request = email("marketing", &address);
+    request["brand"] = name.as_str().into();
+    request["category"] = name.into();
+    let inputs = stored_inputs(&tracker.app, &tracker.ok("POST /v1/notifications", request).await).await;
+    let path = format!("/u/{}", inputs["links"]["tokens"]["to"].as_str().unwrap());
+    assert_eq!(visit(&tracker.app, Method::GET, &path, None).await.status, 200);
 }
 
 #[tokio::test]

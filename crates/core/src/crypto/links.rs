@@ -35,6 +35,9 @@ pub struct LinkPayload {
     pub recipient: Option<String>,
     #[serde(rename = "a", default, skip_serializing_if = "Option::is_none")]
     pub address: Option<LinkedAddress>,
+    /// The address in full, if the email was sent to it alone. The pages look up the recipients who have it.
+    #[serde(rename = "m", default, skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
     /// The category, or else the class, of the message that contains the link.
     #[serde(rename = "c", default, skip_serializing_if = "Option::is_none")]
     pub category: Option<String>,
@@ -246,6 +249,7 @@ mod tests {
             tenant: "acme".into(),
             environment: "live".into(),
             recipient: Some("ann".into()),
+            email: None,
             address: Some(LinkedAddress {
                 channel: ChannelKind::Email,
                 hash: "ab".repeat(16),

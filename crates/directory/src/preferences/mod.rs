@@ -1,6 +1,7 @@
 //! Recipient preferences: validation, storage, and the effective setting for every category.
 
 pub mod effective;
+mod holders;
 pub mod pages;
 pub mod refusals;
 pub mod request;

@@ -203,7 +203,9 @@ impl Snapshot<'_> {
         // After a STOP to one sender, the others still send, so the person must be able to opt out.
         let blocking = || self.blocking(kind, channel).filter(|entry| entry.sender.is_none());
         let blocks = blocking().filter(|entry| entry.kind != SuppressionKind::Unsubscribe);
-        let is_on = self.precedence(kind).decide(channel).is_on && blocking().next().is_none();
+        let is_on = self.precedence(kind).decide(channel).is_on
+            && blocking().next().is_none()
+            && !self.is_stopped_by_holders(kind, channel);
         match blocks.map(BlockScope::from_suppression).max() {
             Some(scope) => SubscriptionStatus::Blocked(scope),
             None if is_on => SubscriptionStatus::On,
@@ -295,6 +297,7 @@ impl PreferenceService {
             self.lift(&scope, entry).await?;
         }
         if let Some(kind) = kind {
+            self.resubscribe_holders(link, &self.link_snapshot(link, &scope).await?, kind).await?;
             self.resubscribe(&self.snapshot(&scope).await?, kind, LINK_CHANNEL, SET_ON_PREFERENCES_PAGE).await?;
         }
         self.count(link, true);
@@ -320,7 +323,7 @@ impl PreferenceService {
     /// Saves the form of the preferences page. Opt-outs are stored before any unsubscribe is lifted.
     pub async fn save_choices(&self, link: &LinkPayload, submitted: &SubmittedChoices) -> Result<()> {
         let scope = &PreferenceScope::of_link(link);
-        let mut snapshot = self.snapshot(scope).await?;
+        let mut snapshot = self.link_snapshot(link, scope).await?;
         let choices = self.choices(&snapshot).await?;
         let mut changes = choices.changes(submitted);
         changes.frequencies.retain(|name, choice| check_frequency(&snapshot.catalog, name, *choice).is_ok());
@@ -343,6 +346,11 @@ impl PreferenceService {
             self.attribute_opt_out(link);
         }
         self.save_timing(scope, &changes).await?;
+        for ((name, group), is_on) in &changes.switches {
+            if *is_on && *group == ChannelGroup::Email {
+                self.resubscribe_holders(link, &snapshot, snapshot.kind(name)).await?;
+            }
+        }
         snapshot = self.snapshot(scope).await?;
         for (choice, group) in ticked {
             let Some(channel) = group.channels().next() else { continue };

@@ -12,6 +12,7 @@ use belfry_domain::suppression::SuppressionKind;
 use belfry_domain::{ChannelKind, UnixMs};
 use belfry_request::address;
 
+use super::holders::Holder;
 use super::{PreferenceScope, PreferenceService, Result};
 use crate::categories::Catalog;
 
@@ -28,8 +29,10 @@ pub struct Snapshot<'a> {
     /// The active suppressions of `addresses`, and the unsubscribes that follow the recipient from other addresses.
     pub(super) suppressions: Vec<SuppressionEntry>,
     pub(super) allows_row_only: bool,
+    /// Set only for the link of an email that was sent to its address alone.
+    pub(super) holders: Vec<Holder>,
     defaults: LoadedDefaults,
-    now: UnixMs,
+    pub(super) now: UnixMs,
 }
 
 impl PreferenceService {
@@ -59,12 +62,13 @@ impl PreferenceService {
             addresses,
             suppressions,
             allows_row_only,
+            holders: Vec::new(),
             defaults,
             now,
         })
     }
 
-    async fn load_suppressions(
+    pub(super) async fn load_suppressions(
         &self,
         scope: &PreferenceScope,
         addresses: &[LinkedAddress],
@@ -132,18 +136,22 @@ impl Snapshot<'_> {
         }
     }
 
+    pub(super) fn subject<'a>(&self, kind: MessageKind<'a>, channel: ChannelKind) -> CallSubject<'a> {
+        CallSubject {
+            category: kind.category,
+            brand: kind.brand,
+            is_required: self.catalog.is_required(kind.class),
+            ..CallSubject::generic(kind.class, channel, "")
+        }
+    }
+
     /// Returns the suppressions that block messages of this kind. A STOP counts whatever its sender.
     pub fn blocking<'a>(
         &'a self,
         kind: MessageKind<'a>,
         channel: ChannelKind,
     ) -> impl Iterator<Item = &'a SuppressionEntry> {
-        let subject = CallSubject {
-            category: kind.category,
-            brand: kind.brand,
-            is_required: self.catalog.is_required(kind.class),
-            ..CallSubject::generic(kind.class, channel, "")
-        };
+        let subject = self.subject(kind, channel);
         self.suppressions.iter().filter(move |entry| {
             entry.to_rule().blocks(&CallSubject { sender: entry.sender.as_deref(), ..subject }, self.now)
         })

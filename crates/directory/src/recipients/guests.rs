@@ -19,6 +19,7 @@ use utoipa::openapi::schema::OneOfBuilder;
 use utoipa::openapi::{ObjectBuilder, Type};
 
 use super::RecipientService;
+use super::holders::holders_of;
 use super::patch::ProfilePatch;
 use super::request::{InlineRecipient, id_or_recipient, patch_schema};
 
@@ -121,7 +122,7 @@ impl RecipientService {
     /// Returns the first recipients, other than guests, who have this address.
     pub async fn find_email_holders(&self, owner: &Owner, email: &str) -> Result<Vec<String>> {
         let address = bare_address(email);
-        let holders = self.holders_of(owner, &[address.as_str()]).await?;
+        let holders = holders_of(&*self.store, owner, &[address.as_str()]).await?;
         store_deadline::renew();
         Ok(holders.into_iter().flatten().filter(|id| !is_guest(id)).take(MAX_ADDRESS_HOLDERS).collect())
     }

@@ -7,11 +7,12 @@ use belfry_core::message::Address;
 use belfry_core::policy::holders::{HeldAddress, HolderSource};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner};
-use belfry_core::ports::recipients::NON_ASCII_TERM;
+use belfry_core::ports::recipients::{NON_ASCII_TERM, RecipientStore};
 use belfry_core::records::Result;
 use belfry_domain::{ChannelKind, Delivery, Notification};
 use belfry_request::{address, phone};
 use belfry_templates::inputs::Destinations;
+use futures::future::try_join_all;
 use serde::Deserialize;
 
 use super::RecipientService;
@@ -45,59 +46,68 @@ fn index_terms(spelling: &str) -> impl Iterator<Item = String> {
     own_term.into_iter().chain(may_be_international.then_some(NON_ASCII_TERM)).map(str::to_owned)
 }
 
+/// Returns the holders of each address, guests included, with one index lookup per batch.
+pub(crate) async fn holders_of(
+    store: &dyn RecipientStore,
+    owner: &Owner,
+    addresses: &[&str],
+) -> Result<Vec<Vec<String>>> {
+    let wanted = Vec::from_iter(addresses.iter().copied().map(spellings));
+    let mut holders = HoldersBySpelling::from_iter(wanted.iter().flatten().map(|text| (text.clone(), BTreeSet::new())));
+    let terms = Vec::from_iter(BTreeSet::from_iter(holders.keys().flat_map(|spelling| index_terms(spelling))));
+    for batch in terms.chunks(MAX_BATCH_ITEMS) {
+        let pages = store.find_by_addresses(owner, batch).await?;
+        let ids = Vec::from_iter(pages.iter().flat_map(|page| &page.recipients).cloned());
+        add_holders(store, owner, ids, &mut holders).await?;
+        for (term, first_page) in batch.iter().zip(pages) {
+            let mut cursor = first_page.next_cursor;
+            while cursor.is_some() && holders.get(term).is_none_or(|ids| ids.len() < MAX_HOLDERS) {
+                let page = store.find_by_address(owner, term, cursor.as_deref()).await?;
+                add_holders(store, owner, page.recipients, &mut holders).await?;
+                cursor = page.next_cursor;
+            }
+        }
+    }
+    let mut results = Vec::new();
+    for own_spellings in &wanted {
+        let ids = BTreeSet::from_iter(own_spellings.iter().filter_map(|text| holders.get(text)).flatten());
+        results.push(ids.into_iter().take(MAX_HOLDERS).cloned().collect());
+    }
+    Ok(results)
+}
+
+/// Adds those of `ids` whose profile has a wanted address. The index may also list others.
+async fn add_holders(
+    store: &dyn RecipientStore,
+    owner: &Owner,
+    mut ids: Vec<String>,
+    holders: &mut HoldersBySpelling,
+) -> Result<()> {
+    // A test recipient has a dashboard user's address but not their preferences, and would defeat their opt-out.
+    ids.retain(|id| !is_test_recipient(id));
+    let reads = Vec::from_iter(ids.chunks(MAX_BATCH_ITEMS).map(|ids| store.get_recipients(owner, ids)));
+    let stored = try_join_all(reads).await?.into_iter().flatten();
+    for (id, recipient) in ids.into_iter().zip(stored) {
+        let profile = recipient.unwrap_or_default().profile;
+        let email = profile.email.map(|mailbox| normalize_email(&mailbox.email.0));
+        for spelling in email.into_iter().chain(profile.phone.map(|number| number.0)) {
+            if let Some(found) = holders.get_mut(&spelling) {
+                found.insert(id.clone());
+            }
+        }
+    }
+    Ok(())
+}
+
 impl RecipientService {
-    /// Returns the holders of each address, guests included, with one index lookup per batch.
-    pub(super) async fn holders_of(&self, owner: &Owner, addresses: &[&str]) -> Result<Vec<Vec<String>>> {
-        let wanted = Vec::from_iter(addresses.iter().copied().map(spellings));
-        let mut holders =
-            HoldersBySpelling::from_iter(wanted.iter().flatten().map(|text| (text.clone(), BTreeSet::new())));
-        let terms = Vec::from_iter(BTreeSet::from_iter(holders.keys().flat_map(|spelling| index_terms(spelling))));
-        for batch in terms.chunks(MAX_BATCH_ITEMS) {
-            let pages = self.store.find_by_addresses(owner, batch).await?;
-            let ids = Vec::from_iter(pages.iter().flat_map(|page| &page.recipients).cloned());
-            self.add_holders(owner, ids, &mut holders).await?;
-            for (term, first_page) in batch.iter().zip(pages) {
-                let mut cursor = first_page.next_cursor;
-                while cursor.is_some() && holders.get(term).is_none_or(|ids| ids.len() < MAX_HOLDERS) {
-                    let page = self.store.find_by_address(owner, term, cursor.as_deref()).await?;
-                    self.add_holders(owner, page.recipients, &mut holders).await?;
-                    cursor = page.next_cursor;
-                }
-            }
-        }
-        let mut results = Vec::new();
-        for own_spellings in &wanted {
-            let ids = BTreeSet::from_iter(own_spellings.iter().filter_map(|text| holders.get(text)).flatten());
-            results.push(ids.into_iter().take(MAX_HOLDERS).cloned().collect());
-        }
-        Ok(results)
-    }
-
-    /// Adds those of `ids` whose profile has a wanted address. The index may also list others.
-    async fn add_holders(&self, owner: &Owner, mut ids: Vec<String>, holders: &mut HoldersBySpelling) -> Result<()> {
-        // A test recipient has a dashboard user's address but not their preferences, and would defeat their opt-out.
-        ids.retain(|id| !is_test_recipient(id));
-        let stored = self.read_recipients(owner, &ids).await?;
-        for (id, recipient) in ids.into_iter().zip(stored) {
-            let profile = recipient.unwrap_or_default().profile;
-            let email = profile.email.map(|mailbox| normalize_email(&mailbox.email.0));
-            for spelling in email.into_iter().chain(profile.phone.map(|number| number.0)) {
-                if let Some(found) = holders.get_mut(&spelling) {
-                    found.insert(id.clone());
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Like [`Self::holders_of`], but an unreadable profile fails only its own address.
+    /// Like [`holders_of`], but an unreadable profile fails only its own address.
     async fn holders_of_each(&self, owner: &Owner, addresses: &[&str]) -> Vec<Result<Vec<String>>> {
-        match self.holders_of(owner, addresses).await {
+        match holders_of(&*self.store, owner, addresses).await {
             Ok(holders) => holders.into_iter().map(Ok).collect(),
             Err(StoreError::Corrupt(_) | StoreError::Newer(_)) if addresses.len() > 1 => {
                 let mut results = Vec::new();
                 for address in addresses.chunks(1) {
-                    results.push(self.holders_of(owner, address).await.map(|holders| holders.concat()));
+                    results.push(holders_of(&*self.store, owner, address).await.map(|holders| holders.concat()));
                 }
                 results
             }
@@ -120,7 +130,7 @@ impl RecipientService {
 }
 
 /// A guest stands for whoever has the address, so it counts only while nobody else does.
-fn without_replaced_guests(mut ids: Vec<String>) -> Vec<String> {
+pub(crate) fn without_replaced_guests(mut ids: Vec<String>) -> Vec<String> {
     if !ids.iter().all(|id| is_guest(id)) {
         ids.retain(|id| !is_guest(id));
     }

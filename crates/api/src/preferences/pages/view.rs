@@ -113,7 +113,8 @@ impl<'a> RecipientPage<'a> {
     }
 
     async fn load_controls(&self) -> Option<Controls<'_>> {
-        let snapshot = self.api.call_store_raw("preferences", self.api.deps.preferences.snapshot(&self.scope)).await;
+        let read = self.api.deps.preferences.link_snapshot(&self.link, &self.scope);
+        let snapshot = self.api.call_store_raw("preferences", read).await;
         let sender = self.brand.as_ref().map(|brand| &brand.name).or(self.link.brand.as_ref());
         Some(Controls {
             link: &self.link,

@@ -1,0 +1,76 @@
+//! An email to an address alone is stopped by the opt-outs of the recipients who have the address, so the pages that it
+//! links to show and undo those too.
+
+use belfry_core::crypto::links::LinkPayload;
+use belfry_core::ports::preferences::{RecipientRef, SET_ON_PREFERENCES_PAGE};
+use belfry_core::ports::suppressions::SuppressionEntry;
+use belfry_domain::ChannelKind;
+use belfry_domain::admission::HolderConsent;
+use belfry_domain::precedence::MessageKind;
+use futures::future::try_join_all;
+
+use super::snapshot::Snapshot;
+use super::{PreferenceScope, PreferenceService, Result};
+use crate::recipients::holders::{holders_of, without_replaced_guests};
+
+/// A stored recipient who has the address of a link.
+pub(super) struct Holder {
+    id: String,
+    consent: HolderConsent,
+}
+
+fn holder_scope(link: &LinkPayload, id: &str) -> PreferenceScope {
+    PreferenceScope { recipient: Some(id.to_owned()), ..PreferenceScope::of_link(link) }
+}
+
+impl Snapshot<'_> {
+    /// Whether the address has holders, and all of them have turned these messages off.
+    pub(super) fn is_stopped_by_holders(&self, kind: MessageKind<'_>, channel: ChannelKind) -> bool {
+        let subject = self.subject(kind, channel);
+        channel == ChannelKind::Email
+            && !self.holders.is_empty()
+            && self.catalog.policy.offers_unsubscribe(kind.class)
+            && self.holders.iter().all(|holder| holder.consent.has_opted_out(self.precedence(kind), &subject, self.now))
+    }
+}
+
+impl PreferenceService {
+    /// Like [`Self::snapshot`] for the link's `scope`, with the holders of the link's address.
+    pub async fn link_snapshot<'a>(&self, link: &LinkPayload, scope: &'a PreferenceScope) -> Result<Snapshot<'a>> {
+        let mut snapshot = self.snapshot(scope).await?;
+        if let Some(email) = link.email.as_deref() {
+            let ids = holders_of(&*self.recipients, &scope.owner, &[email]).await?.concat();
+            let reads = Vec::from_iter(without_replaced_guests(ids).into_iter().map(|id| self.load_holder(link, id)));
+            snapshot.holders = try_join_all(reads).await?;
+        }
+        Ok(snapshot)
+    }
+
+    async fn load_holder(&self, link: &LinkPayload, id: String) -> Result<Holder> {
+        let scope = holder_scope(link, &id);
+        let record = self.current(&RecipientRef { owner: link.owner(), recipient: id.clone() }).await?;
+        let unsubscribes = self.load_suppressions(&scope, &[]).await?;
+        let consent = HolderConsent {
+            preferences: record.map(|record| record.preferences).unwrap_or_default(),
+            unsubscribes: unsubscribes.iter().map(SuppressionEntry::to_rule).collect(),
+        };
+        Ok(Holder { id, consent })
+    }
+
+    /// Turns this email on for each holder, if their opt-outs stop it.
+    pub(super) async fn resubscribe_holders(
+        &self,
+        link: &LinkPayload,
+        snapshot: &Snapshot<'_>,
+        kind: MessageKind<'_>,
+    ) -> Result<()> {
+        if snapshot.is_stopped_by_holders(kind, ChannelKind::Email) {
+            for holder in &snapshot.holders {
+                let scope = holder_scope(link, &holder.id);
+                let own_snapshot = self.snapshot(&scope).await?;
+                self.resubscribe(&own_snapshot, kind, ChannelKind::Email, SET_ON_PREFERENCES_PAGE).await?;
+            }
+        }
+        Ok(())
+    }
+}
