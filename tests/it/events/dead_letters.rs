@@ -36,6 +36,21 @@ fn run_cli(server: &LiveServer, args: &str) -> String {
 }
 
 #[test]
+fn a_preview_counts_the_opt_out_of_the_recipient_who_has_the_address() {
+    on_both_stores("", |server| {
+        for name in ["ann", "bob"] {
+            let mut request = email_request(&format!("{name}+sim-permanent"));
+            request["class"] = json!("marketing");
+            assert_eq!(server.wait_until_terminal(&server.send(name, &request))["state"], "failed");
+            server.put(&format!("/v1/recipients/{name}"), &request["to"]);
+        }
+        server.put("/v1/preferences/ann", &json!({"every": {"all": false}}));
+        let preview = server.get(&create_redrive(server, "k", &json!({})))["preview"].take();
+        assert_eq!([&preview["safe"], &preview["suppressed"]], [1, 1], "{preview}");
+    });
+}
+
+#[test]
 fn a_preview_counts_each_kind_and_only_the_previewed_set_is_redriven() {
     let broker = RedisServer::start_default();
     let class_and_cap_config = "[classes.receipt]\ncaps = ['one']\n[classes.security]\nresend_limit = 0\n\

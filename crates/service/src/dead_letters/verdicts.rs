@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use belfry_core::policy::consent::ConsentQuery;
+use belfry_core::policy::holders::HolderSource as _;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::caps::CapStore;
 use belfry_core::ports::deliveries::Owner;
@@ -12,6 +13,7 @@ use belfry_domain::notification::Notification;
 use belfry_domain::redrive::RedriveVerdict;
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Delivery, UnixMs};
+use belfry_request::phone;
 use belfry_templates::inputs::RenderInputs;
 use futures::future::try_join_all;
 
@@ -23,7 +25,13 @@ use crate::events::is_expired;
 pub(super) const MAX_CONCURRENT_DEAD_LETTERS: usize = 8;
 
 /// The verdicts on a dead letter considered in isolation, and the provider calls that redriving it would cause.
-type DeadLetterEvaluation = (BTreeSet<RedriveVerdict>, Vec<(Delivery, Notification)>);
+type DeadLetterEvaluation = (BTreeSet<RedriveVerdict>, Vec<ProviderCall>);
+
+struct ProviderCall {
+    delivery: Delivery,
+    notification: Notification,
+    consent_query: ConsentQuery,
+}
 
 /// What an evaluation needs beside the service.
 #[derive(Clone, Copy)]
@@ -53,7 +61,7 @@ impl DeadLetterService {
         let calls = evaluations
             .iter()
             .flat_map(|(_, calls)| calls)
-            .map(|(delivery, notification)| Some((delivery, notification)))
+            .map(|call| Some((&call.delivery, &call.notification)))
             .collect();
         let mut cap_full_flags = check_caps_full(&(self.platform.policy)(), caps, calls).await?.into_iter();
         let all_verdicts = evaluations.into_iter().map(|(mut verdicts, calls)| {
@@ -75,9 +83,9 @@ impl DeadLetterService {
             DeadLetter::Event(event) => self.evaluate_dead_event(owner, event).await?,
             DeadLetter::Delivery(delivery, notification) if delivery.state.name() == StateName::Expired => {
                 match self.evaluate_expired(owner, delivery, notification, restored_at).await? {
-                    None => (BTreeSet::new(), vec![(*delivery.clone(), *notification.clone())]),
-                    Some(verdict @ RedriveVerdict::MayRepeat) => {
-                        ([verdict].into(), vec![(*delivery.clone(), *notification.clone())])
+                    verdict @ (None | Some(RedriveVerdict::MayRepeat)) => {
+                        let inputs = self.deliveries.get_inputs(notification.id).await?.unwrap_or_default();
+                        (BTreeSet::from_iter(verdict), vec![self.provider_call(delivery, notification, &inputs)])
                     }
                     Some(verdict) => single_verdict(verdict),
                 }
@@ -96,18 +104,18 @@ impl DeadLetterService {
                     .await?
                     .filter(|inputs| !RenderInputs::json_has_code(inputs))
                 {
-                    Some(_) => (
+                    Some(inputs) => (
                         conditions.into_iter().filter_map(|(applies, verdict)| applies.then_some(verdict)).collect(),
-                        vec![(*delivery.clone(), *notification.clone())],
+                        vec![self.provider_call(delivery, notification, &inputs)],
                     ),
                     None => single_verdict(RedriveVerdict::Impossible),
                 }
             }
         };
         let (has_calls, mut allowed_calls) = (!calls.is_empty(), Vec::new());
-        for (delivery, notification) in calls {
-            if !self.is_blocked_by_consent(&delivery, &notification).await? {
-                allowed_calls.push((delivery, notification));
+        for call in calls {
+            if !self.is_blocked_by_consent(&call).await? {
+                allowed_calls.push(call);
             }
         }
         verdicts.extend((has_calls && allowed_calls.is_empty()).then_some(RedriveVerdict::Suppressed));
@@ -136,19 +144,30 @@ impl DeadLetterService {
                 .get(&notification.class)
                 .is_some_and(|class| is_expired(class, due_at, notification.created_at));
             verdicts.extend(has_expired.then_some(RedriveVerdict::Expired));
-            calls.extend(new_notification.deliveries.into_iter().map(|delivery| (delivery, notification.clone())));
+            for delivery in &new_notification.deliveries {
+                calls.push(self.provider_call(delivery, &notification, &new_notification.inputs));
+            }
         }
         Ok((verdicts, calls))
     }
 
-    async fn is_blocked_by_consent(&self, delivery: &Delivery, notification: &Notification) -> Result<bool> {
+    /// Describes a call with the consent lookup that a worker would make for it.
+    fn provider_call(&self, delivery: &Delivery, notification: &Notification, inputs: &str) -> ProviderCall {
+        let policy = (self.platform.policy)();
+        let is_required = policy.classes.get(&notification.class).is_some_and(|class| class.required);
+        let mut consent_query = ConsentQuery::new(delivery, notification, is_required)
+            .with_phone_hashes(|| phone::hashes_in_inputs(&self.platform.secret, inputs));
+        if policy.offers_unsubscribe(&notification.class) {
+            consent_query.include_holders(self.directory.recipients.address_sent_alone(delivery, notification, inputs));
+        }
+        ProviderCall { delivery: delivery.clone(), notification: notification.clone(), consent_query }
+    }
+
+    async fn is_blocked_by_consent(&self, call: &ProviderCall) -> Result<bool> {
+        let ProviderCall { delivery, notification, consent_query } = call;
         let policy = (self.platform.policy)();
         let Some(class) = policy.classes.get(&notification.class) else { return Ok(false) };
-        let consent = self
-            .directory
-            .load_consent(vec![ConsentQuery::new(delivery, notification, class.required)])
-            .await
-            .remove(0)?;
+        let consent = self.directory.load_consent(vec![consent_query.clone()]).await.remove(0)?;
         let subject = CallSubject::from_delivery(delivery, notification, class);
         let admission = AdmissionContext {
             subject,
