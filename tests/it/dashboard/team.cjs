@@ -211,13 +211,17 @@ async function announcesToSomeRecipients(stage) {
   await sees("No recipient has the attribute “Plan”.");
   await stage.picture("announcement-unknown-attribute");
   await click("Continue");
+  await sees("which no recipient has; did you mean");
+  await field("Field").fill("tier");
+  await click("Continue");
   await sees("The rule may select the wrong people");
-  await sees("Selected if the recipient’s Plan is not “Pro”.");
+  await sees("Selected if the recipient’s tier is not “Pro”.");
   await page.getByRole("group", { name: "Sample people" }).getByText("Not set").first().waitFor();
   await sees("Of 12 rows");
   assert(await page.getByRole("button", { name: "Start broadcast" }).isDisabled());
   await stage.picture("announcement-doubtful-rule");
   await click(/^Back$/);
+  await field("Field").fill("Plan");
   await click("Use “plan”");
   await sees("No recipient has the value “Pro”.");
   const suggestions = (label) =>

@@ -1,5 +1,5 @@
 //! Finds the mistakes in an audience's rule that only the stored recipients reveal, such as an attribute that nobody
-//! has. A rule with such a mistake is valid, but `Plan != "pro"` selects everybody. No warning quotes a stored value.
+//! has. A rule with such a mistake is valid, but `paln != "pro"` selects everybody. No warning quotes a stored value.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +25,10 @@ pub(super) struct RuleCheck {
 #[derive(Default)]
 struct AttributeCheck {
     has_holder: bool,
+    /// The name's comparison key, if the condition reads the attribute. It can then be true for someone who lacks it.
+    condition_key: Option<String>,
+    /// The number of recipients who were left out because they have the attribute in another spelling.
+    left_out_count: u64,
     tests: Vec<TestCheck>,
 }
 
@@ -48,8 +52,13 @@ impl RuleCheck {
         for (name, value) in &filter.attributes {
             add(name.clone(), Some(AttributeTest::EqualsText(value.clone())));
         }
-        for attribute in filter.condition.as_deref().map(attribute_uses).unwrap_or_default() {
-            add(attribute.name, attribute.test);
+        let uses = filter.condition.as_deref().map(attribute_uses).unwrap_or_default();
+        for attribute in &uses {
+            add(attribute.name.clone(), attribute.test.clone());
+        }
+        for attribute in uses {
+            let key = comparison_key(&attribute.name);
+            attributes.entry(attribute.name).or_default().condition_key = Some(key);
         }
         Self { attributes, known_names: BTreeSet::new() }
     }
@@ -69,10 +78,33 @@ impl RuleCheck {
         }
     }
 
+    /// Whether the condition has missed one of this recipient's attributes, because it is spelled differently. If so,
+    /// counts them as left out.
+    pub fn leaves_out(&mut self, profile: &Profile) -> bool {
+        let has_other_spelling = |key: &String| {
+            profile.attributes.keys().any(|own| !self.attributes.contains_key(own) && comparison_key(own) == *key)
+        };
+        let missed = self.attributes.iter().find(|(name, attribute)| {
+            !profile.attributes.contains_key(*name) && attribute.condition_key.as_ref().is_some_and(has_other_spelling)
+        });
+        let Some(name) = missed.map(|(name, _)| name.clone()) else { return false };
+        self.attributes.entry(name).or_default().left_out_count += 1;
+        true
+    }
+
+    /// Describes an attribute of the condition that recipients have only in another spelling.
+    pub fn misspelling(&self) -> Option<String> {
+        let unknown = self.attributes.iter().filter(|(_, attribute)| !attribute.has_holder);
+        unknown.filter(|(_, attribute)| attribute.condition_key.is_some()).find_map(|(name, _)| {
+            let other = self.other_spelling(name)?;
+            Some(format!("reads the attribute `{name}`, which no recipient has; did you mean `{other}`?"))
+        })
+    }
+
     pub fn warnings(&self) -> Vec<AudienceWarning> {
         let mut warnings = Vec::new();
         for (name, attribute) in &self.attributes {
-            warnings.extend(self.name_warning(name, attribute.has_holder).map(|detail| warning(0, detail)));
+            warnings.extend(self.name_warning(name, attribute).map(|detail| warning(attribute.left_out_count, detail)));
             if attribute.has_holder {
                 warnings.extend(attribute.tests.iter().filter_map(|test| test.warning(name)));
             }
@@ -81,16 +113,28 @@ impl RuleCheck {
         warnings
     }
 
-    fn name_warning(&self, name: &str, has_holder: bool) -> Option<String> {
+    fn unread_names(&self) -> impl Iterator<Item = &str> {
+        self.known_names.iter().map(String::as_str).filter(|known| !self.attributes.contains_key(*known))
+    }
+
+    /// Returns a stored name that differs from `name` only in case or separators, and that the rule does not read.
+    fn other_spelling(&self, name: &str) -> Option<&str> {
         let key = comparison_key(name);
-        let unread_names =
-            || self.known_names.iter().map(String::as_str).filter(|known| !self.attributes.contains_key(*known));
-        let other_spelling = unread_names().find(|known| comparison_key(known) == key);
-        if has_holder {
+        self.unread_names().find(|known| comparison_key(known) == key)
+    }
+
+    fn name_warning(&self, name: &str, attribute: &AttributeCheck) -> Option<String> {
+        let other_spelling = self.other_spelling(name);
+        if attribute.left_out_count > 0 {
+            let other = other_spelling.map_or_else(|| "another spelling".to_owned(), |other| format!("`{other}`"));
+            let recipients = plural(attribute.left_out_count, "recipient", "recipients");
+            return Some(format!("not selected: {recipients} with {other} instead of `{name}`"));
+        }
+        if attribute.has_holder {
             return other_spelling
                 .map(|other| format!("some recipients have `{other}`, which is not the same as `{name}`"));
         }
-        let suggestion = other_spelling.or_else(|| closest_match(name, unread_names()));
+        let suggestion = other_spelling.or_else(|| closest_match(name, self.unread_names()));
         let suggestion = suggestion.map(|known| format!("; did you mean `{known}`?")).unwrap_or_default();
         Some(format!("no recipient has the attribute `{name}`{suggestion}"))
     }

@@ -45,6 +45,7 @@ request! {
         /// Selects recipients that have all of these attributes with exactly these values.
         attributes: Field<BTreeMap<String, String>> = custom(Kind::ScalarMap, read_conditions),
         /// Selects recipients for whom this condition is true. It is written as in a workflow, and reads `recipient`.
+        /// It is refused if recipients have one of its attributes only with other case or separators.
         r#if: Field<String> = text(MAX_CONDITION_CHARS).then(check_condition).example("recipient.attributes.orders >= 3"),
         /// Selects this topic's subscribers, except those who have muted it. Cannot be combined with the other fields.
         /// The broadcast takes the topic's brand.
@@ -242,21 +243,24 @@ impl BroadcastService {
             page.recipients.iter().for_each(|(_, profile)| rule_check.observe(profile));
             page.recipients.retain(|(_, profile)| filter.matches(profile));
             let answers = self.evaluate_condition(owner, filter, &page.recipients).await?;
-            for (position, ((recipient_id, _), answer)) in
+            for (position, ((recipient_id, profile), answer)) in
                 (progress.checked + 1..).zip(page.recipients.into_iter().zip(answers))
             {
                 match answer {
-                    Ok(true) => {
+                    Ok(true) if !rule_check.leaves_out(&profile) => {
                         progress.selected += 1;
                         upload.add_row(&recipient_row(progress.selected, recipient_id)).await?;
                     }
-                    Ok(false) => {}
+                    Ok(_) => {}
                     Err(error) => warn_of_skipped(&mut upload.selection_warnings, position, &error),
                 }
             }
             progress.checked += page_len;
             cursor = page.next_cursor;
             if cursor.is_none() {
+                if let Some(detail) = rule_check.misspelling() {
+                    return Err(condition_error(detail));
+                }
                 upload.selection_warnings.extend(rule_check.warnings());
                 return upload.complete().await;
             }
