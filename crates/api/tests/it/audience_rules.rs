@@ -1,12 +1,17 @@
 //! What tells a sender who is in an audience: consent values, warnings about a rule, suggestions and sample people.
 
+use std::time::Duration;
+
 use belfry_admin::users::Role;
+use belfry_core::ports::api_keys::KeyPermission;
+use belfry_core::ports::clock::Clock as _;
+use belfry_core::ports::deliveries::{DeliveryStore as _, PurgeRequest};
 use belfry_core::store_format::StoreFormat;
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::broadcasts::{CSV, broadcast_request, create_broadcast, get_broadcast, upload};
-use crate::test_app::{TestApp, TestAppOptions};
+use crate::test_app::{DAY, TestApp, TestAppOptions};
 use crate::test_dashboard::dashboard_app;
 
 async fn store_people(app: &TestApp) {
@@ -82,7 +87,7 @@ async fn a_selection_warns_of_a_rule_that_cannot_mean_what_it_says() {
         (json!({}), 4, None),
         (condition("plan != 'pro'"), 3, None),
         (condition("app < '2.5.0'"), 1, None),
-        (condition("Plan != 'pro'"), 4, Some("no recipient has the attribute `Plan`; did you mean `plan`?")),
+        (condition("plam != 'pro'"), 4, Some("no recipient has the attribute `plam`; did you mean `plan`?")),
         (json!({"attributes": {"paln": "pro"}}), 0, Some("did you mean `plan`?")),
         (condition("plan != 'Pro'"), 4, Some("`plan` of 1 recipient differs from \"Pro\" only in upper or lower case")),
         (condition("plan not in ['free', 'gold']"), 1, Some("no recipient has the value \"gold\" in `plan`")),
@@ -100,6 +105,56 @@ async fn a_selection_warns_of_a_rule_that_cannot_mean_what_it_says() {
         );
         assert_eq!(details.len(), usize::from(warning.is_some()), "{rule}: {details:?}");
         assert!(warning.is_none_or(|warning| details[0].contains(warning)), "{rule}: {details:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_condition_selects_nobody_whose_attribute_it_has_misspelt() {
+    let app = TestApp::new().await;
+    store_people(&app).await;
+    let path = create_broadcast(&app, "k", &broadcast_request()).await;
+    for name in ["Plan", "p_lan"] {
+        let rule = json!({"recipients": {"if": format!("recipient.attributes.{name} != 'pro'")}});
+        let response = app.request(Method::PUT, &format!("{path}/audience")).json(&rule).send().await;
+        assert!(response.status == 422 && response.text.contains("did you mean `plan`?"), "{}", response.text);
+    }
+
+    let eve = json!({"email": "eve@example.com", "attributes": {"Plan": "pro"}});
+    assert!(app.request(Method::PUT, "/v1/recipients/eve").json(&eve).send().await.status.is_success());
+    let path = create_broadcast(&app, "mixed", &broadcast_request()).await;
+    let taken = select(&app, &path, &json!({"if": "recipient.attributes.plan != 'pro'"})).await;
+    assert_eq!(taken["broadcast"]["rows"], 3);
+    assert_eq!(taken["warnings"][0]["detail"], "not selected: 1 recipient with `Plan` instead of `plan`");
+    let both = json!({"if": "recipient.attributes.plan == 'pro' or recipient.attributes.Plan == 'pro'"});
+    assert_eq!(select(&app, &path, &both).await["broadcast"]["rows"], 2);
+}
+
+#[tokio::test]
+async fn an_erasure_rewrites_stored_rules_and_consent_values_and_both_expire() {
+    let mut app = TestApp::new().await;
+    app.api_key = app.create_api_key("acme", "live", "main", &KeyPermission::ALL).await;
+    store_people(&app).await;
+    let selected = create_broadcast(&app, "rule", &broadcast_request()).await;
+    let rule = |id: &str, email: &str| json!({"if": format!("recipient.id not in ['{id}', 'bob'] and recipient.attributes.manager != \"{email}\"")});
+    select(&app, &selected, &rule("ann", "ann@example.com")).await;
+    let uploaded = create_broadcast(&app, "file", &broadcast_request()).await;
+    upload(&app, &uploaded, CSV, "email,status\ncy@example.com,ann\ndi@example.com,shipped\n").await;
+    let notes = async |path: &str| get_broadcast(&app, path).await["audience"].take();
+    assert!(notes(&selected).await["warnings"].to_string().contains("ann@example.com"));
+
+    let subject = json!({"recipient": "ann"});
+    while app.request(Method::POST, "/v1/erasures").json(&subject).send().await.json()["done"] == false {}
+    let rewritten = notes(&selected).await;
+    assert_eq!(rewritten["recipients"], rule("(erased)", "(erased)"));
+    assert!(!rewritten.to_string().contains("ann@"), "{rewritten}");
+    let values = notes(&uploaded).await["consent"].take();
+    assert_eq!([&values[0]["value"], &values[0]["key"], &values[1]["value"]], ["(erased)", "status:*", "shipped"]);
+
+    for (days, is_kept) in [(29, true), (2, false)] {
+        app.clock.advance(days * DAY);
+        let purge = PurgeRequest { now: app.clock.now(), record_retention: Duration::ZERO, limit: 100 };
+        app.store.purge(purge).await.unwrap();
+        assert_eq!([notes(&selected).await.is_object(), notes(&uploaded).await.is_object()], [is_kept; 2]);
     }
 }
 

@@ -9,6 +9,7 @@ pub mod fan_out;
 pub mod file;
 pub mod preview;
 mod profile_data;
+mod redaction;
 pub mod request;
 pub mod row;
 pub mod row_service;
@@ -168,7 +169,7 @@ impl BroadcastService {
             else {
                 return Ok(CreateBroadcastOutcome::TooMany);
             };
-            self.store.remove_broadcast(&oldest).await?;
+            self.remove_with_notes(&oldest).await?;
         }
         Ok(CreateBroadcastOutcome::TooMany)
     }
@@ -225,7 +226,7 @@ impl BroadcastService {
     pub async fn abort_all(&self, owner: &Owner) -> Result<(), StoreError> {
         for broadcast in self.list(owner).await? {
             if broadcast.is_finished() && !broadcast.needs_worker() {
-                self.store.remove_broadcast(&broadcast).await?;
+                self.remove_with_notes(&broadcast).await?;
             } else {
                 self.execute_command(owner, broadcast.id, BroadcastCommand::Abort).await?;
             }

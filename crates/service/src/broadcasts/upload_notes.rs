@@ -1,10 +1,12 @@
 //! What is known about an upload besides its rows: how far a selection has come, and the warnings that must be seen
-//! before the start. They hold no address from the audience, and are kept beside the broadcast, so that earlier
-//! releases can read that.
+//! before the start. They hold no address from the audience, though a rule may name one. They are kept beside the
+//! broadcast, so that earlier releases can read that.
 
-use belfry_core::crypto::vault::Document;
+use belfry_core::crypto::vault::{Document, Vault};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::broadcast_owner;
+use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::store_deadline;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::broadcast::{ABANDON_TIMEOUT, Broadcast, BroadcastState, RowProblem};
 use belfry_domain::{Key, UnixMs};
@@ -13,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::BroadcastService;
 use super::file::AudienceWarning;
+use super::redaction::NamesPerson;
 use super::stored_audience::RecipientFilter;
 
 /// How far a selection of stored recipients has come.
@@ -61,7 +64,49 @@ impl NotesKey {
     }
 }
 
+/// Returns the keys of all of a broadcast's uploads, including those that a later one has replaced.
+fn all_keys(broadcast: &Broadcast) -> Vec<Key> {
+    (1..=broadcast.upload_count).map(|upload_number| NotesKey::new(broadcast, upload_number).0).collect()
+}
+
+/// Removes a person from the notes of these broadcasts.
+pub(crate) async fn erase_from_notes(
+    vault: &Vault,
+    broadcasts: &[Broadcast],
+    names_person: NamesPerson<'_>,
+) -> Result<(), StoreError> {
+    let redact = |stored: &mut Option<StoredNotes>| {
+        if let Some(stored) = stored {
+            stored.notes.redact(names_person);
+        }
+    };
+    let keys = Vec::from_iter(broadcasts.iter().flat_map(all_keys));
+    for batch in keys.chunks(MAX_BATCH_ITEMS) {
+        let lookups = vault.get_each::<StoredNotes>(batch.to_vec()).await;
+        for (key, lookup) in batch.iter().copied().zip(lookups) {
+            let Some(stored) = lookup.or_else(StoreError::absent_if_missing_key)? else { continue };
+            let mut redacted = stored.notes.clone();
+            redacted.redact(names_person);
+            if redacted != stored.notes {
+                vault.replace(key.into(), redact).await?;
+                store_deadline::renew();
+            }
+        }
+        store_deadline::renew();
+    }
+    Ok(())
+}
+
 impl BroadcastService {
+    /// Deletes a broadcast. Its notes go first, because an erasure finds them only through it.
+    pub(super) async fn remove_with_notes(&self, broadcast: &Broadcast) -> Result<(), StoreError> {
+        for key in all_keys(broadcast) {
+            self.platform.vault.remove(key.into()).await?;
+            store_deadline::renew();
+        }
+        self.store.remove_broadcast(broadcast).await.map(drop)
+    }
+
     pub(super) async fn write_notes(&self, key: NotesKey, notes: &UploadNotes) -> Result<(), StoreError> {
         let mut notes = notes.clone();
         if !self.platform.format.allows(StoreFormat::V0_5).await? {

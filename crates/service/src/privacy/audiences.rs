@@ -1,14 +1,17 @@
-//! Erases a person's rows from the audiences of broadcasts. There is no index, so every chunk is scanned.
+//! Erases a person's rows from the audiences of broadcasts, and their id and addresses from the stored rules. There is
+//! no index, so every chunk is scanned.
 
 use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::ChunkId;
 use belfry_core::store_deadline;
 use belfry_domain::BroadcastId;
+use belfry_domain::broadcast::Broadcast;
 use serde_json::json;
 
 use super::Result;
 use super::erasure::ErasureStep;
 use crate::broadcasts::row::AudienceRow;
+use crate::broadcasts::upload_notes::erase_from_notes;
 
 const CHUNKS_PER_STEP: usize = 64;
 const MAX_SWAP_ATTEMPTS: usize = 16;
@@ -16,12 +19,26 @@ const MAX_SWAP_ATTEMPTS: usize = 16;
 /// A broadcast and the number of one of its uploads.
 type UploadId = (BroadcastId, u32);
 
+/// Returns the audiences and the uploads in progress, in order, each with its number of chunks.
+fn list_uploads(broadcasts: &[Broadcast]) -> Vec<(UploadId, u32)> {
+    let mut uploads = Vec::new();
+    for broadcast in broadcasts {
+        let id = broadcast.id;
+        uploads.extend(broadcast.audience.map(|audience| ((id, audience.upload_number), audience.chunk_count)));
+        uploads.extend(broadcast.upload.map(|upload| ((id, upload.number), upload.reserved_chunks)));
+    }
+    uploads.sort_unstable();
+    uploads
+}
+
 impl ErasureStep<'_> {
     /// Scans some chunks, starting at `cursor`. Returns the next cursor, or `None` after the last chunk.
     pub async fn erase_audiences(&self, cursor: Option<&str>) -> Result<Option<String>> {
         let start: Option<(UploadId, u32)> = cursor.and_then(|text| serde_json::from_str(text).ok());
         let mut scanned_count = 0;
-        for (upload, chunk_count) in self.list_uploads().await? {
+        let mut broadcasts = self.privacy.broadcasts.list_broadcasts(&self.owner).await?;
+        broadcasts.retain(|broadcast| self.erased_at.is_none_or(|erased_at| broadcast.created_at <= erased_at));
+        for (upload, chunk_count) in list_uploads(&broadcasts) {
             let first_index = match start {
                 Some((start_upload, _)) if upload < start_upload => continue,
                 Some((start_upload, index)) if upload == start_upload => index,
@@ -36,21 +53,14 @@ impl ErasureStep<'_> {
                 scanned_count += 1;
             }
         }
+        self.erase_rules(&broadcasts).await?;
         Ok(None)
     }
 
-    /// Returns the audiences and the uploads in progress, in order, each with its number of chunks.
-    async fn list_uploads(&self) -> Result<Vec<(UploadId, u32)>> {
-        let mut uploads = Vec::new();
-        for broadcast in self.privacy.broadcasts.list_broadcasts(&self.owner).await? {
-            if self.erased_at.is_none_or(|erased_at| broadcast.created_at <= erased_at) {
-                let id = broadcast.id;
-                uploads.extend(broadcast.audience.map(|audience| ((id, audience.upload_number), audience.chunk_count)));
-                uploads.extend(broadcast.upload.map(|upload| ((id, upload.number), upload.reserved_chunks)));
-            }
-        }
-        uploads.sort_unstable();
-        Ok(uploads)
+    async fn erase_rules(&self, broadcasts: &[Broadcast]) -> Result<()> {
+        let names_person =
+            |text: &str| self.subject.recipient.as_deref() == Some(text) || self.is_addressed_to_subject(&json!(text));
+        erase_from_notes(&self.privacy.platform.vault, broadcasts, &names_person).await
     }
 
     async fn erase_rows(&self, chunk: ChunkId) -> Result<()> {
