@@ -175,6 +175,9 @@ fn a_keyword_still_acts_and_an_erasure_deletes_unpublished_replies() {
     replies.reply("SM2", ANN_PHONE, MAIN_SENDER, "Yes");
     assert_eq!(suppression_count(), 0);
 
+    replies.reply("SM5", ANN_PHONE, MAIN_SENDER, "Stop by at five");
+    assert_eq!(suppression_count(), 1);
+
     replies.reply("SM3", BOB_PHONE, MAIN_SENDER, "Forget me");
     assert_eq!(replies.stored_texts(BOB_PHONE), ["Forget me"]);
     let erasure = wait_until("the erasure ends", Duration::from_secs(60), || {
@@ -186,7 +189,7 @@ fn a_keyword_still_acts_and_an_erasure_deletes_unpublished_replies() {
     replies.reply("SM4", BOB_PHONE, MAIN_SENDER, "Really");
     let events = replies.publish();
     let keywords = Vec::from_iter(events.iter().map(|event| json!([event["data"]["text"], event["data"]["keyword"]])));
-    assert_eq!(keywords, [json!(["Cancel", "stop"]), json!(["Yes", "start"])]);
+    assert_eq!(keywords, [json!(["Cancel", "stop"]), json!(["Stop by at five", "stop"]), json!(["Yes", "start"])]);
 }
 
 #[test]

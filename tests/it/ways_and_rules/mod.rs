@@ -62,7 +62,9 @@ impl Cell {
                 | Rule::MissingChannel
                 | Rule::OneApp
                 | Rule::LiveActivity
-                | Rule::UnreadBadge,
+                | Rule::UnreadBadge
+                | Rule::BadgeOnly
+                | Rule::SilentPush,
             ) => Some("SMTP carries only email"),
             (Way::Smtp, Rule::Workspace) => Some("an email has no header that names a brand"),
             (Way::Reminder, Rule::QuietHours) => Some("quiet hours do not hold a message past its `expires_at`"),
@@ -139,14 +141,17 @@ fn wait_until_decided(server: &LiveServer, id: &str) {
 
 fn write_template(dir: &TempDir) {
     let files = json!({
-        "meta.toml": "description = 'News'\nchannels = ['email', 'fcm']\nlocale = 'en'\n",
+        "meta.toml": "description = 'News'\nchannels = ['email', 'fcm', 'web_push']\nlocale = 'en'\n",
         "subject.txt": "News",
         "text.txt": "{% if belfry.unsubscribe_url %}{{ belfry.unsubscribe_url }}{% endif %}",
         "sample.json": "{}",
     });
-    for (template, push) in
-        [("news", r#"{"title": "News"}"#), ("badge", r#"{"title": "News", "badge_from": "unread"}"#)]
-    {
+    for (template, push) in [
+        ("news", r#"{"title": "News"}"#),
+        ("badge", r#"{"title": "News", "badge_from": "unread"}"#),
+        ("count", r#"{"badge": 3}"#),
+        ("silent", r#"{"silent": true, "data": {"sync": "1"}}"#),
+    ] {
         let folder = dir.path().join("templates").join(template);
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(folder.join("push.json"), push).unwrap();

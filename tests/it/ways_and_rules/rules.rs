@@ -25,6 +25,9 @@ pub enum Rule {
     OneApp,
     LiveActivity,
     UnreadBadge,
+    /// Browsers are left out of this push and the next, because they would display nothing.
+    BadgeOnly,
+    SilentPush,
     MissingChannel,
     Workspace,
     OtherWorkspace,
@@ -38,7 +41,7 @@ pub enum Rule {
 }
 
 impl Rule {
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 23] = [
         Self::OptOut,
         Self::LateOptOut,
         Self::Suppression,
@@ -53,6 +56,8 @@ impl Rule {
         Self::OneApp,
         Self::LiveActivity,
         Self::UnreadBadge,
+        Self::BadgeOnly,
+        Self::SilentPush,
         Self::MissingChannel,
         Self::Workspace,
         Self::OtherWorkspace,
@@ -71,16 +76,25 @@ impl Rule {
 
     pub fn channels(self) -> &'static [&'static str] {
         match self {
-            Self::CapAcrossDevices | Self::ChangedDevice | Self::OneApp | Self::LiveActivity | Self::UnreadBadge => {
-                &["push"]
-            }
+            Self::CapAcrossDevices
+            | Self::ChangedDevice
+            | Self::OneApp
+            | Self::LiveActivity
+            | Self::UnreadBadge
+            | Self::BadgeOnly
+            | Self::SilentPush => &["push"],
             Self::MissingChannel => &["push", "email"],
             _ => &["email"],
         }
     }
 
     pub fn template(self) -> &'static str {
-        if self == Self::UnreadBadge { "badge" } else { "news" }
+        match self {
+            Self::UnreadBadge => "badge",
+            Self::BadgeOnly => "count",
+            Self::SilentPush => "silent",
+            _ => "news",
+        }
     }
 
     pub fn app(self) -> Option<&'static str> {
@@ -101,7 +115,7 @@ impl Rule {
             Self::ChangedAddress => &["new-email"],
             Self::CapAcrossDevices => &["phone", "tablet"],
             Self::ChangedDevice | Self::OneApp => &["new-phone"],
-            Self::LiveActivity | Self::UnreadBadge => &["phone"],
+            Self::LiveActivity | Self::UnreadBadge | Self::BadgeOnly | Self::SilentPush => &["phone"],
             Self::OptOut
             | Self::LateOptOut
             | Self::Suppression
@@ -166,6 +180,10 @@ impl Cell {
                 self.register(server, "phone");
                 self.add_unread_message(server);
             }
+            Rule::BadgeOnly | Rule::SilentPush => {
+                self.register(server, "phone");
+                self.register_browser(server);
+            }
             Rule::OneApp => {
                 self.register_as(server, "phone", json!({"kind": "fcm", "app": "courier"}));
                 self.register_as(server, "tablet", json!({"kind": "fcm", "app": "shop"}));
@@ -208,6 +226,11 @@ impl Cell {
                 let notification = server.get(&format!("/v1/notifications/{id}"));
                 assert_eq!(notification["deliveries"].as_array().unwrap().len(), 1, "{self:?}");
             }
+            Rule::BadgeOnly | Rule::SilentPush => {
+                let notification = server.get(&format!("/v1/notifications/{id}"));
+                assert_eq!(notification["deliveries"].as_array().unwrap().len(), 1, "{self:?}");
+                assert_eq!(notification["skipped_channels"]["web_push"], "unsupported", "{self:?}");
+            }
             Rule::UnreadBadge => {
                 let message = self.outbox(server, "phone")[0]["message"].to_string().replace('\\', "");
                 assert!(message.contains(r#""notification_count":1"#), "{self:?}: {message}");
@@ -231,6 +254,15 @@ impl Cell {
 
     fn register(self, server: &LiveServer, label: &str) {
         self.register_as(server, label, json!({"kind": "fcm"}));
+    }
+
+    fn register_browser(self, server: &LiveServer) {
+        // The example keys of RFC 8291.
+        let keys = json!({"auth": "BTBZMqHH6r4Tts7J_aSIgg",
+            "p256dh": "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4"});
+        let subscription = json!({"endpoint": format!("https://push.example/{}", self.id()), "keys": keys});
+        let device = json!({"kind": "web_push", "subscription": subscription});
+        server.put(&format!("/v1/recipients/{}/devices/browser", self.id()), &device);
     }
 
     fn register_as(self, server: &LiveServer, label: &str, mut device: serde_json::Value) {
