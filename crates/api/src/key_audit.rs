@@ -2,7 +2,7 @@
 //! workflows. The session middleware does the same for dashboard users. Both use [`PendingAudit`].
 
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
@@ -35,6 +35,11 @@ impl<'a> PendingAudit<'a> {
         Ok(Self { api, admin, entry })
     }
 
+    /// Replaces the entry's action, once it is known what the request did.
+    pub fn set_action(&mut self, action: &str) {
+        self.entry.action = self.admin.new_log_line("", action, "").action;
+    }
+
     /// Adds the action's status. If this write fails, the entry stays without one, as it would after a crash.
     pub async fn finish(mut self, status: StatusCode) {
         self.entry.status = Some(status.as_u16());
@@ -44,6 +49,11 @@ impl<'a> PendingAudit<'a> {
         self.api.call_store("audit", self.admin.write_log(LogKind::Audit, &self.entry)).await.ok();
     }
 }
+
+/// What a dashboard user's request has changed. The session middleware adds this to the request's extensions, and puts
+/// what the handler sets into its own audit entry.
+#[derive(Clone, Default)]
+pub struct AuditSummary(pub Arc<OnceLock<String>>);
 
 /// An extractor that lets a handler record an API key's action in the audit log.
 pub struct KeyAudit {
@@ -55,6 +65,8 @@ pub struct KeyAudit {
     pub user: Option<String>,
     /// Whether that user may send messages and view them.
     pub user_can_operate: bool,
+    /// Set if the session middleware audits the request.
+    session_summary: Option<AuditSummary>,
 }
 
 impl FromRequestParts<SharedApi> for KeyAudit {
@@ -66,7 +78,9 @@ impl FromRequestParts<SharedApi> for KeyAudit {
             session.is_some_and(|session| session.permissions.contains(&DashboardPermission::Operate));
         let user = session.map(|session| session.name.clone());
         let admin = api.dashboard.as_ref().map(|dashboard| Arc::clone(&dashboard.admin));
-        Ok(Self { admin, action: format!("{} {}", parts.method, parts.uri.path()), user, user_can_operate })
+        let session_summary = parts.extensions.get::<AuditSummary>().cloned();
+        let action = format!("{} {}", parts.method, parts.uri.path());
+        Ok(Self { admin, action, user, user_can_operate, session_summary })
     }
 }
 
@@ -95,8 +109,8 @@ impl KeyAudit {
         Box::pin(self.run_itemized(api, key, summaries.as_slice(), action, success_status)).await
     }
 
-    /// Like [`Self::run`], for an action that learns what it changes only as it runs. Writes an entry also for a
-    /// dashboard user, and completes it with the summary of the result.
+    /// Like [`Self::run`], for an action that learns what it changes only as it runs. Completes the entry with
+    /// the summary of the result.
     pub(crate) async fn run_summarized<T: Send>(
         &self,
         api: &Api,
@@ -105,6 +119,11 @@ impl KeyAudit {
         summarize: impl FnOnce(&T) -> String + Send,
         success_status: impl FnOnce(&T) -> StatusCode + Send,
     ) -> Result<T, Problem> {
+        if let Some(AuditSummary(summary)) = &self.session_summary {
+            let outcome = action.await?;
+            summary.get_or_init(|| summarize(&outcome));
+            return Ok(outcome);
+        }
         let Some(admin) = &self.admin else { return action.await };
         let mut audit = PendingAudit::begin(api, admin, self.new_entry(admin, key, "")).await?;
         let result = action.await;

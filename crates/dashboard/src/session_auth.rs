@@ -12,7 +12,7 @@ use belfry_admin::logs::DeniedActor;
 use belfry_admin::users::{DashboardPermission, Session};
 use belfry_api::api_keys::secret;
 use belfry_api::broadcasts::MAX_CREATE_BYTES;
-use belfry_api::key_audit::PendingAudit;
+use belfry_api::key_audit::{AuditSummary, PendingAudit};
 use belfry_api::problem::{Code, Problem};
 use belfry_api::request::body::{MAX_BODY_BYTES, MAX_SMALL_BODY_BYTES};
 use belfry_api::request::budget::BodySender;
@@ -220,13 +220,15 @@ async fn handle_session_request(
     };
     parts.extensions.insert(BodySender::Key(session.name.as_str().into()));
     let (summary, body) = summarize_body(api, &route.path, &mut parts, body).await?;
-    let audit_entry = admin.new_log_line(
-        &session.name,
-        &format!("{} {} in {owner}{summary}", parts.method, parts.uri.path()),
-        &reason,
-    );
-    let audit = PendingAudit::begin(api, admin, audit_entry).await?;
+    let action = format!("{} {} in {owner}", parts.method, parts.uri.path());
+    let audit_entry = admin.new_log_line(&session.name, &format!("{action}{summary}"), &reason);
+    let mut audit = PendingAudit::begin(api, admin, audit_entry).await?;
+    let handler_summary = AuditSummary::default();
+    parts.extensions.insert(handler_summary.clone());
     let response = route.run(api, Request::from_parts(parts, body)).await;
+    if let Some(changes) = handler_summary.0.get() {
+        audit.set_action(&format!("{action} {changes}"));
+    }
     let status = response.status();
     audit.finish(status).await;
     Ok(response)

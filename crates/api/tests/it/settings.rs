@@ -91,4 +91,5 @@ async fn an_audit_entry_names_the_changed_keys_but_not_their_values() {
     let entries = app.audit_entries().await.join("\n");
     assert!(entries.contains(" changed=api_key,kind|") && entries.contains(" changed=api_key|"), "{entries}");
     assert!(!entries.contains("-secret"), "{entries}");
+    assert_eq!(entries.matches("PUT /v1/settings/providers/main").count(), 2, "{entries}");
 }
