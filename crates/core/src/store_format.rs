@@ -61,7 +61,9 @@ impl StoreFormat {
             }
             Self::V0_5 => {
                 "Stored alert targets, a stored `outbox.fallback`, redrives of expired messages, `sequence`, a trigger's \
-                 labels and copies, `keep_messages`, `local_time` beside `until`, and the newer checks of waiting messages"
+                 labels and copies, `keep_messages`, `local_time` beside `until`, `minor_units` in a stored template, a \
+                 stored provider's `stop_keywords`, `start_keywords`, Twilio API key and newer `http_sms` keys, and the \
+                 newer checks of waiting messages"
             }
         }
     }

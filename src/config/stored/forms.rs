@@ -149,7 +149,7 @@ fn to_fields(keys: &[ExampleKey], shared_keys: &[ExampleKey], allowlist: Allowli
             key: key.into(),
             field_type,
             required: description.starts_with("Required."),
-            description: description.strip_prefix("Required.").unwrap_or(description).trim().replace("_file", ""),
+            description: description.strip_prefix("Required.").unwrap_or(description).trim().into(),
             example: serde_json::to_value(&example.value).ok().filter(|_| key == example.key),
         });
     }

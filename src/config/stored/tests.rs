@@ -238,4 +238,7 @@ fn the_forms_have_every_documented_key_but_those_for_the_file_only() {
     assert_eq!(required, [("api_key", FieldType::Secret), ("from", FieldType::Text)]);
     let classes = forms.iter().find(|form| form.section == "classes").unwrap();
     assert!(classes.fields.iter().any(|field| field.key == "track" && field.description.contains("clicks")));
+    for field in forms.iter().flat_map(|form| &form.fields) {
+        assert!(!field.description.contains("_file"), "{} names a key that a form does not have", field.key);
+    }
 }
