@@ -13,6 +13,7 @@ mod dashboard;
 mod email_api;
 mod email_api_sink;
 mod end_to_end;
+mod everyday;
 mod funnels;
 mod growth;
 mod http_load;
@@ -105,6 +106,7 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
         "records-memory" => workflows::record_sizes::measure(plan, report).await,
         "streams" => workflows::streams::measure(plan, report).await,
         "idle" => idle::measure(plan, report).await,
+        "everyday" => everyday::measure(plan, report).await,
         "growth" => growth::measure(plan, report).await,
         "memory" => memory::measure(plan, report).await,
         "history-memory" => memory::measure_with_history(plan, report).await,

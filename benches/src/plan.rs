@@ -10,7 +10,7 @@ use crate::stores::StoreKind;
 use crate::workload::Workload;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 28] = [
+const BENCHMARKS: [&str; 29] = [
     "bullmq",
     "regression",
     "instructions",
@@ -30,6 +30,7 @@ const BENCHMARKS: [&str; 28] = [
     "fairness",
     "streams",
     "idle",
+    "everyday",
     "growth",
     "memory",
     "history-memory",

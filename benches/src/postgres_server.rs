@@ -16,6 +16,18 @@ const NOBODY_ID: u32 = 65_534;
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Sizes for a small production server. Everything else, including `fsync`, has its default.
 const SETTINGS: [&str; 3] = ["shared_buffers=1GB", "max_wal_size=4GB", "dynamic_shared_memory_type=mmap"];
+/// Belfry's database.
+const DATABASE: &str = "postgres";
+/// Statistics are read through this database, so that those queries are not counted.
+const STATISTICS_DATABASE: &str = "statistics";
+
+/// What a server has done since it started.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct PostgresCounts {
+    /// Top-level statements in Belfry's database, including `BEGIN` and `COMMIT`.
+    pub statements: f64,
+    pub wal_bytes: f64,
+}
 
 pub(crate) struct PostgresServer {
     server: ChildServer,
@@ -24,6 +36,18 @@ pub(crate) struct PostgresServer {
 
 impl PostgresServer {
     pub(crate) async fn start() -> Result<Self> {
+        Self::start_with(&[]).await
+    }
+
+    /// Starts a server that supports [`Self::counts`].
+    pub(crate) async fn start_counting() -> Result<Self> {
+        let postgres = Self::start_with(&["shared_preload_libraries=pg_stat_statements"]).await?;
+        postgres.query(&format!("CREATE DATABASE {STATISTICS_DATABASE}")).await?;
+        postgres.query_in(STATISTICS_DATABASE, "CREATE EXTENSION pg_stat_statements").await?;
+        Ok(postgres)
+    }
+
+    async fn start_with(extra_settings: &[&str]) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         if rustix::process::geteuid().is_root() {
             std::os::unix::fs::chown(folder.path(), Some(NOBODY_ID), Some(NOBODY_ID))?;
@@ -33,7 +57,7 @@ impl PostgresServer {
         let port = free_port()?.to_string();
         let mut command = server_command("postgres", folder.path());
         command.args(["-h", "127.0.0.1", "-p", &port, "-k", ""]);
-        command.args(SETTINGS.into_iter().flat_map(|setting| ["-c", setting]));
+        command.args(SETTINGS.into_iter().chain(extra_settings.iter().copied()).flat_map(|setting| ["-c", setting]));
         let server = ChildServer::start_at("postgres", &mut command, format!("127.0.0.1:{port}")).await?;
         let (postgres, started) = (Self { server, _folder: folder }, Instant::now());
         while let Err(error) = postgres.query("SELECT 1").await {
@@ -44,7 +68,11 @@ impl PostgresServer {
     }
 
     pub(crate) fn url(&self) -> String {
-        format!("postgres://postgres@{}/postgres", self.server.address)
+        self.url_of(DATABASE)
+    }
+
+    fn url_of(&self, database: &str) -> String {
+        format!("postgres://postgres@{}/{database}", self.server.address)
     }
 
     /// Returns the configuration that moves finished records to this server. They move after a second instead of a
@@ -60,8 +88,22 @@ impl PostgresServer {
 
     /// Runs SQL statements in one transaction, and returns their rows as lines.
     pub(crate) async fn query(&self, sql: &str) -> Result<String> {
-        run_command(Command::new(find_program("psql")).args(["-qAtX", "-v", "ON_ERROR_STOP=1", "-c", sql, &self.url()]))
-            .await
+        self.query_in(DATABASE, sql).await
+    }
+
+    async fn query_in(&self, database: &str, sql: &str) -> Result<String> {
+        let url = self.url_of(database);
+        run_command(Command::new(find_program("psql")).args(["-qAtX", "-v", "ON_ERROR_STOP=1", "-c", sql, &url])).await
+    }
+
+    pub(crate) async fn counts(&self) -> Result<PostgresCounts> {
+        let sql = format!(
+            "SELECT coalesce(sum(calls), 0), pg_current_wal_lsn() - '0/0' FROM pg_stat_statements(false) \
+             WHERE dbid = (SELECT oid FROM pg_database WHERE datname = '{DATABASE}')"
+        );
+        let row = self.query_in(STATISTICS_DATABASE, &sql).await?;
+        let (statements, wal_bytes) = row.split_once('|').context("the statistics have one column")?;
+        Ok(PostgresCounts { statements: statements.parse()?, wal_bytes: wal_bytes.parse()? })
     }
 
     /// Returns the size of all tables with their indexes.

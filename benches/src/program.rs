@@ -56,9 +56,8 @@ impl Program {
             "history-memory" | "search" => self.accepts_config("[history]\nmove_after = \"1m\"\n").await,
             "templates" => self.accepts_config("[templates]\nstored = []\n").await,
             "workflows" | "trigger" | "fan-out" => self.accepts_config("[workflows]\n").await,
-            "history" | "trigger-postgres" | "records-growth" | "records-memory" | "streams" | "fairness" => {
-                self.accepts_config("[history]\nrecords = false\n").await
-            }
+            "history" | "trigger-postgres" | "records-growth" | "records-memory" | "streams" | "fairness"
+            | "everyday" => self.accepts_config("[history]\nrecords = false\n").await,
             "restore" => self.accepts_config("[archive]\nabandoned = false\n").await,
             "device-import" | "selection" | "push" => self.accepts_config("[settings]\n").await,
             "email-api" => {

@@ -114,33 +114,43 @@ async fn find_fastest(trial: impl AsyncFn(Tuning) -> Result<f64>) -> Result<Tuni
     Ok(fastest)
 }
 
-struct BullMq {
+pub(crate) struct BullMq {
     /// The front end, followed by the workers.
-    servers: Vec<ChildServer>,
-    redis: RedisServer,
+    pub servers: Vec<ChildServer>,
+    pub redis: RedisServer,
+}
+
+impl BullMq {
+    pub(crate) async fn start(sink: &Sink, tuning: Tuning) -> Result<Self> {
+        let redis = RedisServer::start(Persistence::EverySecond).await?;
+        let port = redis.port().to_string();
+        let mut servers = vec![ChildServer::start("bullmq-api", node_command("api.js").arg(&port)).await?];
+        for _ in 0..tuning.workers {
+            let mut worker = node_command("worker.js");
+            worker.arg(&port).arg(tuning.concurrency.to_string());
+            let smtp_connections = SMTP_CONNECTIONS.div_ceil(tuning.workers).to_string();
+            match sink {
+                Sink::Webhook(_) => worker.args(["http", sink.address()]).env("SIGNING_KEY", SIGNING_KEY),
+                Sink::Smtp(_) => worker.args(["smtp", sink.address(), &smtp_connections]),
+            };
+            servers.push(ChildServer::start("bullmq-worker", &mut worker).await?);
+        }
+        Ok(Self { servers, redis })
+    }
+
+    pub(crate) async fn stop(self) -> Result<()> {
+        for server in self.servers {
+            server.stop().await?;
+        }
+        self.redis.stop().await
+    }
 }
 
 pub(super) async fn run(workload: Workload, tuning: Tuning, count: usize) -> Result<RunResult> {
     let sink = workload.start_sink().await?;
-    let redis = RedisServer::start(Persistence::EverySecond).await?;
-    let port = redis.port().to_string();
-    let mut servers = vec![ChildServer::start("bullmq-api", node_command("api.js").arg(&port)).await?];
-    for _ in 0..tuning.workers {
-        let mut worker = node_command("worker.js");
-        worker.arg(&port).arg(tuning.concurrency.to_string());
-        let smtp_connections = SMTP_CONNECTIONS.div_ceil(tuning.workers).to_string();
-        match sink {
-            Sink::Webhook(_) => worker.args(["http", sink.address()]).env("SIGNING_KEY", SIGNING_KEY),
-            Sink::Smtp(_) => worker.args(["smtp", sink.address(), &smtp_connections]),
-        };
-        servers.push(ChildServer::start("bullmq-worker", &mut worker).await?);
-    }
-    let bullmq = BullMq { servers, redis };
+    let bullmq = BullMq::start(&sink, tuning).await?;
     let result = measure(&bullmq, workload, &sink, count).await?;
-    for server in bullmq.servers {
-        server.stop().await?;
-    }
-    bullmq.redis.stop().await?;
+    bullmq.stop().await?;
     Ok(result)
 }
 
