@@ -34,6 +34,7 @@ use belfry_workflows::WorkflowService;
 use belfry_workflows::definitions::Definitions;
 use tokio::sync::{mpsc, watch};
 
+use super::gated_job::run_behind_gate;
 use super::monitoring::Monitoring;
 use super::policy::PolicyManager;
 use super::providers::ProviderFactory;
@@ -205,16 +206,7 @@ impl AppComponents {
         self.register_sinks(config).await;
         self.start_inbox_workers(services);
         if self.roles.has(Role::Scheduler) {
-            let api_keys = self.stores.api_keys.clone();
-            self.supervisor.spawn(
-                "duplicate devices",
-                services.directory.recipients.clone(),
-                move |recipients, context| recipients.remove_duplicate_devices(api_keys.clone(), context),
-            );
-            let api_keys = self.stores.api_keys.clone();
-            self.supervisor.spawn("address index", services.directory.clone(), move |directory, context| {
-                directory.backfill_addresses(api_keys.clone(), context)
-            });
+            self.start_backfills(services);
         }
         let has_history = self.stores.history.is_some();
         self.supervisor.spawn("engagement", services.clone(), move |services, context| {
@@ -251,6 +243,28 @@ impl AppComponents {
             self.start_fan_out(services);
         }
         Ok(engine)
+    }
+
+    /// Starts the jobs that derive permanent data from what they read.
+    fn start_backfills(&self, services: &Services) {
+        let stores = self.stores.clone();
+        self.supervisor.spawn(
+            "duplicate devices",
+            services.directory.recipients.clone(),
+            move |recipients, context| {
+                let api_keys = stores.api_keys.clone();
+                run_behind_gate(stores.mirror.clone(), context, move |context| {
+                    recipients.clone().remove_duplicate_devices(api_keys.clone(), context)
+                })
+            },
+        );
+        let stores = self.stores.clone();
+        self.supervisor.spawn("address index", services.directory.clone(), move |directory, context| {
+            let api_keys = stores.api_keys.clone();
+            run_behind_gate(stores.mirror.clone(), context, move |context| {
+                directory.clone().backfill_addresses(api_keys.clone(), context)
+            })
+        });
     }
 
     /// Starts the digest worker.

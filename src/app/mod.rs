@@ -11,6 +11,7 @@ pub mod events;
 mod file_limit;
 mod fingerprint;
 mod frontend;
+mod gated_job;
 mod history;
 mod inboxes;
 mod keys;
