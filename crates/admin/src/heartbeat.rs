@@ -21,6 +21,8 @@ use crate::{Admin, Result, STORE_TIMEOUT, document_key, lock};
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 /// A node with no heartbeat for this long is no longer shown.
 const NODE_TTL: Duration = Duration::from_secs(600);
+/// Nodes delete old heartbeats themselves. The expiry only keeps every heartbeat from being mirrored to Postgres.
+const STORED_LIFETIME: Duration = Duration::from_secs(3_650 * 86_400);
 const MAX_PENDING_LINES: usize = 64;
 const NODE_PAGE_SIZE: u16 = 127;
 /// Together these limit the warnings in a heartbeat to about 10 KB.
@@ -94,7 +96,7 @@ impl Heartbeat {
 
 impl Document for Heartbeat {
     fn retain_until(&self) -> Option<UnixMs> {
-        None
+        Some(self.at.plus(STORED_LIFETIME))
     }
 
     /// Ignores unknown fields, so that upgraded nodes are listed too. A node writes only its own heartbeat.
