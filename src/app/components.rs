@@ -213,6 +213,7 @@ impl AppComponents {
             services.engagement_queue.clone().run(services.deliveries(), has_history, context)
         });
         let engine = self.start_engine(config, receipt_receiver, services).await?;
+        self.start_probes(config, &engine);
         if self.roles.has(Role::Worker) {
             services.intake.attach_worker(engine.local_worker());
             self.supervisor.spawn("recent renders", services.clone(), |services, context| {
@@ -359,7 +360,7 @@ impl AppComponents {
             sweep: self.roles.has(Role::Scheduler),
             purge: !config.archive.is_enabled(),
         };
-        Ok(Engine::start_with_roles(engine_roles, deps, settings, receipt_receiver))
+        Ok(Engine::start_with_findings(engine_roles, deps, settings, receipt_receiver, self.supervisor.findings()))
     }
 }
 

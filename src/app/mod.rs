@@ -37,6 +37,7 @@ mod sender_refusals;
 mod settings;
 mod start_paused;
 mod store_format;
+mod store_probe;
 mod stores;
 mod templates;
 mod went_back;

@@ -8,11 +8,12 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::policy::Policy;
 use belfry_core::policy::overrides::ProviderOverrides;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::due::Work;
 use belfry_core::worker::WorkerContext;
 use belfry_engine::Engine;
 use tokio::sync::watch;
 
-/// How often the overrides are read.
+/// The minimum time between reads of the overrides.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) struct PolicyManager {
@@ -38,13 +39,23 @@ impl PolicyManager {
     }
 
     pub(super) async fn poll_overrides(self: Arc<Self>, engine: Engine, context: WorkerContext) {
+        let mut wake = context.wake_on(Work::Document(ProviderOverrides::document_key()));
+        let mut unconfirmed: Option<ProviderOverrides> = None;
         loop {
-            context.sleep(POLL_INTERVAL).await;
+            wake.sleep(POLL_INTERVAL).await;
             // Errors are ignored because the engine already reports an unavailable store. The last overrides stay in
             // effect.
-            if let Ok(overrides) = ProviderOverrides::load(&self.vault).await {
-                self.apply_overrides(overrides, &engine);
+            let Ok(overrides) = ProviderOverrides::load(&self.vault).await else {
+                wake.poll_again();
+                continue;
+            };
+            // Equal overrides have equal stamps, so the probe misses a change that is undone at once. One read may
+            // have caught that change, so reading stops only after two have agreed.
+            if unconfirmed.take().as_ref() != Some(&overrides) {
+                unconfirmed = Some(overrides.clone());
+                wake.poll_again();
             }
+            self.apply_overrides(overrides, &engine);
         }
     }
 

@@ -34,6 +34,12 @@ impl Stores {
     }
 }
 
+impl RecordsInHistory {
+    fn must_postpone_work(&self) -> bool {
+        self.live.mirror.as_ref().is_some_and(|mirror| mirror.live.must_postpone_work())
+    }
+}
+
 #[async_trait]
 impl RecordStore for RecordsInHistory {
     async fn commit_records(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>> {
@@ -53,7 +59,7 @@ impl RecordStore for RecordsInHistory {
         retry_at: UnixMs,
     ) -> Result<DueRecords> {
         self.live.ensure_clock_in_sync()?;
-        if self.live.mirror.as_ref().is_some_and(|mirror| mirror.live.must_postpone_work()) {
+        if self.must_postpone_work() {
             return Ok(DueRecords::default());
         }
         self.history.guard(self.records.take_due_records(requests, now, retry_at)).await
@@ -61,6 +67,10 @@ impl RecordStore for RecordsInHistory {
 
     async fn list_records(&self, query: ListQuery) -> Result<Vec<ListEntry>> {
         self.history.guard(self.records.list_records(query)).await
+    }
+
+    fn can_lease_at_creation(&self) -> bool {
+        self.live.ensure_clock_in_sync().is_ok() && !self.must_postpone_work()
     }
 
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>> {

@@ -12,6 +12,7 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink as _};
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::installation::InstallationStore;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Pace;
@@ -228,11 +229,23 @@ impl LiveConfig {
 
     /// While the store is unavailable or has lost them, the last settings stay in effect.
     pub async fn poll_settings(self: Arc<Self>, context: WorkerContext) {
+        futures::future::join(self.watch_outbox_uses(&context), self.watch_settings(&context)).await;
+    }
+
+    async fn watch_outbox_uses(&self, context: &WorkerContext) {
         loop {
             context.sleep(POLL_INTERVAL).await;
             self.report_outbox_uses();
+        }
+    }
+
+    async fn watch_settings(&self, context: &WorkerContext) {
+        let mut wake = context.wake_on(Work::Document(StoredSettings::key().key));
+        loop {
+            wake.sleep(POLL_INTERVAL).await;
             if let Err(error) = context.idle(self.refresh_settings()).await {
                 self.recorder.record(&TelemetryEvent::StoreUnavailable { operation: "settings", error });
+                wake.poll_again();
             }
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::policy::sender_refusals::SenderRefusals;
 use belfry_core::ports::clock::Clock;
+use belfry_core::ports::due::Work;
 use belfry_core::worker::WorkerContext;
 use belfry_engine::Engine;
 
@@ -21,15 +22,21 @@ pub(super) async fn poll_sender_refusals(
     context: WorkerContext,
 ) {
     let mut previous_refusals = SenderRefusals::default();
+    let mut wake = context.wake_on(Work::Document(SenderRefusals::document_key()));
     loop {
         context.sleep(POLL_INTERVAL).await;
         engine.close_idle_refusal_circuits();
+        if !wake.should_poll() {
+            continue;
+        }
         // Errors are ignored because the engine already reports an unavailable store.
         if let Ok(current_refusals) = SenderRefusals::load(&vault).await {
             current_refusals
                 .added_since(&previous_refusals, clock.now())
                 .for_each(|refusal| engine.record_sender_refusal(refusal));
             previous_refusals = current_refusals;
+        } else {
+            wake.poll_again();
         }
     }
 }

@@ -44,7 +44,8 @@ impl Document for StoredSettings {
 }
 
 impl StoredSettings {
-    fn key() -> DocumentKey {
+    #[must_use]
+    pub fn key() -> DocumentKey {
         DocumentKey::from(document_key("settings", "")).logged()
     }
 

@@ -8,7 +8,8 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::{Claim, ClaimBatch, ClaimRequest, DueUrgency, MAX_BATCH_ITEMS};
-use belfry_core::worker::WorkerContext;
+use belfry_core::ports::due::Work;
+use belfry_core::worker::{Wake, WorkerContext};
 use belfry_domain::pause::Pause;
 use belfry_domain::{Lane, Priority};
 use futures::future::OptionFuture;
@@ -26,6 +27,7 @@ const STORE_RETRY_DELAY: Duration = Duration::from_millis(250);
 pub(super) async fn run(engine: SharedState, context: WorkerContext) {
     let mut store_unavailable = false;
     let mut last_request_claimed_work = false;
+    let mut wake = context.wake_on(Work::Deliveries);
     loop {
         let claim_guard = engine.permits.begin_claim();
         if engine.is_draining() {
@@ -33,10 +35,12 @@ pub(super) async fn run(engine: SharedState, context: WorkerContext) {
         }
         // Subscribe before reading any state, so that no change in between is missed.
         let permit_freed = engine.permits.permit_freed();
+        let poll_at = engine.deps.clock.monotonic() + engine.settings.poll_interval;
         let ClaimableLanes { lanes, recheck_at, awaits_permit } = claimable_lanes(&engine);
         if lanes.is_empty() {
             drop(claim_guard);
-            context.idle(wait_for_work(&engine, Some(permit_freed), recheck_at, false)).await;
+            let deadline = wait_for_deadline(&mut wake, recheck_at, poll_at);
+            context.idle(wait_for_work(&engine, Some(permit_freed), deadline, false)).await;
             continue;
         }
         let is_isolated = !last_request_claimed_work
@@ -56,9 +60,10 @@ pub(super) async fn run(engine: SharedState, context: WorkerContext) {
                 }
                 if started_count == 0 && !is_isolated {
                     let wake_at = next_due.map_or(recheck_at, |wake_at| wake_at.min(recheck_at));
+                    let deadline = wait_for_deadline(&mut wake, wake_at, poll_at);
                     // Wake on a freed permit only if a lane is waiting for one. Otherwise every delivery that was
                     // claimed at accept would be followed by an empty claim request.
-                    context.idle(wait_for_work(&engine, awaits_permit.then_some(permit_freed), wake_at, true)).await;
+                    context.idle(wait_for_work(&engine, awaits_permit.then_some(permit_freed), deadline, true)).await;
                 }
             }
             Err(error) => {
@@ -230,11 +235,19 @@ async fn claim_and_start(
     Ok((started_count, next_due.map(|due_at| engine.deps.clock.monotonic() + due_at.since(now))))
 }
 
-/// Waits until there may be work: a wake-up, a freed permit, a circuit change, the next due time or the poll interval.
+/// Sleeps until `deadline`. If that is only the next routine poll, keeps sleeping while the probe finds nothing due.
+async fn wait_for_deadline(wake: &mut Wake, deadline: MonotonicTime, poll_at: MonotonicTime) {
+    if deadline < poll_at {
+        wake.poll_again();
+    }
+    wake.sleep_until(deadline).await;
+}
+
+/// Waits until there may be work: a wake-up, a freed permit, a circuit change or the deadline.
 async fn wait_for_work(
     engine: &SharedState,
     permit_freed: Option<tokio::sync::futures::OwnedNotified>,
-    deadline: MonotonicTime,
+    deadline: impl Future<Output = ()>,
     wake_on_store_change: bool,
 ) {
     let due_work_changed = async {
@@ -249,6 +262,6 @@ async fn wait_for_work(
         () = engine.wake_claimer.notified() => {}
         Some(()) = OptionFuture::from(permit_freed) => {}
         () = due_work_changed => {}
-        () = engine.deps.clock.sleep_until(deadline) => engine.isolated_may_be_due.store(true, Ordering::Relaxed),
+        () = deadline => engine.isolated_may_be_due.store(true, Ordering::Relaxed),
     }
 }

@@ -71,7 +71,7 @@ use belfry_core::ports::provider::Receipt;
 use belfry_core::ports::recipients::{PlannedDevice, RecipientStore};
 use belfry_core::ports::suppressions::SuppressionStore;
 use belfry_core::wake_queue::WakeQueue;
-use belfry_core::worker::{Supervisor, WorkerContext};
+use belfry_core::worker::{Findings, Supervisor, WorkerContext};
 use belfry_domain::outcome::DuplicateProtection;
 use belfry_domain::step::StepContext;
 use belfry_domain::{Delivery, DeliveryId, Lane, Priority};
@@ -256,12 +256,25 @@ impl Engine {
         settings: EngineSettings,
         receipts: mpsc::Receiver<Receipt>,
     ) -> Self {
+        Self::start_with_findings(roles, deps, settings, receipts, Arc::default())
+    }
+
+    /// Like [`Self::start_with_roles`], on a node whose probe tells the tasks when to poll.
+    #[must_use]
+    pub fn start_with_findings(
+        roles: EngineRoles,
+        deps: EngineDeps,
+        settings: EngineSettings,
+        receipts: mpsc::Receiver<Receipt>,
+        findings: Arc<Findings>,
+    ) -> Self {
         let (settler, settle_loops) = settle::Settler::new(deps.clone());
         let (cap_writer, cap_loops) = caps::CapWriter::new(&deps);
         let worker_name = roles.work.then_some(settings.worker_name.as_str());
         let accept_offers = accept_offers::AcceptOffers::new(worker_name, deps.rng.next_u64());
         let state = Arc::new(EngineState {
-            supervisor: Supervisor::new(deps.tasks.clone(), deps.clock.clone(), deps.telemetry.clone()),
+            supervisor: Supervisor::new(deps.tasks.clone(), deps.clock.clone(), deps.telemetry.clone())
+                .with_findings(findings),
             leases: leases::LeaseTable::new(deps.clock.clone()),
             permits: permits::Permits::default(),
             accept_offers,
@@ -333,6 +346,15 @@ impl Engine {
             () = clock.sleep_until((clock.monotonic() + settle_grace).min(deadline + settle_grace)) => {}
         }
         rate_limiter::release_shares(state).await;
+    }
+
+    /// Returns the lanes that this engine claims from, if it has the `work` role.
+    #[must_use]
+    pub fn lanes(&self) -> Vec<Lane> {
+        let policy = self.state.policy();
+        let mut lanes = self.state.orphaned_lanes.borrow().clone();
+        lanes.extend(policy.providers.keys().flat_map(|provider| provider_lanes(provider)));
+        lanes
     }
 
     /// Number of claims held: calls in flight plus those waiting for a call slot.

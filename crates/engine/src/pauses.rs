@@ -1,6 +1,6 @@
-//! This node's view of the pauses: read every second, and immediately after a change through this node's own API. A
-//! fully paused lane is not claimed from, so its waiting deliveries cost nothing. Other paused deliveries are deferred
-//! after their claim, with a final check right before the call.
+//! This node's view of the pauses: read every second while there are any, and immediately after a change through this
+//! node's own API. A fully paused lane is not claimed from, so its waiting deliveries cost nothing. Other paused
+//! deliveries are deferred after their claim, with a final check right before the call.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use belfry_core::observe::{PauseEvent, TelemetryEvent};
 use belfry_core::pause_cache::PauseSnapshot;
 use belfry_core::policy::{OUTBOX_PROVIDER, Policy};
+use belfry_core::ports::due::Work;
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::delivery::DeferReason;
@@ -28,6 +29,7 @@ pub(super) async fn run(engine: SharedState, context: WorkerContext) {
     let mut pause_changes = engine.deps.pauses.subscribe();
     pause_changes.mark_changed();
     let (mut reported_count, mut is_store_unavailable) = (None, false);
+    let mut wake = context.wake_on(Work::Pauses);
     loop {
         let was_unavailable = std::mem::replace(&mut is_store_unavailable, !refresh(&engine).await);
         if was_unavailable && !is_store_unavailable {
@@ -36,6 +38,10 @@ pub(super) async fn run(engine: SharedState, context: WorkerContext) {
         }
         let next_refresh = engine.deps.clock.monotonic() + REFRESH_INTERVAL;
         loop {
+            // The probe finds stored pauses, but not that one which this node knows has been lifted.
+            if is_store_unavailable || reported_count != Some(0) {
+                wake.poll_again();
+            }
             tokio::select! {
                 biased;
                 changed = pause_changes.changed() => {
@@ -44,7 +50,7 @@ pub(super) async fn run(engine: SharedState, context: WorkerContext) {
                         return;
                     }
                 }
-                () = context.sleep_until(next_refresh) => break,
+                () = wake.sleep_until(next_refresh) => break,
             }
             let snapshot = pause_changes.borrow_and_update().1.clone();
             if let Some(snapshot) = snapshot {

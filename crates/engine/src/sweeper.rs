@@ -7,16 +7,19 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use belfry_core::archive_usage::{ARCHIVE_MISSING_MESSAGE, ArchiveUsage};
 use belfry_core::observe::{MaintenanceEvent, TelemetryEvent};
+use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::deliveries::{
     ActiveClaim, ClaimToken, LaneDepth, MAX_BATCH_ITEMS, PurgeRequest, ReclaimRequest, WriteResult,
 };
-use belfry_core::worker::WorkerContext;
+use belfry_core::ports::due::Work;
+use belfry_core::worker::{Wake, WorkerContext};
 use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{Class, Delivery, DeliveryEvent, DeliveryId, Lane, UnixMs, step};
 
@@ -31,23 +34,54 @@ const PURGE_BATCH_SIZE: u16 = 512;
 /// For each claim, its lease end and when this sweeper first saw that value.
 type WatchedClaims = HashMap<(DeliveryId, ClaimToken), (UnixMs, MonotonicTime)>;
 
+/// Tells whether a sweep or a measurement may find something new.
+struct Changes {
+    writes: Wake,
+    /// Receipts and deliveries become overdue without a write.
+    deadlines: [Wake; 2],
+    /// A reload may leave a lane without its provider.
+    policy: Arc<Policy>,
+}
+
+impl Changes {
+    fn new(engine: &EngineState, context: &WorkerContext) -> Self {
+        Self {
+            writes: context.wake_on(Work::Writes),
+            deadlines: [context.wake_on(Work::Receipts), context.wake_on(Work::Deliveries)],
+            policy: engine.policy(),
+        }
+    }
+
+    fn should_poll(&mut self, engine: &EngineState) -> bool {
+        let previous_policy = std::mem::replace(&mut self.policy, engine.policy());
+        let mut should_poll = !Arc::ptr_eq(&previous_policy, &self.policy);
+        // Every `Wake` is asked, so that all of them count this poll.
+        for wake in self.deadlines.iter_mut().chain([&mut self.writes]) {
+            should_poll |= wake.should_poll();
+        }
+        should_poll
+    }
+
+    fn poll_again(&mut self) {
+        self.writes.poll_again();
+    }
+}
+
 pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState, context: WorkerContext) {
     let mut watched_claims = WatchedClaims::new();
     let mut next_purge_at = engine.deps.clock.monotonic() + engine.settings.purge_interval;
+    let mut changes = Changes::new(&engine, &context);
     loop {
-        let sweep = async {
-            reclaim_expired_claims(&engine, &mut watched_claims).await?;
-            // An error here does not fail the sweep: this step may depend on the history store, whose failures must not
-            // prevent expired leases from being reclaimed.
-            if let Err(error) = time_out_overdue_receipts(&engine).await {
+        if changes.should_poll(&engine) {
+            let result = sweep(&engine, &mut watched_claims).await;
+            if result != Ok(true) {
+                changes.poll_again();
+            }
+            if let Err(error) = result {
+                // Restart the observation: workers cannot renew their leases while the store is unavailable.
+                watched_claims.clear();
                 engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
             }
-            measure_lanes(&engine).await
-        };
-        if let Err(error) = sweep.await {
-            // Restart the observation: workers cannot renew their leases while the store is unavailable.
-            watched_claims.clear();
-            engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
         }
         if PURGE_ENABLED && engine.deps.clock.monotonic() >= next_purge_at {
             purge(&engine, &context).await;
@@ -57,10 +91,28 @@ pub(super) async fn run<const PURGE_ENABLED: bool>(engine: SharedState, context:
     }
 }
 
+/// Returns whether the store is at rest, so that another sweep would find nothing new until one of the [`Changes`].
+async fn sweep(engine: &SharedState, watched_claims: &mut WatchedClaims) -> Result<bool, StoreError> {
+    reclaim_expired_claims(engine, watched_claims).await?;
+    // An error here does not fail the sweep: this step may depend on the history store, whose failures must not prevent
+    // expired leases from being reclaimed.
+    let receipts_result = time_out_overdue_receipts(engine).await;
+    let has_checked_receipts = receipts_result.is_ok();
+    if let Err(error) = receipts_result {
+        engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "sweep", error });
+    }
+    Ok(measure_lanes(engine).await? && has_checked_receipts && watched_claims.is_empty())
+}
+
 /// Tracks the lanes whose provider was removed. Runs on nodes that do not sweep.
 pub(super) async fn watch_orphaned_lanes(engine: SharedState, context: WorkerContext) {
+    let mut changes = Changes::new(&engine, &context);
     loop {
-        if let Err(error) = measure_lanes(&engine).await {
+        let result = if changes.should_poll(&engine) { measure_lanes(&engine).await } else { Ok(true) };
+        if result != Ok(true) {
+            changes.poll_again();
+        }
+        if let Err(error) = result {
             engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "depths", error });
         }
         context.sleep(sweep_interval(&engine)).await;
@@ -179,8 +231,9 @@ async fn time_out_overdue_receipts(engine: &SharedState) -> Result<(), StoreErro
 }
 
 /// Measures lane depths and records the lanes whose provider is no longer configured. Workers still poll those
-/// lanes, so that their deliveries move to the channel's current provider or end as `expired`.
-async fn measure_lanes(engine: &EngineState) -> Result<(), StoreError> {
+/// lanes, so that their deliveries move to the channel's current provider or end as `expired`. Returns whether
+/// nothing is due, being sent or on hold.
+async fn measure_lanes(engine: &EngineState) -> Result<bool, StoreError> {
     let policy = engine.policy();
     let depths = engine.deps.deliveries.queue_depths().await?;
     let is_orphaned = |depth: &&LaneDepth| depth.waiting > 0 && !policy.providers.contains_key(&depth.lane.provider);
@@ -190,8 +243,9 @@ async fn measure_lanes(engine: &EngineState) -> Result<(), StoreError> {
         *known_lanes = orphaned_lanes;
         changed
     });
+    let is_at_rest = depths.restored_at.is_none() && depths.lanes.iter().all(|depth| depth.due + depth.sending == 0);
     engine.deps.telemetry.record(&TelemetryEvent::DepthsMeasured { depths, at: engine.deps.clock.now() });
-    Ok(())
+    Ok(is_at_rest)
 }
 
 /// Whether expired records must be left for a node that has the archive. They are if the store cannot tell.

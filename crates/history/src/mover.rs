@@ -13,6 +13,7 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::history_usage::HistoryUsage;
 use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::history::{ExpireRequest, HistoryEntry, MovableRequest, UpsertResult};
 use belfry_core::ports::retention::RecordVersion;
 use belfry_core::worker::WorkerContext;
@@ -75,11 +76,20 @@ impl Mover {
     /// Moves records as they become ready, without pausing while there is a backlog. Never returns.
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let (store, clock) = (&self.store, &self.store.clock);
-        let poll_interval = (self.move_after / 4).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
+        let poll_interval = self.move_after.clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
         let (mut next_measure_at, mut has_caught_up) = (clock.monotonic(), true);
+        let mut wake = context.wake_on(Work::Moves);
+        // The probe does not see the records that finished before any mover ran.
+        let untracked_until = clock.monotonic() + self.move_after.min(MEASURE_INTERVAL);
         loop {
+            let started_at = clock.monotonic();
             // Lease no records during an outage: they could not be moved, and would be blocked until their lease ends.
-            let result = if store.breaker.is_down() { Ok(MoveOutcome::default()) } else { self.move_once().await };
+            let is_down = store.breaker.is_down();
+            let result =
+                if is_down || !wake.should_poll() { Ok(MoveOutcome::default()) } else { self.move_once().await };
+            if is_down || started_at <= untracked_until || !result.as_ref().is_ok_and(|outcome| !outcome.has_more) {
+                wake.poll_again();
+            }
             let next_delay = match result {
                 Ok(outcome) if outcome.has_more => Duration::ZERO,
                 Ok(_) => poll_interval,

@@ -19,6 +19,7 @@ mod privileges;
 mod read;
 mod records;
 mod search;
+mod single_statement;
 mod sql;
 mod store;
 mod terms;

@@ -74,8 +74,9 @@ fn decode_header(row: &Row) -> error::Result<MirrorHeader> {
 
 impl PostgresHistory {
     pub async fn mirror_header(&self) -> Result<MirrorHeader, StoreError> {
-        let select = format!("SELECT *, {NOW} - updated_at AS age FROM belfry_mirror");
-        let row = self.query(Priority::Background, &select, &[]).await?.pop();
+        let select =
+            format!("SELECT belfry_mirror.*, {NOW} - updated_at AS age FROM belfry_check_identity($1), belfry_mirror");
+        let row = self.query_without_transaction(&select, &[]).await?.pop();
         Ok(decode_header(&row.ok_or(Error::Corrupt("the table belfry_mirror"))?)?)
     }
 
@@ -127,6 +128,23 @@ impl PostgresHistory {
         }
         transaction.commit().await?;
         Ok(is_written)
+    }
+
+    /// Records that the mirror is in use and still complete. Returns `false` if it has other versions or markers.
+    pub async fn confirm_mirror(
+        &self,
+        versions: &[i64],
+        markers: &[String],
+        complete_until: &[i64],
+    ) -> Result<bool, StoreError> {
+        let update = format!(
+            "UPDATE belfry_mirror SET updated_at = {NOW}, complete_until = ARRAY(
+                SELECT greatest(stored_time, new_time) FROM unnest(complete_until, $4) AS times (stored_time, new_time))
+            FROM belfry_check_identity($1) WHERE versions = $2 AND markers = $3 RETURNING generation"
+        );
+        let params: [Param<'_>; 3] =
+            [(&versions, Type::INT8_ARRAY), (&markers, Type::TEXT_ARRAY), (&complete_until, Type::INT8_ARRAY)];
+        Ok(!self.query_without_transaction(&update, &params).await?.is_empty())
     }
 
     /// Returns the versions and bodies of a partition's first rows in a range.

@@ -3,7 +3,7 @@
 
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
-use belfry_core::ports::due::{DueIndex, DueQuery};
+use belfry_core::ports::due::{DueIndex, DueQuery, ProbeReport, ProbeRequest};
 use belfry_domain::{Delivery, DeliveryId, Notification};
 
 use crate::client::WaitFor;
@@ -13,6 +13,10 @@ use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_re
 
 #[async_trait]
 impl DueIndex for RedisStore {
+    async fn find_work(&self, request: &ProbeRequest) -> Result<ProbeReport> {
+        self.find_work_in_partitions(request).await
+    }
+
     async fn list_earliest_due(&self, request: DueQuery) -> Result<Vec<(Delivery, Notification)>> {
         let limit = request.limit.clamp(1, MAX_BATCH_ITEMS as u16);
         let calls = (0..self.key_names.shard_count()).map(|shard| {

@@ -39,6 +39,7 @@ mod pauses;
 mod phones;
 mod preferences;
 mod presence;
+mod probe;
 mod purge;
 mod raw;
 mod read;

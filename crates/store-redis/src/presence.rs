@@ -94,7 +94,7 @@ impl RedisStore {
 
     /// Checks that a shard has lost no write that this node has seen, and recovers the shard if it has. Any shard
     /// script triggers this check. Returns whether the call succeeded.
-    async fn verify_shard(&self, shard: u16) -> bool {
+    pub(super) async fn verify_shard(&self, shard: u16) -> bool {
         let script = &self.scripts.active_hold;
         self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args: Vec::new(), wait_for: WaitFor::Executed })
             .await

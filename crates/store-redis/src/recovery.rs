@@ -214,8 +214,22 @@ impl RedisStore {
     /// # Errors
     /// A shard is unavailable.
     pub async fn eras(&self) -> Result<Vec<String>> {
-        let inspections = (0..self.key_names.shard_count()).map(|shard| self.inspect_shard(shard));
-        Ok(futures::future::try_join_all(inspections).await?.into_iter().map(|inspection| inspection.era).collect())
+        let script = &self.scripts.shard_eras;
+        let mut reads = Vec::new();
+        for shards in self.script_groups(self.key_names.shard_count()) {
+            let keys = shards.map(|shard| self.key_names.key_in_shard(shard, b"era")).collect();
+            let call = ScriptCall { script, keys, args: Vec::new(), wait_for: WaitFor::Durable, generation: None };
+            reads.push(self.client.run(call));
+        }
+        let mut eras = Vec::new();
+        for reply in futures::future::try_join_all(reads).await? {
+            for era in replies::into_list(reply)? {
+                eras.push(
+                    String::from_utf8_lossy(&replies::into_optional_bytes(era)?.unwrap_or_default()).into_owned(),
+                );
+            }
+        }
+        Ok(eras)
     }
 
     /// Reads a shard's sequence number, era, past losses and server run ids.

@@ -88,6 +88,8 @@ scripts! {
     count_records new: COMMON;
     depths new: COMMON;
     probe new: COMMON;
+    find_work allow_oom: ;
+    shard_eras new: ;
     replay allow_oom: COMMON INDEX RECORD PUT;
     enter_era allow_oom: COMMON;
     inspect_shard new: COMMON;

@@ -73,7 +73,7 @@ impl Default for LaneDueCache {
     }
 }
 
-/// How long cached due times are trusted when no wake-up arrives.
+/// How long cached due times are trusted when neither a wake-up nor a probe arrives.
 const DUE_CACHE_TTL: Duration = Duration::from_secs(1);
 
 /// Seconds for which a shard is skipped after its first, second and later consecutive failures to reply.
@@ -180,6 +180,11 @@ impl Shard {
             .filter(|claim| claim.worker == worker && claim.alone == alone)
             .cloned()
             .collect()
+    }
+
+    #[must_use]
+    pub fn has_unconfirmed_claims(&self) -> bool {
+        !self.lock_unconfirmed_claims().is_empty()
     }
 
     fn lock_unconfirmed_claims(&self) -> std::sync::MutexGuard<'_, VecDeque<UnconfirmedClaim>> {
@@ -291,6 +296,21 @@ impl Shard {
         }
     }
 
+    /// Compares the cached due times with the lanes' heads, which a probe has read. Invalidates them if a wake-up was
+    /// lost, and otherwise trusts them for longer.
+    pub fn check_due_cache(&self, heads: &HashMap<(Lane, bool), UnixMs>, probed_at: MonotonicTime, now: UnixMs) {
+        let mut due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let misses_work = heads
+            .iter()
+            .any(|(lane, head)| due_cache.due_states.get(lane).is_some_and(|cached| !cached.may_be_due(*head)));
+        if misses_work {
+            drop(due_cache);
+            self.wake(now);
+        } else {
+            due_cache.polled_at = due_cache.polled_at.max(probed_at);
+        }
+    }
+
     /// Invalidates old cached due times, in case a wake-up was lost.
     pub fn expire_due_cache(&self, monotonic_now: MonotonicTime, now: UnixMs) {
         let due_cache = self.due_cache.lock().unwrap_or_else(PoisonError::into_inner);
@@ -357,6 +377,20 @@ mod tests {
         assert_eq!(shard.cached_due_state(&lane, false), LaneDueState::DueAt(UnixMs(8_000)));
         shard.record_dequeued(&lane);
         assert_eq!(shard.cached_due_state(&lane, false), LaneDueState::Unknown);
+    }
+
+    #[test]
+    fn a_probe_renews_the_cached_due_times_unless_it_finds_earlier_work() {
+        let shard = Shard::default();
+        let lane = Lane::new("main", Priority::Normal);
+        let cached_state = LaneDueState::DueAt(UnixMs(9_000));
+        shard.cache_due_states(0, MonotonicTime::ZERO, vec![((lane.clone(), false), cached_state)]);
+        for (head_ms, expected) in [(9_000, cached_state), (8_999, LaneDueState::Unknown)] {
+            let heads = HashMap::from([((lane.clone(), false), UnixMs(head_ms))]);
+            shard.check_due_cache(&heads, DUE_CACHE_TTL, UnixMs(1_000));
+            shard.expire_due_cache(DUE_CACHE_TTL, UnixMs(1_000));
+            assert_eq!(shard.cached_due_state(&lane, false), expected);
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The Redis store type and the logic that all its operations share.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 
@@ -90,6 +90,8 @@ pub struct RedisStore {
     /// What a script publishes to wake the other nodes, for each shard.
     pub(super) wake_messages: Vec<Vec<u8>>,
     pub(super) due_signal: DueSignal,
+    /// The keys that existed at the last probe.
+    pub(super) probed_keys: Mutex<HashSet<Vec<u8>>>,
     /// The shard at which the next claim starts polling.
     pub(super) next_claim_shard: AtomicUsize,
     /// The newest search index position that this node has allocated or seen.
@@ -192,6 +194,7 @@ impl RedisStore {
             clock,
             store_clock,
             due_signal: DueSignal::default(),
+            probed_keys: Mutex::default(),
             next_claim_shard: AtomicUsize::new(0),
             newest_position: AtomicU64::new(0),
             recent_claim_requests: Mutex::default(),

@@ -80,7 +80,7 @@ impl SqliteCore {
 }
 
 impl ReadQueries<'_> {
-    fn document(&self, key: Key, part: DocumentPart) -> Result<Vec<u8>> {
+    pub(crate) fn document(&self, key: Key, part: DocumentPart) -> Result<Vec<u8>> {
         let sql = match part {
             DocumentPart::Whole => sql::DOCUMENT,
             DocumentPart::Stamp => sql::DOCUMENT_STAMP,

@@ -2,7 +2,8 @@
 
 use async_trait::async_trait;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
-use belfry_core::ports::due::{DueIndex, DueQuery};
+use belfry_core::ports::due::{DueIndex, DueQuery, ProbeReport, ProbeRequest};
+use belfry_core::worker::probe::find_queued_work;
 use belfry_domain::{Delivery, Notification};
 use rusqlite::{OptionalExtension as _, params};
 
@@ -17,6 +18,15 @@ use crate::store::SqliteStore;
 impl DueIndex for SqliteStore {
     async fn list_earliest_due(&self, request: DueQuery) -> StoreResult<Vec<(Delivery, Notification)>> {
         self.executor.read(move |reads, _| reads.earliest_due_deliveries(&request)).await
+    }
+
+    async fn find_work(&self, request: &ProbeRequest) -> StoreResult<ProbeReport> {
+        let owned_request = request.clone();
+        let mut report = self.executor.read(move |reads, _| reads.find_work(&owned_request)).await?;
+        if request.has_records {
+            report.states.extend(find_queued_work(self, self.executor.now()).await?.states);
+        }
+        Ok(report)
     }
 }
 

@@ -27,6 +27,7 @@ mod markers;
 mod outbox;
 mod pauses;
 mod preferences;
+mod probe;
 mod purge;
 mod raw;
 mod read;

@@ -66,6 +66,10 @@ impl RecordStore for SqliteStore {
         self.executor.read(read_page).await
     }
 
+    fn can_lease_at_creation(&self) -> bool {
+        true
+    }
+
     async fn get_counters(&self, group: Key) -> StoreResult<BTreeMap<String, i64>> {
         let query = move |reads: ReadQueries<'_>, _| {
             let mut statement = reads.conn.prepare_cached(sql::WORKFLOW_COUNTERS)?;

@@ -150,6 +150,8 @@ statements! {
     WAITING_DUE_BY = "SELECT due_at, seq, state, rev, fence, spent, body FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at <= ?3 AND (due_at, seq) > (?4, ?5) ORDER BY due_at, seq LIMIT ?6";
     LANE_IDS = "SELECT id FROM lanes WHERE id >= ?1 AND substr(name, 1, length(?2)) = ?2 ORDER BY id";
+    LANE_HEAD = "SELECT due_at FROM deliveries WHERE lane = ?1 AND alone = ?2 AND due_at IS NOT NULL
+        ORDER BY due_at LIMIT 1";
     FIRST_DUE = "SELECT state, rev, fence, spent, body FROM deliveries
         WHERE lane = ?1 AND alone = ?2 AND due_at > ?3 AND due_at <= ?4 ORDER BY due_at LIMIT ?5";
     COUNT_DUE_AFTER = "SELECT count(*) FROM (SELECT 1 FROM deliveries
@@ -186,6 +188,9 @@ statements! {
     DUE_MOVES = "SELECT seq FROM move_queue WHERE changed_at <= ?1 AND lease_until IS NULL
         ORDER BY changed_at LIMIT ?2";
     EXPIRED_MOVE_LEASES = "SELECT seq FROM move_queue WHERE lease_until <= ?1 ORDER BY lease_until LIMIT ?2";
+    FIRST_MOVE_CHANGE = "SELECT changed_at FROM move_queue WHERE changed_at > ?1 AND lease_until IS NULL
+        ORDER BY changed_at LIMIT 1";
+    FIRST_MOVE_LEASE_END = "SELECT lease_until FROM move_queue WHERE lease_until > ?1 ORDER BY lease_until LIMIT 1";
     SCAN_FOR_MOVES = "SELECT n.seq, n.state, q.seq IS NOT NULL FROM notifications n
         LEFT JOIN move_queue q ON q.seq = n.seq WHERE n.seq > ?1 ORDER BY n.seq LIMIT ?2";
     DUPLICATE_COUNT = "SELECT repeats FROM notifications WHERE seq = ?1";

@@ -14,7 +14,7 @@ use belfry_domain::UnixMs;
 
 use crate::WORK_LEASE;
 
-/// Maximum time between scans, and so the time to notice work that another node added.
+/// The time between scans that the probe cannot rule out.
 pub(crate) const IDLE_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between scans while polls find work.
 const BUSY_SCAN_INTERVAL: Duration = Duration::from_millis(100);
@@ -25,7 +25,7 @@ const MAX_QUEUES_PER_POLL: usize = 8;
 
 pub(crate) struct DueQueues<'a> {
     records: &'a Records,
-    tier: Tier,
+    pub tier: Tier,
     /// Reads the head of each of the tier's queues.
     scan_requests: Vec<TakeDueRequest>,
     heads: QueueHeads,
@@ -73,6 +73,20 @@ impl<'a> DueQueues<'a> {
             self.next_scan_at = self.next_scan_at.min(clock.monotonic() + BUSY_SCAN_INTERVAL);
         }
         Ok(due.records)
+    }
+
+    /// Whether the last scan succeeded and found no lag, and nothing is known to be due before the probe would see it.
+    pub fn is_idle(&self) -> bool {
+        let clock = &self.records.clock;
+        let soon = clock.now().plus(2 * IDLE_SCAN_INTERVAL);
+        self.reported_lag == Some(Duration::ZERO)
+            && self.next_scan_at > clock.monotonic()
+            && self.heads.values().all(|at| *at > soon)
+    }
+
+    /// Skips the next scan, because the probe has found nothing due.
+    pub fn postpone_scan(&mut self) {
+        self.next_scan_at = self.next_scan_at.max(self.records.clock.monotonic() + BUSY_SCAN_INTERVAL);
     }
 
     /// Returns how long to wait after a poll that found nothing.

@@ -113,7 +113,7 @@ impl<'a> TenantTurns<'a> {
 
 /// Splits a poll's work by tenant. A run or batch whose trigger cannot be read goes under the empty name.
 pub(crate) async fn group_by_tenant(worker: &Worker, work: LeasedWork) -> BTreeMap<String, LeasedWork> {
-    let LeasedWork { triggers, runs, batches, restored_at, .. } = work;
+    let LeasedWork { new_runs, triggers, runs, batches, restored_at, .. } = work;
     let first_items = batches.iter().filter_map(|batch| batch.value.first_item()).collect();
     let first_items = worker.records.get_each::<Run>(first_items).await;
     let item_triggers: BTreeMap<Key, Key> =
@@ -128,6 +128,9 @@ pub(crate) async fn group_by_tenant(worker: &Worker, work: LeasedWork) -> BTreeM
     let tenant_of = |trigger: Option<&Key>| trigger.and_then(|key| tenants.get(key)).cloned().unwrap_or_default();
 
     let mut groups: BTreeMap<String, LeasedWork> = BTreeMap::new();
+    for new_run in new_runs {
+        groups.entry(new_run.run.trigger.state.tenant.clone()).or_default().new_runs.push(new_run);
+    }
     for trigger in triggers {
         groups.entry(trigger.value.tenant.clone()).or_default().triggers.push(trigger);
     }

@@ -23,6 +23,7 @@ use crate::runs::views::Runs;
 use crate::triggers::accept::Triggers;
 use crate::triggers::attachments::{MAX_BYTES_IN_PROGRESS, TriggerAttachments};
 use crate::triggers::cancellation::Cancellations;
+use crate::triggers::early_start::RunHandovers;
 use crate::triggers::erasure::TriggerErasure;
 use crate::triggers::expiry::TriggerRetention;
 use crate::triggers::fan_out::FanOuts;
@@ -42,7 +43,7 @@ pub(crate) fn build(deps: &WorkflowDeps) -> WorkflowService {
     let waker = worker.waker.clone();
     WorkflowService {
         definitions: deps.definitions.clone(),
-        triggers: triggers(deps, &storage, &steps, &cleanup),
+        triggers: triggers(deps, &storage, &steps, &cleanup, &worker),
         runs: Arc::new(Runs {
             trigger_records: storage.trigger_records.clone(),
             run_records: storage.run_records.clone(),
@@ -264,8 +265,15 @@ fn cleanup(deps: &WorkflowDeps, storage: &Storage) -> Cleanup {
     Cleanup { cancellations, trigger_erasure, erasure, retention }
 }
 
-fn triggers(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Cleanup) -> Arc<Triggers> {
+fn triggers(
+    deps: &WorkflowDeps,
+    storage: &Storage,
+    steps: &Steps,
+    cleanup: &Cleanup,
+    worker: &Worker,
+) -> Arc<Triggers> {
     Arc::new(Triggers {
+        fan_outs: worker.fan_outs.clone(),
         cancellations: cleanup.cancellations.clone(),
         versions: storage.versions.clone(),
         trigger_records: storage.trigger_records.clone(),
@@ -326,6 +334,7 @@ fn recovery(deps: &WorkflowDeps, storage: &Storage, steps: &Steps) -> Option<Arc
 fn worker(deps: &WorkflowDeps, storage: &Storage, steps: &Steps, cleanup: &Cleanup) -> Arc<Worker> {
     let runner = runner(deps, storage, steps);
     let fan_outs = Arc::new(FanOuts {
+        handovers: RunHandovers::default(),
         trigger_records: storage.trigger_records.clone(),
         run_records: storage.run_records.clone(),
         people: storage.people.clone(),

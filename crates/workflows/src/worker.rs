@@ -11,12 +11,13 @@ use std::time::Duration;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::DeliveryStore;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::records::StoredRecord;
 use belfry_core::records::{Records, Result, Tracked};
 use belfry_core::timeout::with_store_timeout;
 use belfry_core::work_queue::Tier;
-use belfry_core::worker::{Supervisor, WorkerContext};
+use belfry_core::worker::{Supervisor, Wake, WorkerContext};
 use belfry_domain::workflow::TriggerId;
 use belfry_domain::{Lane, UnixMs};
 use belfry_sandbox::Sandbox;
@@ -35,6 +36,7 @@ use crate::runs::record::{Run, RunRecords};
 use crate::runs::runner::StepRunner;
 use crate::step_data::expire_kept_events;
 use crate::triggers::MAX_SMALL_AUDIENCE;
+use crate::triggers::early_start::NewRun;
 use crate::triggers::expiry::TriggerRetention;
 use crate::triggers::fan_out::FanOuts;
 use crate::triggers::record::{Phase, TriggerState};
@@ -52,6 +54,8 @@ const MAX_NEW_RUNS_PER_POLL: u16 = 2048;
 const MAX_CONCURRENT_NEW_RUNS: usize = 512;
 /// What a topic counts for in that limit, since its size is unknown until it is read.
 const ASSUMED_TOPIC_SIZE: usize = 32;
+/// How often a loop that skips its polls records that the node is running.
+const IDLE_RECORD_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of batches closed concurrently.
 const MAX_CONCURRENT_BATCHES: usize = 16;
 
@@ -102,9 +106,10 @@ pub fn start_waker(worker: &Worker, supervisor: &Supervisor) {
 async fn run_small(worker: Arc<Worker>, context: WorkerContext, tier: Tier) {
     let mut queues = DueQueues::new(&worker.records, tier);
     let mut turns = TenantTurns::new(&worker);
+    let mut wake = context.wake_on(Work::Workflows(tier));
     while !context.is_stopping() {
         let delay = run_guarded_poll(&worker, poll_small(&worker, &mut queues, &mut turns)).await;
-        turns.drive(wait_for_next_poll(&context, &worker, tier, delay)).await;
+        turns.drive(wait_for_next_poll(&context, &worker, &mut queues, &mut wake, delay)).await;
     }
     turns.finish().await;
 }
@@ -112,9 +117,10 @@ async fn run_small(worker: Arc<Worker>, context: WorkerContext, tier: Tier) {
 async fn run_bulk(worker: Arc<Worker>, context: WorkerContext) {
     let mut pacer = worker.pacer();
     let mut queues = DueQueues::new(&worker.records, Tier::Bulk);
+    let mut wake = context.wake_on(Work::Workflows(Tier::Bulk));
     while !context.is_stopping() {
         let delay = run_guarded_poll(&worker, poll_bulk(&worker, &mut queues, &mut pacer)).await;
-        wait_for_next_poll(&context, &worker, Tier::Bulk, delay).await;
+        wait_for_next_poll(&context, &worker, &mut queues, &mut wake, delay).await;
     }
 }
 
@@ -153,23 +159,49 @@ async fn run_guarded_poll(worker: &Worker, poll: impl Future<Output = Result<Dur
     })
 }
 
-/// Waits for `delay`, for new work, or for a shutdown, which an idle worker must not hold up.
-async fn wait_for_next_poll(context: &WorkerContext, worker: &Worker, tier: Tier, delay: Duration) {
+/// Waits for `delay` and for as long as the probe finds nothing, for new work, or for a shutdown, which an idle worker
+/// must not hold up.
+async fn wait_for_next_poll(
+    context: &WorkerContext,
+    worker: &Worker,
+    queues: &mut DueQueues<'_>,
+    wake: &mut Wake,
+    delay: Duration,
+) {
     context.report_progress();
     if delay.is_zero() {
         return tokio::task::yield_now().await;
+    }
+    let tier = queues.tier;
+    if !queues.is_idle() {
+        wake.poll_again();
     }
     tokio::select! {
         biased;
         () = worker.records.queued.wait(tier) => {}
         () = context.wait_for_stop() => {}
-        () = context.sleep(delay) => {}
+        () = wake.sleep(delay) => return,
+        () = record_idle_time(worker) => {}
+        () = worker.fan_outs.handovers.wait(tier) => {}
+    }
+    if !wake.should_poll() {
+        queues.postpone_scan();
+    }
+}
+
+/// Keeps the time in which the probe stands in for the polls from counting as downtime. Never returns.
+async fn record_idle_time(worker: &Worker) {
+    loop {
+        worker.clock.sleep_until(worker.clock.monotonic() + IDLE_RECORD_INTERVAL).await;
+        worker.runner.conditions.downtime.record_poll(worker.clock.now());
     }
 }
 
 /// The due records that one poll has leased.
 #[derive(Default)]
 pub(crate) struct LeasedWork {
+    /// The runs that requests to this node have leased as they created them.
+    pub new_runs: Vec<NewRun>,
     pub triggers: Vec<Tracked<TriggerState>>,
     pub runs: Vec<Tracked<Run>>,
     pub batches: Vec<Tracked<Batch>>,
@@ -181,10 +213,11 @@ pub(crate) struct LeasedWork {
 
 impl LeasedWork {
     pub fn record_count(&self) -> usize {
-        self.triggers.len() + self.runs.len() + self.batches.len()
+        self.new_runs.len() + self.triggers.len() + self.runs.len() + self.batches.len()
     }
 
     pub fn append(&mut self, later: Self) {
+        self.new_runs.extend(later.new_runs);
         self.triggers.extend(later.triggers);
         self.runs.extend(later.runs);
         self.batches.extend(later.batches);
@@ -196,13 +229,17 @@ async fn lease_due_work(worker: &Worker, queues: &mut DueQueues<'_>) -> Result<L
     let records = &worker.records;
     let leased = queues.lease().await?;
     worker.runner.conditions.downtime.record_poll(worker.clock.now());
-    let mut work = LeasedWork::default();
-    if leased.is_empty() {
+    let mut work = LeasedWork { new_runs: worker.fan_outs.take_new_runs(queues.tier), ..LeasedWork::default() };
+    if leased.is_empty() && work.new_runs.is_empty() {
         work.delay = queues.idle_delay();
         return Ok(work);
     }
     let hold = worker.holds.active_hold().await?;
     work.restored_at = held_until(records, hold).await?;
+    if hold.is_some() {
+        // The hold applies to them as to any other run.
+        work.runs.extend(work.new_runs.drain(..).map(|new_run| new_run.run.record));
+    }
     let mut expired_events = Vec::new();
     let mut deletions = Vec::new();
     let mut kept_events = Vec::new();
@@ -290,12 +327,16 @@ fn estimated_run_count(trigger: &Tracked<TriggerState>) -> usize {
 
 /// Does one tenant's share of a poll of small audiences.
 pub(crate) async fn process_small(worker: &Worker, work: LeasedWork) {
-    let processing = advance_small(worker, work).map(Ok);
+    let processing = Box::pin(advance_small(worker, work)).map(Ok);
     report_failure(worker, with_store_timeout(&*worker.clock, POLL_TIMEOUT, processing).await);
 }
 
 async fn advance_small(worker: &Worker, work: LeasedWork) {
-    let LeasedWork { triggers, runs, batches, restored_at, .. } = work;
+    let LeasedWork { new_runs, triggers, runs, batches, restored_at, .. } = work;
+    // These go first, because they were accepted before the triggers.
+    for new_run in new_runs {
+        worker.fan_outs.start_new_run(new_run, restored_at).boxed().await;
+    }
     let mut fan_outs = Vec::new();
     let mut run_count = 0;
     for trigger in triggers {
@@ -314,7 +355,7 @@ async fn advance_small(worker: &Worker, work: LeasedWork) {
 
 async fn poll_bulk(worker: &Worker, queues: &mut DueQueues<'_>, pacer: &mut Pacer<'_>) -> Result<Duration> {
     let work = lease_due_work(worker, queues).await?;
-    let LeasedWork { triggers, runs, batches, restored_at, delay } = limit_to_budgets(worker, work).await;
+    let LeasedWork { triggers, runs, batches, restored_at, delay, .. } = limit_to_budgets(worker, work).await;
     let (fan_outs, maintenance_triggers): (Vec<_>, Vec<_>) =
         triggers.into_iter().partition(|trigger| matches!(trigger.value.phase, Phase::FanOut(_)));
     maintain_triggers(worker, maintenance_triggers).await;

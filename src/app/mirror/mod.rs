@@ -3,6 +3,7 @@
 //! `docs/decisions/0089-mirror.md`.
 
 mod fill;
+mod idle;
 mod loss;
 mod restore;
 mod rows;
@@ -20,6 +21,7 @@ use belfry_store_postgres::{MirrorHeader, PostgresHistory};
 use belfry_store_redis::RedisStore;
 use belfry_store_redis::copy::{MirrorBatch, MirrorRead, MirrorState, RedisCopy};
 use futures::future::try_join_all;
+use idle::IdleState;
 pub use loss::LossReport;
 pub(super) use loss::{Comparison, REPLAY_LEASE};
 use rows::{RowCodec, SealedSecret};
@@ -39,6 +41,8 @@ pub struct Mirror {
     fill_needed: Notify,
     /// Each partition's version in Postgres, as this node last saw it. Empty while the mirror is not this Redis's.
     confirmed_versions: Mutex<Vec<i64>>,
+    /// Set if the last probe found nothing to copy.
+    idle_state: Mutex<Option<IdleState>>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -70,6 +74,7 @@ impl Mirror {
             sealed_secret: SealedSecret::new(config, secret),
             fill_needed: Notify::new(),
             confirmed_versions: Mutex::default(),
+            idle_state: Mutex::default(),
         }
     }
 
@@ -112,7 +117,7 @@ impl Mirror {
         self.redis.mirror_partition(number).read(MirrorRead::default()).await
     }
 
-    fn confirmed_versions(&self) -> MutexGuard<'_, Vec<i64>> {
+    pub(super) fn confirmed_versions(&self) -> MutexGuard<'_, Vec<i64>> {
         self.confirmed_versions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -7,6 +7,7 @@ use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock as _;
 use belfry_core::ports::copy::BATCH_ITEMS;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::installation::InstallationStore as _;
 use belfry_core::ports::markers::Marker;
 use belfry_core::system::SystemClock;
@@ -18,8 +19,9 @@ use futures::future::{join_all, try_join_all};
 
 use super::{Mirror, Result};
 
-const COPY_INTERVAL: Duration = Duration::from_millis(500);
-/// The header is written at least this often, which shows that a node is using the mirror.
+/// The minimum time between rounds, unless there is a backlog.
+pub(super) const COPY_INTERVAL: Duration = Duration::from_millis(500);
+/// The header is written about this often, which shows that a node is using the mirror.
 pub(super) const HEADER_INTERVAL: Duration = Duration::from_secs(2);
 /// Bounds one transaction, whatever the number of shards.
 const MAX_ROUND_ENTRIES: usize = 8_192;
@@ -47,12 +49,24 @@ impl Round {
 }
 
 impl Mirror {
-    /// Copies new entries twice a second. Never returns.
+    /// Copies new entries within about a second. Never returns.
     pub(in crate::app) async fn run(self: Arc<Self>, context: WorkerContext) {
+        let mut wake = context.wake_on(Work::Mirror);
+        let mut renew_at = SystemClock.monotonic() + MAX_VERSION_AGE;
         loop {
-            let result = self.sync(true, MAX_VERSION_AGE).await.and_then(Round::into_has_more);
-            let has_more = result.inspect_err(|error| self.report_failure(error)) == Ok(true);
-            context.sleep(if has_more { Duration::ZERO } else { COPY_INTERVAL }).await;
+            // All versions are renewed together, so that an idle node needs only one round for them.
+            let mut max_version_age = MAX_VERSION_AGE;
+            if SystemClock.monotonic() >= renew_at {
+                max_version_age = Duration::ZERO;
+                renew_at = SystemClock.monotonic() + MAX_VERSION_AGE;
+            }
+            let round = self.sync(true, max_version_age).await;
+            let is_confirmed = round.as_ref().is_ok_and(|round| round.is_confirmed);
+            match round.and_then(Round::into_has_more).inspect_err(|error| self.report_failure(error)) {
+                Ok(true) => context.sleep(Duration::ZERO).await,
+                Ok(false) if is_confirmed => self.wait_while_idle(&mut wake, renew_at, &context).await,
+                _ => context.sleep(COPY_INTERVAL).await,
+            }
         }
     }
 
@@ -195,15 +209,20 @@ impl Mirror {
     async fn write(&self, stored: &MirrorHeader, mut header: MirrorHeader, rows: &[MirrorRow]) -> Result<bool> {
         self.sealed_secret.update(&mut header.sealed_secrets);
         let is_unchanged = header.versions == stored.versions && header.sealed_secrets == stored.sealed_secrets;
-        if is_unchanged && stored.age < HEADER_INTERVAL && stored.complete_at().is_some() {
+        if is_unchanged && stored.age < HEADER_INTERVAL / 2 && stored.complete_at().is_some() {
             return Ok(true);
         }
+        header.markers = self.mirrored_markers().await?;
+        self.history.guard_background(self.database.write_mirror(&stored.versions, &header, rows)).await
+    }
+
+    /// Returns the markers as the header stores them.
+    pub(super) async fn mirrored_markers(&self) -> Result<Vec<String>> {
         let is_of_one_store = |marker: &Marker| {
             matches!(marker, Marker::CopyInProgress | Marker::Retired | Marker::Copied | Marker::Outdated)
         };
         let markers = self.live.get_markers().await?.into_iter().filter(|(marker, _)| !is_of_one_store(marker));
-        header.markers = markers.map(|(marker, value)| format!("{}={value}", marker.name())).collect();
-        self.history.guard_background(self.database.write_mirror(&stored.versions, &header, rows)).await
+        Ok(markers.map(|(marker, value)| format!("{}={value}", marker.name())).collect())
     }
 
     /// Gives a partition the next entries that it lacks. Returns their number, or `None` if its state has changed.

@@ -3,6 +3,7 @@
 mod alerts;
 mod cardinality;
 mod dashboards;
+mod idle;
 mod incidents;
 mod index_page;
 mod missing_key;

@@ -225,6 +225,10 @@ impl RecordStore for FaultyStore {
         self.with_faults(async { self.records()?.list_records(query).await }).await
     }
 
+    fn can_lease_at_creation(&self) -> bool {
+        self.workflow_faults.as_ref().is_some_and(|faults| faults.can_lease_at_creation)
+    }
+
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>> {
         self.with_faults(self.records()?.get_counters(group)).await
     }

@@ -29,6 +29,7 @@ pub(super) const EXCEPTIONS: &[Exception] = &[
         "crates/store-redis/tests/it/clock_skew.rs",
         "a test clock delegates to the system clock",
     ),
+    Exception::new(Rule::SleepInTest, "crates/core/src/worker/probe_tests.rs", "virtual time passes instantly"),
     Exception::new(Rule::SleepInTest, "crates/test-support/src/clock.rs", "a test clock delegates to the system clock"),
     Exception::new(Rule::SleepInTest, "crates/test-support/src/wait.rs", "the pause between two polls"),
     Exception::new(Rule::SleepInTest, "crates/workflows/tests/it/harness.rs", "virtual time passes instantly"),

@@ -46,7 +46,8 @@ impl SenderRefusal {
 }
 
 impl SenderRefusals {
-    fn document_key() -> Key {
+    #[must_use]
+    pub fn document_key() -> Key {
         derive_key(KeyKind::Document, &["providers", "sender refusals", "", ""].map(str::as_bytes))
     }
 

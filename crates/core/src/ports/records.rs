@@ -70,7 +70,8 @@ pub struct CounterChange {
 /// Writes that are applied together or not at all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Transaction {
-    /// At least one and at most about a thousand, with distinct keys in one partition.
+    /// At least one and at most about a thousand, with distinct keys. They are in one partition, unless the store
+    /// [allows more](RecordStore::can_lease_at_creation).
     pub writes: Vec<RecordWrite>,
     pub counters: Vec<CounterChange>,
 }
@@ -162,6 +163,12 @@ pub trait RecordStore: Send + Sync + 'static {
 
     /// Returns the group's counters that are not zero, summed over all shards. Fails if a shard is unavailable.
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>, StoreError>;
+
+    /// Whether this node may now start on a record that it creates, without [`Self::take_due_records`]. If so, that
+    /// method would not refuse or postpone the lease, and a transaction may span partitions.
+    fn can_lease_at_creation(&self) -> bool {
+        false
+    }
 
     /// Returns the live store's facts, if this store can lose writes while that one does not.
     fn fact_log(&self) -> Option<&FactLog> {

@@ -6,7 +6,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use super::registry::WorkerState;
+use super::wake::{Findings, Wake};
 use crate::ports::clock::{Clock, MonotonicTime};
+use crate::ports::due::Work;
 
 /// A worker counts as busy except while it waits through this context. One that stays busy for
 /// [`STALL_TIMEOUT`](super::STALL_TIMEOUT) without reporting progress is stalled.
@@ -15,6 +17,7 @@ pub struct WorkerContext {
     pub(super) state: Arc<WorkerState>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) stopping: watch::Sender<bool>,
+    pub(super) findings: Arc<Findings>,
 }
 
 impl WorkerContext {
@@ -36,6 +39,12 @@ impl WorkerContext {
 
     pub async fn sleep_until(&self, until: MonotonicTime) {
         self.idle(self.clock.sleep_until(until)).await;
+    }
+
+    /// Returns what a worker waits on between its polls of a store.
+    #[must_use]
+    pub fn wake_on(&self, work: Work) -> Wake {
+        Wake::new(self.clone(), work)
     }
 
     #[must_use]

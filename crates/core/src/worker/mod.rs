@@ -4,9 +4,13 @@
 //! await point, as it is in a crash. A worker that returns is finished, and is not restarted.
 
 mod context;
+pub mod probe;
+#[cfg(test)]
+mod probe_tests;
 mod registry;
 #[cfg(test)]
 mod tests;
+mod wake;
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -18,6 +22,7 @@ use tokio::sync::watch;
 pub use self::context::WorkerContext;
 use self::registry::WorkerState;
 pub use self::registry::{STALL_TIMEOUT, Stall, WorkerRegistry};
+pub use self::wake::{Findings, Wake};
 use crate::observe::{TelemetryEvent, TelemetrySink};
 use crate::ports::clock::{BoxFuture, Clock, TaskSpawner};
 
@@ -35,6 +40,7 @@ pub struct Supervisor {
     stopping: watch::Sender<bool>,
     /// Has one receiver for each graceful worker that is still running.
     graceful_workers: watch::Sender<()>,
+    findings: Arc<Findings>,
 }
 
 type StartWorker = Box<dyn Fn(WorkerContext) -> BoxFuture + Send + Sync>;
@@ -42,7 +48,25 @@ type StartWorker = Box<dyn Fn(WorkerContext) -> BoxFuture + Send + Sync>;
 impl Supervisor {
     #[must_use]
     pub fn new(tasks: Arc<dyn TaskSpawner>, clock: Arc<dyn Clock>, telemetry: Arc<dyn TelemetrySink>) -> Self {
-        Self { tasks, clock, telemetry, stopping: watch::Sender::new(false), graceful_workers: watch::Sender::new(()) }
+        Self {
+            tasks,
+            clock,
+            telemetry,
+            stopping: watch::Sender::new(false),
+            graceful_workers: watch::Sender::new(()),
+            findings: Arc::default(),
+        }
+    }
+
+    /// Lets the workers use the findings of a [`probe`] that another supervisor runs.
+    #[must_use]
+    pub fn with_findings(self, findings: Arc<Findings>) -> Self {
+        Self { findings, ..self }
+    }
+
+    #[must_use]
+    pub fn findings(&self) -> Arc<Findings> {
+        self.findings.clone()
     }
 
     /// Spawns `run`, and calls it again with the same `state` after a panic. `name` appears in logs, metrics and
@@ -83,7 +107,12 @@ impl Supervisor {
         if let Some(registry) = self.telemetry.workers() {
             registry.register(&state);
         }
-        let context = WorkerContext { state, clock: self.clock.clone(), stopping: self.stopping.clone() };
+        let context = WorkerContext {
+            state,
+            clock: self.clock.clone(),
+            stopping: self.stopping.clone(),
+            findings: self.findings(),
+        };
         self.tasks.spawn(name, Box::pin(supervise(start, context, self.telemetry.clone())));
     }
 }

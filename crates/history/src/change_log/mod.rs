@@ -9,6 +9,7 @@ use std::time::Duration;
 use belfry_core::crypto::links::SealingKey;
 use belfry_core::observe::HistoryEvent;
 use belfry_core::ports::changes::{CHANGE_PAGE_SIZE, ChangeEntry, ChangePosition};
+use belfry_core::ports::due::Work;
 use belfry_core::worker::WorkerContext;
 use futures::future::join_all;
 pub use replay::{LostChange, MirroredPeriod, Replay};
@@ -33,15 +34,19 @@ impl ChangeLog {
         Self { store, key: SealingKey::new(&[b"change log".as_slice(), installation_secret].concat()), retention }
     }
 
-    /// Copies new entries twice a second. Never returns.
+    /// Copies new entries within about a second. Never returns.
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
+        let mut wake = context.wake_on(Work::Changes);
         loop {
             // The monitor reports an outage.
             let result = if self.store.breaker.is_down() { Ok(false) } else { self.copy_pages().await };
             if let Err(error) = &result {
                 self.store.report(HistoryEvent::Failed { operation: "copy", error: error.to_string() });
             }
-            context.sleep(if result == Ok(true) { Duration::ZERO } else { COPY_INTERVAL }).await;
+            if result != Ok(false) {
+                wake.poll_again();
+            }
+            wake.sleep(if result == Ok(true) { Duration::ZERO } else { COPY_INTERVAL }).await;
         }
     }
 

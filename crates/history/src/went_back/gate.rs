@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -32,6 +33,7 @@ pub struct GatedRecords {
     access: watch::Sender<Option<Result<()>>>,
     /// `access` would wake its receivers in a random order, which the simulation could not replay.
     changed: Notify,
+    has_committed: AtomicBool,
 }
 
 fn closed_error() -> StoreError {
@@ -42,7 +44,18 @@ impl GatedRecords {
     /// The gate stays closed until a [`LossWatch`](super::LossWatch) opens it.
     #[must_use]
     pub fn new(records: Arc<dyn RecordStore>, facts: Arc<FactLog>) -> Arc<Self> {
-        Arc::new(Self { records, facts, access: watch::Sender::default(), changed: Notify::new() })
+        Arc::new(Self {
+            records,
+            facts,
+            access: watch::Sender::default(),
+            changed: Notify::new(),
+            has_committed: AtomicBool::new(false),
+        })
+    }
+
+    /// Whether this node has committed since the last call.
+    pub(super) fn take_has_committed(&self) -> bool {
+        self.has_committed.swap(false, Ordering::Relaxed)
     }
 
     fn set_access(&self, access: Result<()>) {
@@ -95,7 +108,9 @@ impl GatedRecords {
 #[async_trait]
 impl RecordStore for GatedRecords {
     async fn commit_records(&self, transactions: Vec<Transaction>) -> Result<Vec<CommitResult>> {
-        self.pass(self.records.commit_records(transactions)).await?
+        let results = self.pass(self.records.commit_records(transactions)).await?;
+        self.has_committed.store(true, Ordering::Relaxed);
+        results
     }
 
     async fn get_records(&self, keys: Vec<Key>) -> Vec<Result<Vec<u8>>> {
@@ -118,6 +133,10 @@ impl RecordStore for GatedRecords {
 
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>> {
         self.pass(self.records.get_counters(group)).await?
+    }
+
+    fn can_lease_at_creation(&self) -> bool {
+        self.is_open() && self.records.can_lease_at_creation()
     }
 
     fn fact_log(&self) -> Option<&FactLog> {

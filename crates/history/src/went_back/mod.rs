@@ -13,6 +13,7 @@ use belfry_core::facts::{Fact, FactList, FactLog};
 use belfry_core::history_mark::{DatabaseMark, HistoryLoss, HistoryMark};
 use belfry_core::observe::{HistoryEvent, MaintenanceEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::{Key, UnixMs};
@@ -22,6 +23,8 @@ pub use self::gate::GatedRecords;
 use crate::Result;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Without writes, the mark advances after this many checks. It then only says until when the nodes ran.
+const IDLE_CHECKS_PER_ADVANCE: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 const TRIM_INTERVAL: Duration = Duration::from_secs(10);
 /// How long before its write a fact may have been stored.
@@ -58,6 +61,10 @@ struct Progress {
     /// The last mark that this node found intact or wrote.
     intact: Option<DatabaseMark>,
     replay: Option<Replay>,
+    /// The number of checks since the mark last advanced.
+    unchanged_checks: u32,
+    /// Whether the database may have been written to since this node last advanced the mark.
+    has_writes: bool,
 }
 
 /// An unfinished replay, which continues after an outage.
@@ -71,7 +78,10 @@ impl LossWatch {
     /// Checks and advances the mark. Every node must run this. Never returns.
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let mut progress = Progress::default();
+        let mut writes = context.wake_on(Work::Writes);
         loop {
+            progress.has_writes |= writes.should_poll();
+            progress.has_writes |= self.records.as_ref().is_some_and(|records| records.take_has_committed());
             // The monitors of both stores report their outages.
             let result = self.check(&mut progress, &context).await;
             let delay = if result.is_ok() { CHECK_INTERVAL } else { RETRY_DELAY };
@@ -130,8 +140,11 @@ impl LossWatch {
         }
         // One node advances the mark, and another takes over when it stands still.
         let previous = progress.intact.replace(mark.clone());
-        if previous.is_none_or(|previous| previous.at == mark.at) && self.advance(&mut mark, expected_at).await? {
-            progress.intact = Some(mark);
+        let stands_still = previous.as_ref().is_none_or(|previous| previous.at == mark.at);
+        progress.unchanged_checks = if stands_still { progress.unchanged_checks.saturating_add(1) } else { 0 };
+        let is_due = previous.is_none() || progress.has_writes || progress.unchanged_checks >= IDLE_CHECKS_PER_ADVANCE;
+        if stands_still && is_due && self.advance(&mut mark, expected_at).await? {
+            *progress = Progress { intact: Some(mark), ..Progress::default() };
         }
         Ok(())
     }

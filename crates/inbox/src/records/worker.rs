@@ -7,6 +7,7 @@ use std::time::Duration;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::documents::version_stamp;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::records::{Due, RecordWrite, StoredRecord, TakeDueRequest, Transaction, WorkQueue};
 use belfry_core::records::{Result, Tracked};
 use belfry_core::store_format::StoreFormat;
@@ -34,6 +35,7 @@ impl Inboxes {
 
     async fn run_worker(self: Arc<Self>, seen: Arc<dyn SeenRecorder>, context: WorkerContext) {
         let records = &self.records.records;
+        let mut wake = context.wake_on(Work::Inbox);
         loop {
             match self.process_due(&*seen).await {
                 Ok(true) => {
@@ -41,12 +43,15 @@ impl Inboxes {
                     continue;
                 }
                 Ok(false) => {}
-                Err(error) => records.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "inbox", error }),
+                Err(error) => {
+                    records.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "inbox", error });
+                    wake.poll_again();
+                }
             }
             tokio::select! {
                 biased;
                 () = records.queued.wait(WorkQueue::Inbox.tier()) => {}
-                () = context.sleep(POLL_INTERVAL) => {}
+                () = wake.sleep(POLL_INTERVAL) => {}
             }
         }
     }

@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::caps::CapStore;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::worker::WorkerContext;
+use belfry_domain::Key;
 
 use super::DeadLetterService;
 use crate::background::RETRY_DELAY;
@@ -19,11 +21,25 @@ pub struct RedriveWorker {
 }
 
 impl RedriveWorker {
+    /// Returns the key of the list of redrives, for the probe to watch.
+    #[must_use]
+    pub fn list_key() -> Key {
+        super::redrives::list_key()
+    }
+
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let (mut sweep_progress, mut delay) = (BTreeMap::new(), RETRY_DELAY);
+        let mut wake = context.wake_on(Work::List(Self::list_key()));
         loop {
             context.sleep(delay).await;
-            let has_more_work = self.dead_letters.step_redrives(&*self.caps, &*self.holds).await;
+            let has_more_work = if wake.should_poll() {
+                self.dead_letters.step_redrives(&*self.caps, &*self.holds).await
+            } else {
+                Ok(false)
+            };
+            if has_more_work != Ok(false) {
+                wake.poll_again();
+            }
             if has_more_work == Ok(true) {
                 delay = RETRY_DELAY / 20;
                 continue;

@@ -9,6 +9,7 @@ use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::digests::{DigestStore, DueSlot};
+use belfry_core::ports::due::Work;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::UnixMs;
@@ -17,7 +18,7 @@ use futures::{StreamExt as _, stream};
 use super::{DigestService, FlushOutcome};
 use crate::background::TENANT_ROUND_BUDGET;
 
-/// Maximum time between polls, which bounds the delay in noticing items that another node added.
+/// The time between polls that the probe cannot rule out, unless a slot is known to be due sooner.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum number of slots fetched in one poll.
@@ -40,6 +41,7 @@ pub struct DigestWorker {
 
 /// Polls until the future is dropped, which is safe at any point.
 pub async fn run(worker: Arc<DigestWorker>, context: WorkerContext) {
+    let mut wake = context.wake_on(Work::Digests);
     loop {
         let now = worker.clock.now();
         let delay = match worker.poll(now).await {
@@ -48,11 +50,15 @@ pub async fn run(worker: Arc<DigestWorker>, context: WorkerContext) {
             }
             Err(error) => {
                 worker.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "gatherings", error });
+                wake.poll_again();
                 POLL_INTERVAL
             }
         };
+        if delay < POLL_INTERVAL {
+            wake.poll_again();
+        }
         // Always sleep a little, so that a stopped clock cannot make this loop spin.
-        context.sleep(delay.max(Duration::from_millis(1))).await;
+        wake.sleep(delay.max(Duration::from_millis(1))).await;
     }
 }
 

@@ -16,6 +16,7 @@ use belfry_core::history_status::HistoryFault;
 use belfry_core::observe::{ScheduleEvent, ScheduleLabel, TelemetryEvent};
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::ports::schedules::{
     MAX_DUE_SCHEDULES, Schedule, ScheduleRecord, ScheduleRun, ScheduleRunOutcome, ScheduleStore, WriteScheduleResult,
@@ -35,7 +36,7 @@ use crate::background::TENANT_ROUND_BUDGET;
 use crate::deliveries::DeliveryService;
 use crate::workflows::{DerivedOutcome, WorkflowHandle};
 
-/// Maximum time between polls. A schedule created on another node may be due before any that this node knows of.
+/// The time between polls that the probe cannot rule out, unless a schedule is known to be due sooner.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A schedule claimed by a node but not advanced is offered to other nodes after this time.
 const CLAIM_LEASE: Duration = Duration::from_secs(5);
@@ -60,6 +61,7 @@ pub struct SchedulerDeps {
 /// Runs the worker.
 pub async fn run(deps: SchedulerDeps, context: WorkerContext) {
     let mut was_unavailable = false;
+    let mut wake = context.wake_on(Work::Schedules);
     loop {
         let started_at = deps.platform.clock.monotonic();
         let result = with_store_timeout(&*deps.platform.clock, STORE_TIMEOUT, run_due_schedules(&deps)).await;
@@ -77,7 +79,10 @@ pub async fn run(deps: SchedulerDeps, context: WorkerContext) {
             }
             Err(_) => POLL_INTERVAL,
         };
-        context.sleep_until(started_at + delay).await;
+        if was_unavailable || delay < POLL_INTERVAL {
+            wake.poll_again();
+        }
+        wake.sleep_until(started_at + delay).await;
     }
 }
 

@@ -21,6 +21,7 @@ pub(crate) mod outbox_messages;
 mod pace_shares;
 pub(crate) mod pauses;
 mod preferences;
+mod probe;
 mod raw;
 pub(crate) mod recipients;
 mod records;

@@ -106,6 +106,10 @@ impl RecordStore for PostgresRecords {
         Ok(self.lists.run(vec![query]).await?.remove(0))
     }
 
+    fn can_lease_at_creation(&self) -> bool {
+        true
+    }
+
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>, StoreError> {
         Ok(self.counters.run(vec![group]).await?.remove(0))
     }

@@ -58,9 +58,11 @@ impl ScanStarts {
         start.at
     }
 
-    fn end_poll(&self, queue: WorkQueue, now: UnixMs, next_due: Option<UnixMs>) {
+    fn end_poll(&self, queue: WorkQueue, started_at: UnixMs, now: UnixMs, next_due: Option<UnixMs>) {
         if let Some(start) = self.lock().get_mut(&queue) {
-            start.at = next_due.unwrap_or(now).min(now.minus(OVERLAP));
+            let next_start = next_due.unwrap_or(now).min(now.minus(OVERLAP));
+            // The probe and a worker poll concurrently. This poll has not seen the range of a start that moved back.
+            start.at = if start.at < started_at { start.at.min(next_start) } else { next_start };
         }
     }
 }
@@ -84,14 +86,15 @@ impl Database {
             (&retry_at.0, Type::INT8),
         ];
         let mut due = DueRecords::default();
-        for (row, request) in self.call("belfry_take_due_items", &params).await?.iter().zip(requests) {
+        let rows = self.call("belfry_take_due_items", &params).await?;
+        for ((row, request), start) in rows.iter().zip(requests).zip(&starts) {
             let keys: Vec<&[u8]> = row.try_get(0)?;
             let bodies: Vec<Vec<u8>> = row.try_get(1)?;
             let next_due = row.try_get::<_, Option<i64>>(2)?.map(UnixMs);
             for (key, body) in keys.into_iter().zip(bodies) {
                 due.records.push(StoredRecord { key: decode_key(key)?, body });
             }
-            self.scan_starts.end_poll(request.queue, now, next_due);
+            self.scan_starts.end_poll(request.queue, UnixMs(*start), now, next_due);
             due.heads.extend(next_due.map(|at| (request.queue, at)));
         }
         Ok(due)

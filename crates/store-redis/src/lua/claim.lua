@@ -194,7 +194,8 @@ while ARGV[at] do
   heads[lanes] = head == nil and '' or head
   at = at + 4
 end
-local sequence = finish()
+-- A claim that has taken nothing writes nothing.
+local sequence = (given > 0 or next(counted)) and finish() or seq
 for i = 1, lanes do
   -- Something was taken, so the lane's earliest due time has changed.
   if not heads[i] then heads[i] = earliest_due(ARGV[14 + (i - 1) * 4]) or '' end

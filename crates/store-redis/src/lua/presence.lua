@@ -12,15 +12,28 @@ if now < 0 then
   now = time[1] * 1000 + math.floor(time[2] / 1000)
 end
 local ttl = tonumber(ARGV[3])
+
+-- Returns a sorted set's recent nodes, as a list and as a set. Removes the others, including those from before the clock
+-- stepped back. Live nodes will report again.
+local function recent_nodes(key)
+  local list, set, members = {}, {}, call('ZRANGE', key, 0, -1, 'WITHSCORES')
+  for at = 1, #members, 2 do
+    local reported_at = tonumber(members[at + 1])
+    if reported_at > now or reported_at <= now - ttl then
+      call('ZREM', key, members[at])
+    else
+      list[#list + 1], set[members[at]] = members[at], true
+    end
+  end
+  return list, set
+end
+
 if ARGV[4] == '0' then
   call('ZREM', KEYS[1], ARGV[2])
   call('HDEL', KEYS[2], ARGV[2])
 elseif ARGV[4] == '1' then
   call('ZADD', KEYS[1], now, ARGV[2])
 end
-call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now - ttl)
--- Drop heartbeats from before the clock stepped back. Live nodes will report again.
-call('ZREMRANGEBYSCORE', KEYS[1], '(' .. now, '+inf')
 if (ARGV[4] == '1' or ARGV[4] == '3') and ARGV[5] ~= '' then
   call('HSET', KEYS[2], ARGV[2], string.format('%d:%s', now, ARGV[5]))
 end
@@ -35,13 +48,18 @@ for at = 1, #reports, 2 do
     clocks[#clocks + 1] = ahead
   end
 end
-local nodes = call('ZRANGE', KEYS[1], 0, -1)
+local nodes = recent_nodes(KEYS[1])
 if ARGV[4] == '1' then
-  if ARGV[6] == '1' then call('ZADD', KEYS[3], now, ARGV[2]) else call('ZREM', KEYS[3], ARGV[2]) end
-  call('ZREMRANGEBYSCORE', KEYS[3], '-inf', now - ttl)
+  local _, is_outdated = recent_nodes(KEYS[3])
+  if ARGV[6] == '1' then
+    call('ZADD', KEYS[3], now, ARGV[2])
+  elseif is_outdated[ARGV[2]] then
+    call('ZREM', KEYS[3], ARGV[2])
+  end
+  is_outdated[ARGV[2]] = ARGV[6] == '1'
   local current = {}
   for _, node in ipairs(nodes) do
-    if not call('ZSCORE', KEYS[3], node) then current[#current + 1] = node end
+    if not is_outdated[node] then current[#current + 1] = node end
   end
   if #current > 0 then nodes = current end
 end

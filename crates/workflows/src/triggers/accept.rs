@@ -35,6 +35,7 @@ use belfry_templates::conditions::RunVariables;
 use super::attachments::TriggerAttachments;
 use super::cancellation::Cancellations;
 use super::copies::Copies;
+use super::fan_out::FanOuts;
 use super::lost_triggers::continue_lost_trigger;
 use super::people::{TriggerPeople, explain_nameless_actor};
 use super::record::{Phase, Program, TriggerContent, TriggerRecords, TriggerState, as_test, content_key, with_classes};
@@ -102,6 +103,7 @@ pub struct Triggers {
     pub(crate) attachments: Arc<TriggerAttachments>,
     pub(crate) people: Arc<TriggerPeople>,
     pub(crate) cancellations: Arc<Cancellations>,
+    pub(crate) fan_outs: Arc<FanOuts>,
     pub(crate) conditions: Arc<Conditions>,
     pub(crate) intake: Arc<dyn Intake>,
     pub(crate) loader: Arc<ReferenceLoader>,
@@ -163,6 +165,22 @@ impl Triggers {
             sequence: state.sequence(),
             is_superseded: false,
         };
+        let is_started = self.fan_outs.reserve_idle_worker(&state, &content)
+            && Box::pin(self.fan_outs.store_with_run(id, &state, &content)).await?;
+        if !is_started && !self.store_for_fan_out(id, state, content).await? {
+            return Ok(None);
+        }
+        if has_inline_profiles {
+            self.records.remember(|| Fact::ProfilesWritten(id)).await?;
+        }
+        if let Some(replacement) = replacement {
+            receipt.is_superseded = Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
+        }
+        Ok(Some(receipt))
+    }
+
+    /// Stores a trigger whose runs a worker will create, and then its profiles. Returns `false` if the trigger exists.
+    async fn store_for_fan_out(&self, id: TriggerId, state: TriggerState, content: TriggerContent) -> Result<bool> {
         let mut change = Change::default();
         let mut record = Tracked::new(id.0, state);
         self.trigger_records.put_trigger(&mut change, &mut record);
@@ -175,16 +193,12 @@ impl Triggers {
         }
         change.events.push(WorkflowEvent::Triggered { trigger: id, result: "accepted" });
         if !self.records.commit_all(vec![change]).await? {
-            return Ok(None);
+            return Ok(false);
         }
-        self.people.write_pending_profiles(record).await?;
-        if has_inline_profiles {
-            self.records.remember(|| Fact::ProfilesWritten(id)).await?;
+        if record.value.has_pending_profiles() {
+            Box::pin(self.people.write_pending_profiles(record)).await?;
         }
-        if let Some(replacement) = replacement {
-            receipt.is_superseded = Box::pin(self.cancellations.complete_replacement(id, replacement)).await?;
-        }
-        Ok(Some(receipt))
+        Ok(true)
     }
 
     /// Compares the request with the stored trigger of the same id. Returns `None` if there is none.

@@ -18,6 +18,7 @@ use futures::stream::FuturesUnordered;
 
 use super::audience::{Audience, AudiencePage, SkippedRecipients};
 use super::cancellation::Cancellations;
+use super::early_start::RunHandovers;
 use super::erasure::TriggerErasure;
 use super::people::TriggerPeople;
 use super::record::{Phase, Trigger, TriggerContent, TriggerRecords, TriggerState, content_key};
@@ -53,6 +54,7 @@ pub(crate) struct FanOuts {
     pub topics: Arc<dyn TopicStore>,
     pub clock: Arc<dyn Clock>,
     pub policy: PolicySource,
+    pub handovers: RunHandovers,
 }
 
 impl FanOuts {
@@ -79,7 +81,8 @@ impl FanOuts {
             };
             match creation_result {
                 Ok((runs, rest)) => {
-                    started_pages.push(self.runner.resume(runs, restored_at));
+                    // Boxed, because the set copies a large future several times and allocates a spare one.
+                    started_pages.push(Box::pin(self.runner.resume(runs, restored_at)));
                     remaining_fan_out = rest;
                 }
                 Err(error) => self.records.report(error),
@@ -194,7 +197,13 @@ impl FanOuts {
 
 impl TriggerState {
     /// Records what is left of the audience after a page, and returns a change that has only telemetry events.
-    fn advance_cursor(&mut self, id: TriggerId, rest: Audience, skipped: SkippedRecipients, now: UnixMs) -> Change {
+    pub(super) fn advance_cursor(
+        &mut self,
+        id: TriggerId,
+        rest: Audience,
+        skipped: SkippedRecipients,
+        now: UnixMs,
+    ) -> Change {
         let mut change = Change::default();
         if rest.is_empty() {
             let empty_topic_count = skipped.empty_topics.len();

@@ -6,6 +6,7 @@ mod audience;
 pub(crate) mod cancellation;
 mod copies;
 mod derived;
+pub(crate) mod early_start;
 mod email_steps;
 pub(crate) mod erasure;
 mod event_cancellations;

@@ -106,7 +106,7 @@ impl TriggerState {
             || (!self.cancelled_runs.is_empty() && self.cancelled_runs.contains(&RunId::new(id, recipient)))
     }
 
-    const fn tier(&self, is_bulk: bool) -> Tier {
+    pub(super) const fn tier(&self, is_bulk: bool) -> Tier {
         if is_bulk {
             Tier::Bulk
         } else if self.is_urgent {

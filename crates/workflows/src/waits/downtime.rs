@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use belfry_domain::UnixMs;
 
-/// A longer time without a successful poll counts as downtime. An idle worker polls every second.
+/// A longer time without a successful poll counts as downtime. The probe's answers count as polls.
 const MAX_POLL_GAP: Duration = Duration::from_secs(30);
 
 #[derive(Default)]

@@ -137,6 +137,7 @@ pub struct FailingStore {
     pub failure: Mutex<Option<(u64, bool)>>,
     /// Whether a commit first yields, so that other work can happen between a worker's reads and its writes.
     pub is_slow: AtomicBool,
+    pub can_lease_at_creation: AtomicBool,
     pub stall: Stall,
     /// Counts only commits, and delays the write itself.
     pub stall_before_commit: Stall,
@@ -183,6 +184,10 @@ impl RecordStore for FailingStore {
         let entries = self.inner.list_records(query).await;
         self.stall.after_call().await;
         entries
+    }
+
+    fn can_lease_at_creation(&self) -> bool {
+        self.can_lease_at_creation.load(Ordering::SeqCst)
     }
 
     async fn get_counters(&self, group: Key) -> Result<BTreeMap<String, i64>, StoreError> {
@@ -282,6 +287,7 @@ impl Harness {
             read_count: AtomicUsize::new(0),
             failure: Mutex::new(None),
             is_slow: AtomicBool::new(false),
+            can_lease_at_creation: AtomicBool::new(false),
             stall: Stall::default(),
             stall_before_commit: Stall::default(),
             facts: OnceLock::new(),

@@ -9,6 +9,7 @@ mod cancellation;
 mod channels;
 mod choices;
 mod crashes;
+mod early_start;
 mod erasure;
 mod events;
 mod exits;

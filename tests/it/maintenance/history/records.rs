@@ -7,6 +7,7 @@ use belfry::app::{StartOptions, start_with_callback};
 use belfry::config::{Config, ConfigSources};
 use belfry_domain::workflow::RunId;
 use belfry_test_support::http_stub::HttpStub;
+use belfry_test_support::postgres::PostgresServer;
 use belfry_test_support::wait::wait_until;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
@@ -74,6 +75,24 @@ impl Installation {
             assert!(error.contains("belfry store copy --from OLD.toml --to NEW.toml"), "{error}");
         }
     }
+}
+
+#[test]
+fn a_trigger_for_one_person_takes_two_commits_on_an_idle_node() {
+    let postgres = PostgresServer::start_with("shared_preload_libraries = 'pg_stat_statements'", &[]);
+    postgres.sql("CREATE EXTENSION pg_stat_statements");
+    let app = Installation::start_with(postgres).enable_records();
+    let count =
+        "SELECT coalesce(sum(calls), 0) FROM pg_stat_statements WHERE query LIKE 'SELECT * FROM belfry_commit%'";
+    let commit_count = || app.postgres.sql(count).parse::<u32>().unwrap();
+    let mut trigger_count = 0;
+    // The first trigger also stores the workflow's version, and any may find the worker in a poll.
+    wait_until("a trigger takes two commits", TIMEOUT, || {
+        let count_before = commit_count();
+        trigger_count += 1;
+        app.run_workflow(&format!("order-{trigger_count}"), "ann");
+        (commit_count() - count_before == 2).then_some(())
+    });
 }
 
 #[test]

@@ -156,7 +156,7 @@ impl WorkflowCluster {
             None => TIME_LIMIT,
         };
         let cluster = Arc::new(Self {
-            faults: Arc::new(WorkflowFaults::new(run.world.clone(), plan.interruption, two_stores)),
+            faults: Arc::new(WorkflowFaults::new(run.world.clone(), &plan, two_stores)),
             reader: new_service(run.node_accept_path(WORLD), run.store.clone(), records, &run.store, None).main,
             world: run.world.clone(),
             store: run.store.clone(),

@@ -11,6 +11,7 @@ use belfry_domain::NotificationId;
 use belfry_workflows::WORK_LEASE;
 use tokio::sync::watch;
 
+use super::plan::WorkflowPlan;
 use super::two_stores::TwoStores;
 use crate::sim::executor::NodeId;
 use crate::sim::world::World;
@@ -42,15 +43,17 @@ pub struct WorkflowFaults {
     /// When the last stalled or delayed call resumes.
     stalled_until: Mutex<MonotonicTime>,
     pub two_stores: Option<Arc<TwoStores>>,
+    pub can_lease_at_creation: bool,
     pub submitted_notification_ids: Mutex<BTreeSet<NotificationId>>,
 }
 
 impl WorkflowFaults {
-    pub fn new(world: World, interruption: Option<(usize, Interruption)>, two_stores: Option<Arc<TwoStores>>) -> Self {
+    pub fn new(world: World, plan: &WorkflowPlan, two_stores: Option<Arc<TwoStores>>) -> Self {
         Self {
             world,
-            interruption,
+            interruption: plan.interruption,
             two_stores,
+            can_lease_at_creation: plan.can_lease_at_creation,
             points: Mutex::default(),
             has_interrupted: watch::Sender::new(false),
             stalled_until: Mutex::default(),

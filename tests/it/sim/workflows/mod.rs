@@ -6,6 +6,7 @@
 
 pub mod cluster;
 pub mod crash_table;
+mod early_start;
 pub mod faults;
 mod lost_writes;
 mod oracle;

@@ -91,6 +91,8 @@ pub struct WorkflowPlan {
     pub interruption: Option<(usize, Interruption)>,
     /// If set, records are in a store of their own.
     pub two_stores: Option<TwoStorePlan>,
+    /// Whether the store lets a trigger's commit create its run, as SQLite and Postgres do and Redis does not.
+    pub can_lease_at_creation: bool,
 }
 
 fn large_topic_member(index: usize) -> String {
@@ -196,6 +198,7 @@ impl WorkflowPlan {
             done_at: None,
             interruption: None,
             two_stores: None,
+            can_lease_at_creation: false,
         }
     }
 
@@ -211,6 +214,8 @@ impl WorkflowPlan {
             cancels,
             redefine_at: rng.chance(60).then(|| random_time(&mut rng, 8_000)),
             done_at: rng.chance(70).then(|| random_time(&mut rng, 15_000)),
+            // The injected bugs recognise the transactions of a fan-out.
+            can_lease_at_creation: seed.is_multiple_of(2) && bug.is_none(),
             ..Self::new(seed, node_count, triggers)
         };
         if seed % 4 == 1 {

@@ -23,6 +23,7 @@ use belfry_core::ports::StoreError;
 use belfry_core::ports::broadcasts::{BroadcastStore, MAX_ACTIVE_PAGE_SIZE};
 use belfry_core::ports::clock::{Clock, MonotonicTime};
 use belfry_core::ports::deliveries::DeliveryStore;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::holds::HoldStore;
 use belfry_core::store_format::StoreFormat;
 use belfry_core::timeout::with_store_timeout;
@@ -80,12 +81,18 @@ struct FanOutLoop<'d> {
 
 impl FanOutLoop<'_> {
     async fn run(&mut self, context: &WorkerContext) {
+        let mut wake = context.wake_on(Work::Broadcasts);
         loop {
             let next_poll = self.deps.clock.monotonic() + POLL_INTERVAL;
             if let Err(error) = self.poll().await {
                 self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "active_broadcasts", error });
+                wake.poll_again();
             }
-            self.step_until(next_poll).await;
+            if self.fan_outs.is_empty() {
+                wake.sleep_until(next_poll).await;
+            } else {
+                self.step_until(next_poll).await;
+            }
             context.report_progress();
         }
     }

@@ -1,0 +1,60 @@
+//! Keeps the mirror's header current with one statement instead of a round, while the probe finds nothing to copy.
+
+use std::sync::{MutexGuard, PoisonError};
+
+use belfry_core::observe::HistoryEvent;
+use belfry_core::ports::clock::{Clock as _, MonotonicTime};
+use belfry_core::system::SystemClock;
+use belfry_core::worker::{Wake, WorkerContext};
+use belfry_store_redis::Sending;
+
+use super::sync::{COPY_INTERVAL, HEADER_INTERVAL};
+use super::{Mirror, Result};
+
+/// A mirror with these versions has every write until these times.
+pub(super) struct IdleState {
+    versions: Vec<i64>,
+    complete_until: Vec<i64>,
+}
+
+impl Mirror {
+    fn lock_idle_state(&self) -> MutexGuard<'_, Option<IdleState>> {
+        self.idle_state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records what a probe has found for these versions. `complete_until` is empty if there is something to copy.
+    pub(in crate::app) fn record_probe(&self, versions: Vec<i64>, complete_until: Vec<i64>) {
+        let is_idle = !complete_until.is_empty();
+        *self.lock_idle_state() = is_idle.then_some(IdleState { versions, complete_until });
+    }
+
+    /// Returns when the next round is needed, at the latest at `renew_at`.
+    pub(super) async fn wait_while_idle(&self, wake: &mut Wake, renew_at: MonotonicTime, context: &WorkerContext) {
+        loop {
+            let confirm_at = SystemClock.monotonic() + HEADER_INTERVAL;
+            tokio::select! {
+                biased;
+                () = wake.sleep(COPY_INTERVAL) => return,
+                () = context.sleep_until(confirm_at.min(renew_at)) => {}
+            }
+            // After a failure, the round finds and reports the cause.
+            if renew_at <= confirm_at || self.confirm_header().await != Ok(true) {
+                return;
+            }
+        }
+    }
+
+    /// Returns `false` if the header may need more than its times updated.
+    async fn confirm_header(&self) -> Result<bool> {
+        let idle_state = self.lock_idle_state().take();
+        let Some(state) = idle_state.filter(|_| self.live.sending() == Sending::Confirmed) else { return Ok(false) };
+        self.history.report(HistoryEvent::MirrorMeasured { pending_count: 0 });
+        if state.versions != *self.confirmed_versions() {
+            // The mover's round has written the header since the probe.
+            return Ok(true);
+        }
+        let markers = self.mirrored_markers().await?;
+        let confirmation = self.database.confirm_mirror(&state.versions, &markers, &state.complete_until);
+        self.history.guard_background(confirmation).await
+    }
+}
