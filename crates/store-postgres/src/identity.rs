@@ -59,14 +59,4 @@ impl PostgresHistory {
         *self.lock_bound_identity() = Some(new_identity);
         Ok(true)
     }
-
-    /// Fails if the database is not the one that the store was bound to. Runs in every transaction, because a new
-    /// connection, a proxy or a restore can change the database behind a URL without any call failing.
-    pub(crate) async fn ensure_same_identity(&self, transaction: &Transaction<'_>) -> Result<()> {
-        let expected = self.lock_bound_identity().clone();
-        if expected.is_some() && read_identity(transaction).await? != expected {
-            return Err(Error::IdentityChanged);
-        }
-        Ok(())
-    }
 }

@@ -3,13 +3,14 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use belfry_core::ports::history::HistoryIdentity;
 use belfry_domain::NotificationId;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 use tokio_postgres::config::SslMode as DriverMode;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{ToSql, Type};
-use tokio_postgres::{Client, Config, Row};
+use tokio_postgres::{Client, Config, Row, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::error::{Error, Result};
@@ -23,11 +24,14 @@ use crate::write_probe::WriteHealth;
 ///
 /// The settings also make commits wait for the disk whatever the server's default, because a record is deleted from the
 /// live store once it is committed here.
+///
+/// They are the columns of one `SELECT`, and local to the transaction, since a pooler may share the session.
 const TRANSACTION_SETTINGS: &str = "
-    SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL enable_sort = off;
-    SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off; SET LOCAL enable_material = off;
-    SET LOCAL jit = off; SET LOCAL max_parallel_workers_per_gather = 0;
-    SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'";
+    set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
+    set_config('enable_sort', 'off', true), set_config('enable_hashjoin', 'off', true),
+    set_config('enable_mergejoin', 'off', true), set_config('enable_material', 'off', true),
+    set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true),
+    CASE current_setting('synchronous_commit') WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END";
 
 /// A statement's parameter with its type, which lets the driver use an unnamed statement and one round trip.
 pub(crate) type Param<'a> = (&'a (dyn ToSql + Sync), Type);
@@ -65,6 +69,8 @@ pub(crate) struct Pool {
     tls: MakeRustlsConnect,
     timeout: Duration,
     begin_statements: String,
+    /// Like `begin_statements`, and also selects the database's identity.
+    identifying_begin_statements: String,
     permits: Semaphore,
     background_permits: Semaphore,
     idle: Mutex<Vec<Connection>>,
@@ -76,15 +82,18 @@ impl Pool {
         let (config, ssl_mode) = options.parse()?;
         // The server enforces the timeout too, so that a statement or a hung node's locks do not outlive the call.
         let timeout_ms = i32::try_from(options.timeout.as_millis()).unwrap_or(i32::MAX);
+        // `statement_timeout` is set first, so that it covers the `SELECT`.
+        let begin_statements = format!(
+            "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = {timeout_ms}; \
+             SELECT set_config('idle_in_transaction_session_timeout', '{timeout_ms}', true), {TRANSACTION_SETTINGS}"
+        );
         Ok(Self {
             config,
             ssl_mode,
             tls: tls::connector(ssl_mode, options.ca_pem.as_deref())?,
             timeout: options.timeout,
-            begin_statements: format!(
-                "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL statement_timeout = {timeout_ms}; \
-                 SET LOCAL idle_in_transaction_session_timeout = {timeout_ms}; {TRANSACTION_SETTINGS}"
-            ),
+            identifying_begin_statements: format!("{begin_statements}, database_id, installation FROM belfry_identity"),
+            begin_statements,
             permits: Semaphore::new(options.max_connections),
             background_permits: Semaphore::new(options.max_connections / 2),
             idle: Mutex::default(),
@@ -92,30 +101,41 @@ impl Pool {
         })
     }
 
-    pub async fn begin(&self, priority: Priority) -> Result<Transaction<'_>> {
+    /// Begins a transaction in one round trip. With `expected`, fails unless the database has that identity.
+    pub async fn begin_in(&self, expected: Option<&HistoryIdentity>, priority: Priority) -> Result<Transaction<'_>> {
+        let statements = if expected.is_some() { &self.identifying_begin_statements } else { &self.begin_statements };
         let begin = async {
             let background_permit = match priority {
                 Priority::Request => None,
                 Priority::Background => self.background_permits.acquire().await.ok(),
             };
             let permit = self.permits.acquire().await.ok();
-            let connection = self.begin_on_any_connection().await?;
+            let (connection, response) = self.begin_on_any_connection(statements).await?;
+            if expected.is_some_and(|identity| !has_identity(&response, identity)) {
+                return Err(Error::IdentityChanged);
+            }
             Ok::<_, Error>(Transaction { pool: self, connection, _permits: [permit, background_permit] })
         };
         tokio::time::timeout(self.timeout, begin).await.map_err(|_| Error::Timeout("a connection"))?
     }
 
+    /// Begins a transaction without checking the database's identity.
+    pub async fn begin(&self, priority: Priority) -> Result<Transaction<'_>> {
+        self.begin_in(None, priority).await
+    }
+
     /// Begins a transaction on an idle or new connection. Broken idle connections are discarded, so that the first call
     /// after a server restart succeeds.
-    async fn begin_on_any_connection(&self) -> Result<Connection> {
+    async fn begin_on_any_connection(&self, statements: &str) -> Result<(Connection, Vec<SimpleQueryMessage>)> {
         while let Some(connection) = self.take_idle() {
-            if connection.client.batch_execute(&self.begin_statements).await.is_ok() {
-                return Ok(connection);
+            let result = connection.client.simple_query(statements).await;
+            if let Ok(response) = result {
+                return Ok((connection, response));
             }
         }
         let connection = self.open_connection().await?;
-        connection.client.batch_execute(&self.begin_statements).await?;
-        Ok(connection)
+        let response = connection.client.simple_query(statements).await?;
+        Ok((connection, response))
     }
 
     /// Runs one statement in one round trip, without the settings of [`Self::begin`].
@@ -185,6 +205,15 @@ impl Pool {
     fn idle_connections(&self) -> MutexGuard<'_, Vec<Connection>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether the response has a row with this identity.
+fn has_identity(response: &[SimpleQueryMessage], identity: &HistoryIdentity) -> bool {
+    response.iter().any(|message| {
+        let SimpleQueryMessage::Row(row) = message else { return false };
+        row.try_get("database_id").is_ok_and(|database| database == Some(identity.database.as_str()))
+            && row.try_get("installation").is_ok_and(|installation| installation == identity.installation.as_deref())
+    })
 }
 
 /// An open transaction. Only [`Self::commit`] returns the connection to the pool. After an error or a cancellation the

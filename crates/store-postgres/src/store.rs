@@ -66,11 +66,12 @@ impl PostgresHistory {
         Ok(())
     }
 
+    /// Fails if the database is not the one that the store was bound to. Every transaction checks that, because a new
+    /// connection, a proxy or a restore can change the database behind a URL without any call failing.
     pub(crate) async fn begin(&self, priority: Priority) -> error::Result<Transaction<'_>> {
         self.ensure_migrated().await?;
-        let transaction = self.pool.begin(priority).await?;
-        self.ensure_same_identity(&transaction).await?;
-        Ok(transaction)
+        let expected = self.lock_bound_identity().clone();
+        self.pool.begin_in(expected.as_ref(), priority).await
     }
 
     /// Runs one statement in a transaction of its own.

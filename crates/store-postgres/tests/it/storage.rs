@@ -42,7 +42,8 @@ impl<'a> Database<'a> {
 
 #[tokio::test]
 async fn tables() {
-    let server = PostgresServer::start();
+    let server = PostgresServer::start_with("shared_preload_libraries = 'pg_stat_statements'", &[]);
+    a_transaction_adds_four_statements_to_its_own(&Database::create(&server)).await;
     deleting_records_leaves_no_orphan_rows(&Database::create(&server)).await;
     a_long_lived_record_keeps_only_its_own_partitions(&Database::create(&server)).await;
     a_search_scans_a_bounded_number_of_records(&Database::create(&server)).await;
@@ -51,6 +52,24 @@ async fn tables() {
     errors_do_not_quote_values(&Database::create(&server)).await;
     only_a_breaking_migration_stops_an_older_build(&Database::create(&server)).await;
     records_of_both_encodings_share_a_table(&Database::create(&server)).await;
+}
+
+async fn a_transaction_adds_four_statements_to_its_own(database: &Database<'_>) {
+    let store = &database.store;
+    assert!(store.bind(&store.probe().await.unwrap(), "a").await.unwrap());
+    put(store, &[entry(1)]).await;
+    database.sql("CREATE EXTENSION pg_stat_statements");
+    let take_count = || {
+        let count =
+            database.sql("SELECT sum(calls) FROM pg_stat_statements WHERE query NOT LIKE '%pg_stat_statements%'");
+        database.sql("SELECT pg_stat_statements_reset()");
+        count
+    };
+    take_count();
+    store.get(&[id(1)]).await.unwrap();
+    assert_eq!(take_count(), "5");
+    put(store, &[entry(2), entry(3)]).await;
+    assert_eq!(take_count(), "11");
 }
 
 async fn records_of_both_encodings_share_a_table(database: &Database<'_>) {
