@@ -19,6 +19,7 @@ use belfry_domain::workflow::{
 use belfry_domain::{Lane, UnixMs};
 use belfry_sandbox::Sandbox;
 use belfry_service::background::TENANT_ROUND_BUDGET;
+use futures::future::OptionFuture;
 use futures::{FutureExt as _, StreamExt as _, stream};
 
 use super::decisions::Conditions;
@@ -301,15 +302,20 @@ impl StepRunner {
                 }
             }
         }
+        // These futures take up to 20 kB each, so they are boxed, and created only if they have work.
+        let sending = (!sends.is_empty()).then(move || self.send_unless_cancelled(sends, lanes).boxed());
+        let throttling = (!throttles.is_empty()).then(move || self.reserve_throttles(throttles).boxed());
+        let joining = (!joins.is_empty()).then(move || self.batches.join_batches(joins).boxed());
+        let fetching = (!fetches.is_empty()).then(move || self.fetches.start_fetches(fetches).boxed());
         let (results, runs_after_send, runs_after_throttle, runs_to_rejoin, fetch_result) = futures::future::join5(
             self.records.commit(changes),
-            self.send_unless_cancelled(sends, lanes),
-            self.reserve_throttles(throttles),
-            self.batches.join_batches(joins),
-            self.fetches.start_fetches(fetches),
+            OptionFuture::from(sending),
+            OptionFuture::from(throttling),
+            OptionFuture::from(joining),
+            OptionFuture::from(fetching),
         )
         .await;
-        fetch_result?;
+        fetch_result.transpose()?;
         let mut runs_after_save = Vec::new();
         for ((run, should_continue), result) in saved_runs.into_iter().zip(results?) {
             match result {
@@ -319,11 +325,9 @@ impl StepRunner {
                 CommitResult::Done | CommitResult::Unavailable => {}
             }
         }
-        Ok(runs_after_save
-            .into_iter()
-            .chain(runs_after_send?)
-            .chain(runs_after_throttle?)
-            .chain(runs_to_rejoin?)
-            .collect())
+        for runs in [runs_after_send, runs_after_throttle, runs_to_rejoin].into_iter().flatten() {
+            runs_after_save.extend(runs?);
+        }
+        Ok(runs_after_save)
     }
 }
