@@ -1540,8 +1540,9 @@ export interface paths {
          *     `class_enabled` to turn a whole class off or on. Turning off the last switch of a class also turns the class off.
          *
          *     A token's request with neither field is read as one from a screen of version 0.4. Channels under `categories` then
-         *     count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as `class_enabled`.
-         *     Send `"row_only": {}` to prevent that.
+         *     count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers its categories,
+         *     unless the class has messages of its own and the channel is in its `channels_in_use`. Send `"row_only": {}` to have
+         *     the request read like any other.
          */
         patch: operations["update_preferences"];
         trace?: never;
@@ -3744,6 +3745,7 @@ export interface components {
             };
             /**
              * @description Selects recipients for whom this condition is true. It is written as in a workflow, and reads `recipient`.
+             *     It is refused if recipients have one of its attributes only with other case or separators.
              * @example recipient.attributes.orders >= 3
              */
             if?: string;

@@ -161,9 +161,11 @@ def sync_detailed(
 
     A token's request with neither field is read as one from a screen of version 0.4. Channels under
     `categories` then
-    count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as
-    `class_enabled`.
-    Send `"row_only": {}` to prevent that.
+    count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers
+    its categories,
+    unless the class has messages of its own and the channel is in its `channels_in_use`. Send
+    `"row_only": {}` to have
+    the request read like any other.
 
     Args:
         id (str):
@@ -215,9 +217,11 @@ def sync(
 
     A token's request with neither field is read as one from a screen of version 0.4. Channels under
     `categories` then
-    count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as
-    `class_enabled`.
-    Send `"row_only": {}` to prevent that.
+    count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers
+    its categories,
+    unless the class has messages of its own and the channel is in its `channels_in_use`. Send
+    `"row_only": {}` to have
+    the request read like any other.
 
     Args:
         id (str):
@@ -264,9 +268,11 @@ async def asyncio_detailed(
 
     A token's request with neither field is read as one from a screen of version 0.4. Channels under
     `categories` then
-    count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as
-    `class_enabled`.
-    Send `"row_only": {}` to prevent that.
+    count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers
+    its categories,
+    unless the class has messages of its own and the channel is in its `channels_in_use`. Send
+    `"row_only": {}` to have
+    the request read like any other.
 
     Args:
         id (str):
@@ -316,9 +322,11 @@ async def asyncio(
 
     A token's request with neither field is read as one from a screen of version 0.4. Channels under
     `categories` then
-    count as `row_only`, except those of a class whose `in_use` is false, and a class's `all` counts as
-    `class_enabled`.
-    Send `"row_only": {}` to prevent that.
+    count as `row_only`, and a class's `all` counts as `class_enabled`. A class's channel still covers
+    its categories,
+    unless the class has messages of its own and the channel is in its `channels_in_use`. Send
+    `"row_only": {}` to have
+    the request read like any other.
 
     Args:
         id (str):
