@@ -118,9 +118,17 @@ fn a_script_reaches_nobody_whose_consent_is_not_understood() {
     assert_eq!(upload(&[]), 2);
     importer.write("gdpr", "GDPR", &["", "given", "withdrawn"]);
     assert_eq!([upload(&[]), upload(&["--consent", "gdpr:given=subscribed"])], [1, 2]);
-    importer.json(&["recipients", "import", "list.csv", "--consent", "gdpr:given=subscribed"]);
+    let exit_code = |command: &str, answers: &str| {
+        run(importer.dir.path(), &[command, "import", "list.csv", "--consent", answers], &[]).code
+    };
+    assert_eq!(exit_code("recipients", "gdpr:given=subscribed"), 3);
     let is_stored = |id: &str| run(importer.dir.path(), &["recipients", "show", id], &[]).code == 0;
     assert_eq!(["gdpr-1", "gdpr-2"].map(is_stored), [true, false]);
+    importer.write("gdpr", "GDPR", &["given", "given", "withdrawn"]);
+    assert_eq!(run(importer.dir.path(), &["suppressions", "import", "list.csv"], &[]).code, 3);
+    let answers = "gdpr:given=subscribed,gdpr:withdrawn=unsubscribed";
+    assert_eq!(["recipients", "suppressions"].map(|command| exit_code(command, answers)), [0, 0]);
+    assert_eq!(importer.suppressions("gdpr", 2), "unsubscribe");
 }
 
 #[test]

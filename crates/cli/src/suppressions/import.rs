@@ -150,6 +150,11 @@ impl<'o> Import<'o> {
                     self.report.skipped_count += 1;
                     self.report.warn(row.line, &warning);
                 }
+                Verdict::Undecided { warning } => {
+                    self.report.skipped_count += 1;
+                    self.report.may_lack_opt_outs = true;
+                    self.report.warn(row.line, &warning);
+                }
             },
             Err(detail) => self.report.add_error(row.line, detail),
         }

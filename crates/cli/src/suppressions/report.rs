@@ -40,6 +40,8 @@ pub struct ImportReport {
     columns: Vec<(String, Option<&'static str>)>,
     /// Whether the file's encoding or quoting is damaged, so that addresses may have been missed.
     pub is_damaged: bool,
+    /// Whether a row was skipped because its consent value is not understood.
+    pub may_lack_opt_outs: bool,
     pub consent: Vec<ConsentValueView>,
 }
 
@@ -56,6 +58,7 @@ impl ImportReport {
             warnings: Vec::new(),
             columns: Vec::new(),
             is_damaged: false,
+            may_lack_opt_outs: false,
             consent: Vec::new(),
         }
     }
@@ -147,7 +150,8 @@ impl ImportReport {
                 print(&self.summary())?;
             }
         }
-        Ok(if self.invalid_count == 0 && !self.is_damaged { Exit::Ok } else { Exit::Findings })
+        let is_complete = self.invalid_count == 0 && !self.is_damaged && !self.may_lack_opt_outs;
+        Ok(if is_complete { Exit::Ok } else { Exit::Findings })
     }
 
     fn to_json(&self, errors: &[(u64, String)]) -> Value {

@@ -28,8 +28,16 @@ const IGNORED_EXPIRY_WARNING: &str =
 /// What to do with a row. Each warning begins with a column's name.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Verdict {
-    Import { warnings: Vec<String> },
-    Skip { warning: String },
+    Import {
+        warnings: Vec<String>,
+    },
+    Skip {
+        warning: String,
+    },
+    /// Skips a row that may be an opt-out, because its consent value is not understood.
+    Undecided {
+        warning: String,
+    },
 }
 
 /// The suppression that a consent column asks for.
@@ -193,7 +201,11 @@ impl RowScreener {
             (_, true) => format!("{name} {NOT_OPTED_OUT_WARNING}"),
             (_, false) => format!("{name} {UNCONFIRMED_WARNING}"),
         };
-        if is_skipped { Verdict::Skip { warning } } else { Verdict::Import { warnings: vec![warning] } }
+        match (consent, is_skipped) {
+            (Consent::Unknown, true) => Verdict::Undecided { warning },
+            (_, true) => Verdict::Skip { warning },
+            (_, false) => Verdict::Import { warnings: vec![warning] },
+        }
     }
 
     /// Decides whether to import or skip a row, and with which warnings.
@@ -205,7 +217,7 @@ impl RowScreener {
         if !has_opted_out && !self.has_other_cause(row, request) {
             match self.check_consent(row, request.channel, survey) {
                 Verdict::Import { warnings: consent_warnings } => warnings = consent_warnings,
-                skip @ Verdict::Skip { .. } => return skip,
+                skip @ (Verdict::Skip { .. } | Verdict::Undecided { .. }) => return skip,
             }
         }
         if request.until.is_some() {

@@ -97,7 +97,7 @@ mod tests {
             let Item::Row(row) = item else { panic!("{item:?}") };
             let request = parser.parse(&row, &survey).unwrap();
             match parser.screen(&row, &request, &survey) {
-                Verdict::Skip { .. } => "skip",
+                Verdict::Skip { .. } | Verdict::Undecided { .. } => "skip",
                 Verdict::Import { .. } if request.is_marketing_only => "marketing",
                 Verdict::Import { .. } => request.kind.name(),
             }
