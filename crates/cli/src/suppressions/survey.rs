@@ -122,6 +122,7 @@ mod tests {
             ("status", &["cancelled", "active"], "unsubscribe skip"),
             ("status", &["Mitglied", "abgemeldet"], "skip unsubscribe"),
             ("Marketing contact status", &["Marketing contact", "Non-marketing contact"], "skip skip"),
+            ("GDPR", &["given", "", "withdrawn"], "skip skip skip"),
             ("Werbung erlaubt", &["ja"], "skip"),
             ("subscriber_type", &["regular"], "skip"),
             ("status", &["gold", "silver"], "skip skip"),

@@ -6,7 +6,7 @@ use belfry_core::text::column_name::comparison_key;
 use serde::{Deserialize, Serialize};
 
 use super::answers::{ANY, Answer, ValueName};
-use super::names::STATUS_NAMES;
+use super::names::{Format, STATUS_NAMES};
 use super::{Consent, ConsentColumn};
 use crate::columns::MAX_COLUMNS;
 use crate::item::Row;
@@ -63,7 +63,7 @@ pub struct ColumnFacts {
     pub is_certain: bool,
     /// Whether the name or some value shows it. An unknown value may then well be an opt-out.
     pub is_about_consent: bool,
-    /// Whether some value is [`Consent::Subscribed`] or [`Consent::Neutral`].
+    /// Whether some value marks the subscribers, as `active` does, or an empty cell under `Unsubscribed`.
     pub has_subscribers: bool,
     /// Whether the column says nothing about single rows: it is empty, or a plain `Status` with one value throughout, as
     /// in a provider's list of suppressions.
@@ -104,9 +104,13 @@ impl ConsentSurvey {
         self.used_answers.extend(column.answer_for(cell).map(Answer::subject));
         if let Some(counts) = self.counts_of(column) {
             counts.facts.is_about_consent = counts.facts.is_about_consent || column.is_evidence(cell);
-            counts.facts.has_subscribers |= matches!(meaning, Consent::Subscribed | Consent::Neutral);
+            let name = ValueName::of(cell);
+            // Beside `given` and `withdrawn`, an empty cell is only a missing answer.
+            let is_unanswered = name.is_empty() && matches!(column.kind.format, Format::Status | Format::OptIn);
+            counts.facts.has_subscribers |=
+                meaning == Consent::Subscribed || (meaning == Consent::Neutral && !is_unanswered);
             let is_known = column.read_known(cell) != Consent::Unknown;
-            counts.add(ValueCount { name: ValueName::of(cell), meaning, is_known, line: row.line, rows: 1 });
+            counts.add(ValueCount { name, meaning, is_known, line: row.line, rows: 1 });
             counts.facts.is_uniform =
                 matches!(&counts.values[..], [only] if counts.is_plain_status || only.name.is_empty());
         }
