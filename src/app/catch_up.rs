@@ -31,7 +31,7 @@ use crate::config::Config;
 type Result<T> = std::result::Result<T, StoreError>;
 
 /// How often an idle node looks at its gate, which takes no store call.
-const GATE_POLL_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const GATE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long sending waits for Postgres if Redis shows no sign of a loss.
 const UNSUSPECTED_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long new notifications wait for a comparison or a replay that keeps failing. That covers a reboot of the host.

@@ -4,14 +4,11 @@
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::Duration;
 
 use belfry_core::worker::WorkerContext;
 
+use super::catch_up::GATE_POLL_INTERVAL;
 use super::mirror::Mirror;
-
-/// Looking at the gate takes no store call.
-const GATE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Runs `job` only while the node's gate is open. It must be safe to drop at any await point, and to start again.
 pub(super) async fn run_behind_gate<F: Future<Output = ()>>(
