@@ -23,6 +23,7 @@ const MIGRATIONS: &[Migration] = &[
     Migration { version: 5, is_breaking: false, statements: include_str!("migrations/5.sql") },
     Migration { version: 6, is_breaking: false, statements: include_str!("migrations/6.sql") },
     Migration { version: 7, is_breaking: false, statements: include_str!("migrations/7.sql") },
+    Migration { version: 8, is_breaking: false, statements: include_str!("migrations/8.sql") },
 ];
 
 const CREATE_TABLE: &str = "

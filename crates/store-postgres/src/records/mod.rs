@@ -1,5 +1,5 @@
-//! The record store. Each call runs one of the functions in `migrations/4.sql`; the design is in
-//! `docs/decisions/0063-records-in-postgres.md`.
+//! The record store. Each call runs one of the functions in `migrations/4.sql` and `8.sql`; the design is in
+//! `docs/decisions/history.md#workflow-records-can-live-in-postgres`.
 
 mod batcher;
 mod commit;

@@ -175,6 +175,26 @@ async fn polls_skip_dead_rows_that_cannot_be_vacuumed_but_still_find_old_work() 
 }
 
 #[tokio::test]
+async fn a_call_that_leases_nothing_finds_every_head_and_skips_dead_rows() {
+    let server = PostgresServer::start_with("max_prepared_transactions = 1", &[]);
+    let store = open_records(&server).await;
+    server.sql("BEGIN; SELECT pg_current_xact_id(); PREPARE TRANSACTION 'backup'");
+    store.commit_records((0..200).map(|number| creation(number, 1, 0)).collect()).await.unwrap();
+    store.commit_records((0..200).map(|number| deletion(id(number).0)).collect()).await.unwrap();
+    let mut in_inbox_queue = creation(3, 1, 4_500);
+    in_inbox_queue.writes[0].due = Some(Due { queue: WorkQueue::Inbox, at: at(4_500) });
+    store.commit_records(vec![creation(1, 1, 9_000), creation(2, 1, 8_000), in_inbox_queue]).await.unwrap();
+    for _ in 0..20 {
+        let requests = WorkQueue::all().map(|queue| TakeDueRequest { queue, limit: 0 }).collect();
+        let due = store.take_due_records(requests, at(5_000), at(65_000)).await.unwrap();
+        assert!(due.records.is_empty());
+        assert_eq!(due.heads, BTreeMap::from([(WorkQueue::Runs, at(8_000)), (WorkQueue::Inbox, at(4_500))]));
+    }
+    let reads = statistic(&server, "SELECT pg_stat_get_tuples_returned('belfry_items_due'::regclass)");
+    assert!((200..1_000).contains(&reads), "{reads}");
+}
+
+#[tokio::test]
 async fn a_scan_finds_every_record_and_a_rewrite_keeps_its_queue_entry() {
     let server = PostgresServer::start();
     let store = open_records(&server).await;
