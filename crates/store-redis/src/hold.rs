@@ -11,6 +11,7 @@ use redis::Value;
 use crate::client::WaitFor;
 use crate::codec::{self, Result, corrupt};
 use crate::replies;
+use crate::shard_batches::ShardBatch;
 use crate::store::{RedisStore, ShardCall, decimal_arg, signed_arg, successful_replies};
 
 /// Placeholder for a due-time score, which the script replaces with the time of the hold.
@@ -30,21 +31,8 @@ impl HoldStore for RedisStore {
     }
 
     async fn active_hold(&self) -> Result<Option<UnixMs>> {
-        let calls = (0..self.key_names.shard_count()).map(|shard| async move {
-            let script = &self.scripts.active_hold;
-            let reply = self
-                .run_on_shard(ShardCall {
-                    shard,
-                    script,
-                    keys: Vec::new(),
-                    args: Vec::new(),
-                    wait_for: WaitFor::Executed,
-                })
-                .await?;
-            let [hold] = reply.try_into().map_err(|_| corrupt("a script reply"))?;
-            parse_hold(&hold)
-        });
-        Ok(successful_replies(futures::future::join_all(calls).await)?.into_iter().flatten().max())
+        let holds = self.read_holds(0..self.key_names.shard_count()).await;
+        Ok(successful_replies(holds)?.into_iter().flatten().max())
     }
 
     async fn last_lifted_hold(&self) -> Result<Option<UnixMs>> {
@@ -65,6 +53,17 @@ impl HoldStore for RedisStore {
 }
 
 impl RedisStore {
+    /// Returns each shard's copy of the hold. The shards of a single server share one call.
+    pub(super) async fn read_holds(&self, shards: impl IntoIterator<Item = u16>) -> Vec<Result<Option<UnixMs>>> {
+        let batches: Vec<ShardBatch> = shards.into_iter().map(|shard| ShardBatch::new(shard, 0)).collect();
+        let replies = self.run_on_shards(&self.scripts.active_hold, &batches, WaitFor::Executed).await;
+        let parse_reply = |reply: Result<Vec<Value>>| -> Result<Option<UnixMs>> {
+            let [hold] = reply?.try_into().map_err(|_| corrupt("a script reply"))?;
+            parse_hold(&hold)
+        };
+        replies.into_iter().map(parse_reply).collect()
+    }
+
     /// Lists waiting deliveries. `filter` is the latest due time to include, as a sorted-set score ([`HOLD_SCORE`] for
     /// the time of the hold), and a prefix that the lane name must have.
     pub(super) async fn list_due_by(&self, filter: (&str, &str), after: Option<&str>, limit: u16) -> Result<HeldPage> {

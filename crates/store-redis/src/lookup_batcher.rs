@@ -10,6 +10,7 @@ use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_domain::Key;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
 
 use crate::codec::{Result, corrupt};
 use crate::store::RedisStore;
@@ -80,8 +81,16 @@ async fn run_batches<T, K, FetchFuture>(
     K: Clone + Ord + Send + 'static,
     FetchFuture: Future<Output = Vec<Result<T>>> + Send + 'static,
 {
-    let (mut queued_requests, mut in_flight) = (Vec::new(), JoinSet::new());
+    let mut queued_requests: Vec<LookupRequest<T, K>> = Vec::new();
+    let mut in_flight = JoinSet::<()>::new();
+    let mut wait_until = Instant::now();
     while receiver.recv_many(&mut queued_requests, QUEUE_CAPACITY).await > 0 {
+        // The timer starts only if a lookup has to wait, because starting so short a timer wakes another thread.
+        if in_flight.try_join_next().is_none() && !in_flight.is_empty() {
+            drop(timeout_at(wait_until, in_flight.join_next()).await);
+            let free_capacity = QUEUE_CAPACITY - queued_requests.len();
+            queued_requests.extend(std::iter::from_fn(|| receiver.try_recv().ok()).take(free_capacity));
+        }
         let requests: Vec<LookupRequest<T, K>> =
             queued_requests.drain(..).filter(|request| !request.reply.is_closed()).collect();
         let mut distinct_keys: Vec<K> = requests.iter().flat_map(|request| &request.keys).cloned().collect();
@@ -101,7 +110,7 @@ async fn run_batches<T, K, FetchFuture>(
                 drop(reply.send(keys.iter().map(result_of).collect()));
             }
         });
-        drop(tokio::time::timeout(PREVIOUS_BATCH_TIMEOUT, in_flight.join_next()).await);
+        wait_until = Instant::now() + PREVIOUS_BATCH_TIMEOUT;
     }
 }
 
@@ -126,6 +135,35 @@ mod tests {
                 assert_eq!(first_reply.unwrap(), [Ok(second_key), Ok(first_key)]);
                 assert_eq!(second_reply.unwrap(), [Ok(second_key)]);
             }
+            () = run_batches(receiver, fetch) => panic!("the batching task exited unexpectedly"),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn lookups_that_arrive_during_a_batch_share_the_next_one() {
+        let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
+        let (open_tx, open_rx) = tokio::sync::watch::channel(false);
+        let fetch = move |keys: Vec<u8>| {
+            let mut is_open = open_rx.clone();
+            Some(async move {
+                is_open.wait_for(|is_open| *is_open).await.unwrap();
+                vec![Ok(keys.len()); keys.len()]
+            })
+        };
+        let caller = async {
+            let mut replies = Vec::new();
+            for key in 0..3_u8 {
+                let (reply, results) = oneshot::channel();
+                sender.send(LookupRequest { keys: vec![key], reply }).await.unwrap();
+                replies.push(results);
+                tokio::time::advance(Duration::from_millis(1)).await;
+            }
+            open_tx.send_replace(true);
+            futures::future::try_join_all(replies).await.unwrap()
+        };
+        tokio::select! {
+            biased;
+            batch_sizes = caller => assert_eq!(batch_sizes, [[Ok(1_usize)], [Ok(2)], [Ok(2)]]),
             () = run_batches(receiver, fetch) => panic!("the batching task exited unexpectedly"),
         }
     }

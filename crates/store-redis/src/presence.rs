@@ -15,7 +15,7 @@ use belfry_domain::{UnixMs, sha256};
 use crate::client::{ScriptCall, WaitFor};
 use crate::codec::Result;
 use crate::replies;
-use crate::store::{RedisStore, ShardCall, new_supervisor, signed_arg};
+use crate::store::{RedisStore, new_supervisor, signed_arg};
 
 /// Interval between a node's heartbeats.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -95,10 +95,7 @@ impl RedisStore {
     /// Checks that a shard has lost no write that this node has seen, and recovers the shard if it has. Any shard
     /// script triggers this check. Returns whether the call succeeded.
     pub(super) async fn verify_shard(&self, shard: u16) -> bool {
-        let script = &self.scripts.active_hold;
-        self.run_on_shard(ShardCall { shard, script, keys: Vec::new(), args: Vec::new(), wait_for: WaitFor::Executed })
-            .await
-            .is_ok()
+        self.read_holds([shard]).await.iter().all(Result::is_ok)
     }
 
     /// Returns the names of the currently active worker nodes.

@@ -96,7 +96,7 @@ scripts! {
     raise_collapse_versions new: COMMON INDEX;
     newest_collapse_versions new: COMMON;
     hold allow_oom: COMMON INDEX;
-    active_hold new: COMMON;
+    active_hold new: EACH_SHARD;
     list_due_by new: COMMON;
     first_due new: COMMON;
     journal allow_oom: COMMON;

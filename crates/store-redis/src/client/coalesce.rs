@@ -3,10 +3,11 @@
 //! reply on the server.
 
 use std::io;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::runtime::Handle;
 
 /// A stream that yields once before each flushed group of writes, so that ready tasks can add their calls. There is no
 /// timer, so a lone call is not delayed.
@@ -34,7 +35,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for CoalescingStream<S> {
 impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescingStream<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         if !std::mem::replace(&mut self.has_yielded, true) {
-            context.waker().wake_by_ref();
+            poll_again_later(context);
             return Poll::Pending;
         }
         Pin::new(&mut self.stream).poll_write(context, bytes)
@@ -49,6 +50,25 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for CoalescingStream<S> {
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.stream).poll_shutdown(context)
     }
+}
+
+/// Has the task polled again after the tasks that are ready now.
+///
+/// A task that wakes itself also wakes a parked thread, which costs more than the write. `yield_now` wakes none, but on
+/// a busy runtime it would also let tasks go first that become ready later.
+fn poll_again_later(context: &mut Context<'_>) {
+    let is_deferred = has_parked_thread() && pin!(tokio::task::yield_now()).poll(context).is_pending();
+    if !is_deferred {
+        context.waker().wake_by_ref();
+    }
+}
+
+fn has_parked_thread() -> bool {
+    Handle::try_current().is_ok_and(|runtime| {
+        let metrics = runtime.metrics();
+        // The count is odd while the thread is parked.
+        (0..metrics.num_workers()).any(|worker| metrics.worker_park_unpark_count(worker) % 2 == 1)
+    })
 }
 
 #[cfg(test)]

@@ -1,2 +1,2 @@
--- Returns the active hold.
-return { seq, hold or '' }
+-- Returns per shard its sequence and its active hold. The shards have no items.
+return each_shard(function() return { seq, hold or '' } end)
