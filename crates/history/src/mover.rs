@@ -32,6 +32,10 @@ const SHARD_BATCH_SIZE: u16 = 128;
 const UPSERT_BATCH_SIZE: usize = 512;
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A pass that moves fewer records is small: most of its cost does not depend on their number.
+const FULL_PASS_RECORDS: usize = 128;
+/// The longest wait after a series of small passes, in poll intervals.
+const MAX_INTERVALS_BETWEEN_PASSES: u32 = 4;
 const MEASURE_INTERVAL: Duration = Duration::from_secs(10);
 /// Extra time added whenever [`HistoryUsage`] is extended, so that it is rarely written.
 const USAGE_MARGIN: Duration = Duration::from_secs(24 * 3600);
@@ -41,6 +45,28 @@ pub struct MoveOutcome {
     pub moved_count: usize,
     /// Whether more records may be ready right away.
     pub has_more: bool,
+}
+
+/// Spaces out the passes while records finish at a steady, low rate, so that more of them share a pass.
+struct PassSchedule {
+    poll_interval: Duration,
+    /// The number of consecutive small passes.
+    small_pass_count: u32,
+}
+
+impl PassSchedule {
+    fn new(move_after: Duration) -> Self {
+        Self { poll_interval: move_after.clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL), small_pass_count: 0 }
+    }
+
+    fn delay_after(&mut self, outcome: MoveOutcome) -> Duration {
+        let is_small = !outcome.has_more && (1..FULL_PASS_RECORDS).contains(&outcome.moved_count);
+        self.small_pass_count = if is_small { self.small_pass_count.saturating_add(1) } else { 0 };
+        if outcome.has_more {
+            return Duration::ZERO;
+        }
+        self.poll_interval * self.small_pass_count.clamp(1, MAX_INTERVALS_BETWEEN_PASSES)
+    }
 }
 
 type Barrier = Box<dyn Fn() -> BoxFuture<'static, Result<()>> + Send + Sync>;
@@ -76,7 +102,7 @@ impl Mover {
     /// Moves records as they become ready, without pausing while there is a backlog. Never returns.
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let (store, clock) = (&self.store, &self.store.clock);
-        let poll_interval = self.move_after.clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
+        let mut schedule = PassSchedule::new(self.move_after);
         let (mut next_measure_at, mut has_caught_up) = (clock.monotonic(), true);
         let mut wake = context.wake_on(Work::Moves);
         // The probe does not see the records that finished before any mover ran.
@@ -91,8 +117,7 @@ impl Mover {
                 wake.poll_again();
             }
             let next_delay = match result {
-                Ok(outcome) if outcome.has_more => Duration::ZERO,
-                Ok(_) => poll_interval,
+                Ok(outcome) => schedule.delay_after(outcome),
                 Err(error) => {
                     store.report(HistoryEvent::Failed { operation: "move", error: error.to_string() });
                     MAX_POLL_INTERVAL
@@ -194,5 +219,24 @@ impl CombinedStore {
             }
             context.sleep(interval).await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn delays_in_seconds(moved_counts: &[usize], schedule: &mut PassSchedule) -> Vec<u64> {
+        let outcomes = moved_counts.iter().map(|&moved_count| MoveOutcome { moved_count, has_more: false });
+        outcomes.map(|outcome| schedule.delay_after(outcome).as_secs()).collect()
+    }
+
+    #[test]
+    fn only_a_series_of_small_passes_lengthens_the_wait() {
+        let mut schedule = PassSchedule::new(Duration::from_secs(60));
+        assert_eq!(delays_in_seconds(&[20, 20, 40, 60, 80, 80], &mut schedule), [1, 2, 3, 4, 4, 4]);
+        assert_eq!(delays_in_seconds(&[0, 20, 20, 128, 20, 20], &mut schedule), [1, 1, 2, 1, 1, 2]);
+        assert_eq!(schedule.delay_after(MoveOutcome { moved_count: 20, has_more: true }), Duration::ZERO);
+        assert_eq!(delays_in_seconds(&[20], &mut schedule), [1]);
     }
 }

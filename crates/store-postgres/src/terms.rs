@@ -1,6 +1,8 @@
 //! Search terms: 64-bit hashes of an owner, a field and a value. They are stored, so the hash and the field names must
 //! never change. A collision only costs time, because results are checked against the records themselves.
 
+use std::collections::BTreeMap;
+
 use belfry_core::ports::deliveries::Owner;
 use belfry_core::ports::search::SearchQuery;
 use belfry_core::store_rules::search::{Label, labels_of};
@@ -29,6 +31,21 @@ pub(crate) fn sms_key(address_hash: &str) -> i64 {
     hash(&[b"sms", address_hash.as_bytes()])
 }
 
+/// The hashes that the records of one batch are likely to share.
+#[derive(Default)]
+pub(crate) struct TermCache<'a> {
+    /// By tenant and environment.
+    owners: BTreeMap<[&'a str; 2], i64>,
+    /// By owner, field and value.
+    attributes: BTreeMap<(i64, &'a str, &'a str), i64>,
+}
+
+impl<'a> TermCache<'a> {
+    fn owner(&mut self, tenant: &'a str, environment: &'a str) -> i64 {
+        *self.owners.entry([tenant, environment]).or_insert_with(|| Terms::for_owner(tenant, environment).owner)
+    }
+}
+
 /// The terms that a record has, or that a query requires.
 pub(crate) struct Terms {
     pub owner: i64,
@@ -39,9 +56,10 @@ pub(crate) struct Terms {
 }
 
 impl Terms {
-    pub fn of_record(record: &NotificationRecord) -> Self {
+    pub fn of_record<'a>(record: &'a NotificationRecord, cache: &mut TermCache<'a>) -> Self {
         let notification = &record.notification;
-        let mut terms = Self::for_owner(&notification.tenant, &notification.environment);
+        let owner = cache.owner(&notification.tenant, &notification.environment);
+        let mut terms = Self { owner, keys: Vec::new(), attributes: Vec::new() };
         for delivery in &record.deliveries {
             terms.keys.push(delivery_key(delivery.id));
             if delivery.channel.uses_phone() {
@@ -49,8 +67,8 @@ impl Terms {
             }
             terms.add_key("provider_ref", delivery.provider_ref.as_deref());
             terms.add_key("address", delivery.original_address_hash.as_deref().or(Some(&delivery.address_hash)));
-            terms.add_attribute("channel", Some(delivery.channel.name()));
-            terms.add_attribute("provider", Some(&delivery.lane.provider));
+            terms.add_cached_attribute(cache, "channel", Some(delivery.channel.name()));
+            terms.add_cached_attribute(cache, "provider", Some(&delivery.lane.provider));
         }
         terms.add_key("event", notification.event_id.as_deref());
         terms.add_key("trace", notification.trace_id());
@@ -60,11 +78,15 @@ impl Terms {
         terms.add_state(record.state());
         terms.add_labels(labels_of(notification));
         let template = notification.template.as_ref();
-        terms.add_attribute("class", Some(&notification.class));
-        terms.add_attribute("workflow", notification.workflow.as_ref().map(|origin| origin.name.as_str()));
-        terms.add_attribute("requested_by", notification.requested_by.as_deref());
-        terms.add_attribute("template", template.map(|template| template.name.as_str()));
-        terms.add_attribute("template_version", template.map(|template| template.version.as_str()));
+        terms.add_cached_attribute(cache, "class", Some(&notification.class));
+        terms.add_cached_attribute(
+            cache,
+            "workflow",
+            notification.workflow.as_ref().map(|origin| origin.name.as_str()),
+        );
+        terms.add_cached_attribute(cache, "requested_by", notification.requested_by.as_deref());
+        terms.add_cached_attribute(cache, "template", template.map(|template| template.name.as_str()));
+        terms.add_cached_attribute(cache, "template_version", template.map(|template| template.version.as_str()));
         for list in [&mut terms.keys, &mut terms.attributes] {
             list.sort_unstable();
             list.dedup();
@@ -131,6 +153,12 @@ impl Terms {
         self.attributes.extend(term);
     }
 
+    fn add_cached_attribute<'a>(&mut self, cache: &mut TermCache<'a>, field: &'a str, value: Option<&'a str>) {
+        let Some(value) = value else { return };
+        let term = *cache.attributes.entry((self.owner, field, value)).or_insert_with(|| self.term(field, value));
+        self.attributes.push(term);
+    }
+
     fn add_state(&mut self, state: StateName) {
         if INDEXED_STATES.contains(&state) {
             self.add_key("state", Some(state.name()));
@@ -143,6 +171,24 @@ impl Terms {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cached_attributes_equal_those_of_a_query() {
+        let mut cache = TermCache::default();
+        for [tenant, environment, field, value] in [
+            ["acme", "live", "class", "receipt"],
+            ["acme", "live", "class", "receipt"],
+            ["acme", "live", "class", "code"],
+            ["acme", "live", "template", "code"],
+            ["acme", "test", "template", "code"],
+            ["shop", "test", "template", "code"],
+        ] {
+            let mut terms = Terms::for_owner(tenant, environment);
+            assert_eq!(cache.owner(tenant, environment), terms.owner);
+            terms.add_cached_attribute(&mut cache, field, Some(value));
+            assert_eq!(terms.attributes, [terms.term(field, value)]);
+        }
+    }
 
     #[test]
     fn stored_hashes_never_change() {

@@ -1,6 +1,7 @@
 //! Stores records, with one statement per table for a whole batch.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
 
 use belfry_core::ports::history::{HistoryEntry, UpsertResult};
 use belfry_domain::delivery::StateName;
@@ -14,7 +15,7 @@ use crate::error::Result;
 use crate::partitions::{CONTENTS, Partition, RECORD_KEYS, RECORDS};
 use crate::pool::{Param, Priority, Transaction};
 use crate::store::PostgresHistory;
-use crate::terms::Terms;
+use crate::terms::{TermCache, Terms};
 use crate::update::{RowSelection, lock_rows};
 use crate::{attachments, codec, search, sql};
 
@@ -22,6 +23,8 @@ use crate::{attachments, codec, search, sql};
 /// thousand.
 const MAX_RECORDS_PER_TRANSACTION: usize = 128;
 const RECORDS_BETWEEN_YIELDS: usize = 16;
+/// A sign, 19 digits and a comma.
+const MAX_LITERAL_ITEM_BYTES: usize = 21;
 
 /// The values of [`sql::INSERT_RECORDS`], one array per column.
 #[derive(Default)]
@@ -44,12 +47,13 @@ struct RecordColumns<'a> {
     attributes: Vec<String>,
     duplicates: Vec<Option<Vec<u8>>>,
     bodies: Vec<Vec<u8>>,
+    term_cache: TermCache<'a>,
 }
 
 impl<'a> RecordColumns<'a> {
     fn push(&mut self, entry: &'a HistoryEntry, encoder: &mut RecordEncoder) -> Result<()> {
         let (row, record) = (&entry.row, &entry.row.record);
-        let terms = Terms::of_record(record);
+        let terms = Terms::of_record(record, &mut self.term_cache);
         let in_state =
             |state: StateName| record.deliveries.iter().filter(move |delivery| delivery.state.name() == state);
         let awaiting_receipt = in_state(StateName::Accepted).filter(|delivery| !delivery.has_ended());
@@ -113,8 +117,17 @@ impl<'a> RecordColumns<'a> {
 }
 
 fn array_literal(values: &[i64]) -> String {
-    let items: Vec<String> = values.iter().map(i64::to_string).collect();
-    format!("{{{}}}", items.join(","))
+    let mut literal = String::with_capacity(2 + values.len() * MAX_LITERAL_ITEM_BYTES);
+    literal.push('{');
+    for (index, value) in values.iter().enumerate() {
+        if index > 0 {
+            literal.push(',');
+        }
+        // Writing to a string cannot fail.
+        write!(literal, "{value}").unwrap_or_default();
+    }
+    literal.push('}');
+    literal
 }
 
 async fn insert_contents(transaction: &Transaction<'_>, entries: &[&HistoryEntry]) -> Result<()> {

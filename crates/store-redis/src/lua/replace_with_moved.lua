@@ -3,14 +3,15 @@
 -- Returns per item 1 if the notification now has that tombstone, else 0.
 local answers, moved, is_moved, moved_by_epoch, last_ended = {}, {}, {}, {}, 0
 local MAX_KEPT, MIN_DRAINED, SWEEP_ROUNDS = 32, 16, 3
+local KEYS_PER_DELETE = 1000
+local keys_to_delete = {}
 
-local function replace(nid, raw, tombstone)
-  local heads, revs = read_heads(raw)
+local function replace(nid, raw, heads, revs, tombstone)
   local ordinal, _, _, ended, _, duplicates =
     unpack_struct(${notification.ORDINAL-DUPLICATES.format}, raw, ${notification.ORDINAL})
   if not revs or revs + duplicates ~= moved_revision(tombstone) then return false end
   put_tombstone(nid, tombstone)
-  delete_record(nid, raw, heads)
+  delete_record(nid, raw, heads, keys_to_delete)
   local epoch = floor(ordinal / EPOCH)
   moved[#moved + 1], is_moved[nid], moved_by_epoch[epoch] = nid, true, (moved_by_epoch[epoch] or 0) + 1
   if ended > last_ended then last_ended = ended end
@@ -36,15 +37,23 @@ local function stays_listed(entry, nid)
   return not is_moved[nid] and is_current_entry(entry, nid)
 end
 
-for item = 2, #KEYS do
-  local nid, raw, tombstone = sub(KEYS[item], #root + 2), call('GET', KEYS[item]), ARGV[item + 5]
+-- The records are read before the first write, so that a damaged one cannot fail the script halfway.
+local raws, heads_by_item, revs_by_item = KEYS[2] and call('MGET', unpack(KEYS, 2)) or {}, {}, {}
+for item, raw in ipairs(raws) do
+  if raw then heads_by_item[item], revs_by_item[item] = read_heads(raw) end
+end
+for item, raw in ipairs(raws) do
+  local nid, tombstone = sub(KEYS[item + 1], #root + 2), ARGV[item + 6]
   local is_replaced
-  if raw then
-    is_replaced = replace(nid, raw, tombstone)
+  if raw and not is_moved[nid] then
+    is_replaced = replace(nid, raw, heads_by_item[item], revs_by_item[item], tombstone)
   else
     is_replaced = call('HGET', tombstone_key(nid, buckets), nid) == tombstone
   end
-  answers[item - 1] = is_replaced and 1 or 0
+  answers[item] = is_replaced and 1 or 0
+end
+for first = 1, #keys_to_delete, KEYS_PER_DELETE do
+  call('DEL', unpack(keys_to_delete, first, math.min(first + KEYS_PER_DELETE - 1, #keys_to_delete)))
 end
 if #moved > 0 then
   call_chunked('ZREM', root .. 'moving', moved)

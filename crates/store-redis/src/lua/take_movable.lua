@@ -9,6 +9,7 @@
 local now, changed_by, lease_until = tonumber(ARGV[6]), tonumber(ARGV[7]), ARGV[8]
 local remaining, bytes = tonumber(ARGV[9]), tonumber(ARGV[10])
 local HEARTBEAT_MS, RESCAN_MS, SCAN_CHUNK, MAX_KEPT, DRAINED_MS = 60000, 3600000, 512, 1024, 5000
+local READ_AHEAD = 16
 local changed_key, moving_key, scan_key = root .. 'changed', root .. 'moving', root .. 'movescan'
 local records, attachments, has_attachment, visited, taken, has_more = {}, {}, {}, {}, {}, false
 
@@ -30,10 +31,11 @@ local function add_attachments(raw)
 end
 
 -- Takes a record if it exists and is finished. An unfinished one is added to `changed` again by a later write.
-local function take(nid)
+-- `raw` is the notification's value, if the caller has read it.
+local function take(nid, raw)
   if visited[nid] then return end
   visited[nid] = true
-  local raw = call('GET', root .. 'n' .. nid)
+  raw = raw or call('GET', root .. 'n' .. nid)
   if not raw or #raw < ${notification.LEN} then return end
   local deliveries, duplicates = unpack_struct(${notification.DELIVERY_COUNT-DUPLICATES.format}, raw,
     ${notification.DELIVERY_COUNT})
@@ -51,13 +53,26 @@ local function take(nid)
   add_attachments(raw)
 end
 
--- Removes the members up to a score from a sorted set and passes them to `visit`, until the batch is full.
+-- Returns the values of the next notifications from `first` on. They are few, because the batch may fill up before the
+-- last of them.
+local function read_ahead(nids, first)
+  local keys = {}
+  for i = 1, math.min(READ_AHEAD, #nids - first + 1) do keys[i] = root .. 'n' .. nids[first + i - 1] end
+  return call('MGET', unpack(keys))
+end
+
+-- Removes the members up to a score from a sorted set and passes them to `visit` with their notifications' values,
+-- until the batch is full.
 local function drain(key, by, visit)
   if is_full() then return end
   local limit, done = remaining, {}
-  for _, nid in ipairs(call('ZRANGEBYSCORE', key, '-inf', by, 'LIMIT', 0, int(limit))) do
+  local nids = call('ZRANGEBYSCORE', key, '-inf', by, 'LIMIT', 0, int(limit))
+  local raws
+  for at, nid in ipairs(nids) do
     if is_full() then break end
-    visit(nid)
+    local offset = (at - 1) % READ_AHEAD
+    if offset == 0 then raws = read_ahead(nids, at) end
+    visit(nid, raws[offset + 1])
     done[#done + 1] = nid
   end
   if #done > 0 then call('ZREMRANGEBYRANK', key, 0, int(#done - 1)) end
@@ -143,8 +158,8 @@ if not mover_seen_at or math.abs(clock() - mover_seen_at) >= HEARTBEAT_MS then
   call('SET', root .. 'mover', int(clock()))
 end
 scan_untracked()
-drain(moving_key, ARGV[6], function(nid)
-  if not call('ZSCORE', changed_key, nid) then take(nid) end
+drain(moving_key, ARGV[6], function(nid, raw)
+  if not call('ZSCORE', changed_key, nid) then take(nid, raw) end
 end)
 drain(changed_key, ARGV[7], take)
 if not is_full() then has_more = trim_expiry_list('ends', changed_by, MAX_KEPT, take_if_untracked) or has_more end

@@ -81,12 +81,15 @@ local function unindex_restored(nid, raw)
   call('DEL', root .. 'i' .. nid)
 end
 
--- Deletes a record. `heads` is the result of `read_heads`. The caller updates the record's epoch.
-local function delete_record(nid, raw, heads)
-  local keys = { root .. 'n' .. nid, root .. 'r' .. nid }
+-- Deletes a record. `heads` is the result of `read_heads`. The caller updates the record's epoch. If it passes the list
+-- `keys_to_delete`, the record's keys are added to that, and the caller deletes them.
+local function delete_record(nid, raw, heads, keys_to_delete)
+  local keys = keys_to_delete or {}
+  local at = #keys
+  keys[at + 1], keys[at + 2] = root .. 'n' .. nid, root .. 'r' .. nid
   for nth = 1, #heads do
     local one, id = heads[nth], delivery_id(raw, nth)
-    keys[nth + 2] = root .. 'd' .. id
+    keys[at + nth + 2] = root .. 'd' .. id
     if one then
       local state, flags = byte(one, ${delivery.STATE}, ${delivery.FLAGS})
       if state <= ${state.unknown} then count_state(state, lane_of(one), -1) end
@@ -97,7 +100,7 @@ local function delete_record(nid, raw, heads)
   if byte(raw, ${notification.HELD}) == 1 then call('ZREM', root .. 'holds', nid) end
   if ordinal_of(raw) == ${RESTORED_ORDINAL} then unindex_restored(nid, raw) end
   detach(nid, raw, inputs_len(raw))
-  call('DEL', unpack(keys))
+  if not keys_to_delete then call('DEL', unpack(keys)) end
 end
 
 -- Returns the heads of a record's deliveries, with false for a missing one, and the sum of their revs. The sum is nil
