@@ -365,24 +365,36 @@ impl ContentCheck for Templates {
         slots: &[AddressSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
+        let mut hashes = Vec::with_capacity(slots.len());
+        let mut hash_and_inspect = |index: usize, message: RenderedContent| {
+            hashes.push(hash(&message));
+            inspect(index, message);
+        };
+        self.render_slots(requester, inputs, slots, &mut hash_and_inspect).await?;
+        Ok(hashes)
+    }
+
+    async fn render_slots(
+        &self,
+        requester: Requester<'_>,
+        inputs: &RenderInputs,
+        slots: &[AddressSlot],
+        inspect: InspectMessage<'_>,
+    ) -> Result<(), Vec<FieldProblem>> {
         let has_email = slots.iter().any(|slot| slot.channel == ChannelKind::Email);
         let with_text = self.add_text_part(requester, inputs, has_email).await;
         let with_text = with_text.map_err(|problem| vec![to_field_problem(inputs, problem.at_pointer("/html"))])?;
         let inputs = with_text.as_deref().unwrap_or(inputs);
         let catalog = self.catalog();
-        let mut hashes = Vec::with_capacity(slots.len());
         let mut problems = Vec::new();
         for (index, slot) in slots.iter().enumerate() {
             match catalog.render(inputs, slot.channel, &slot.name) {
-                Ok(message) => {
-                    hashes.push(hash(&message));
-                    inspect(index, message);
-                }
+                Ok(message) => inspect(index, message),
                 Err(problem) => problems.push(to_field_problem(inputs, problem)),
             }
         }
         problems.dedup();
-        if problems.is_empty() { Ok(hashes) } else { Err(problems) }
+        if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 }
 

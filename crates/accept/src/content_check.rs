@@ -74,6 +74,20 @@ pub trait ContentCheck: Send + Sync + 'static {
         slots: &[AddressSlot],
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>>;
+
+    /// Like [`Self::render_and_hash`], for a caller that does not need the hashes.
+    ///
+    /// # Errors
+    /// The rendering problems.
+    async fn render_slots(
+        &self,
+        requester: Requester<'_>,
+        inputs: &RenderInputs,
+        slots: &[AddressSlot],
+        inspect: InspectMessage<'_>,
+    ) -> Result<(), Vec<FieldProblem>> {
+        self.render_and_hash(requester, inputs, slots, inspect).await.map(drop)
+    }
 }
 
 #[async_trait]
@@ -118,13 +132,25 @@ impl ContentCheck for TemplateCatalog {
         inspect: InspectMessage<'_>,
     ) -> Result<Vec<String>, Vec<FieldProblem>> {
         let mut hashes = Vec::with_capacity(slots.len());
+        let mut hash_and_inspect = |index: usize, message: RenderedContent| {
+            hashes.push(belfry_templates::hash(&message));
+            inspect(index, message);
+        };
+        self.render_slots(requester, inputs, slots, &mut hash_and_inspect).await?;
+        Ok(hashes)
+    }
+
+    async fn render_slots(
+        &self,
+        requester: Requester<'_>,
+        inputs: &RenderInputs,
+        slots: &[AddressSlot],
+        inspect: InspectMessage<'_>,
+    ) -> Result<(), Vec<FieldProblem>> {
         let mut problems: Vec<FieldProblem> = Vec::new();
         for (index, slot) in slots.iter().enumerate() {
             match self.render_for(requester, inputs, slot.channel, &slot.name).await {
-                Ok(message) => {
-                    hashes.push(belfry_templates::hash(&message));
-                    inspect(index, message);
-                }
+                Ok(message) => inspect(index, message),
                 Err(error) => {
                     let problem = to_field_problem(&inputs.source, &error);
                     if !problems.contains(&problem) {
@@ -137,7 +163,7 @@ impl ContentCheck for TemplateCatalog {
                 }
             }
         }
-        if problems.is_empty() { Ok(hashes) } else { Err(problems) }
+        if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
 }
 

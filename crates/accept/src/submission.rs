@@ -24,7 +24,7 @@ use belfry_templates::inputs::{ContentSource, RelayedHeaders, RenderInputs};
 use belfry_templates::people::People;
 use futures::future::BoxFuture;
 
-pub(super) use self::validator::validate_in_any_region;
+pub(super) use self::validator::{find_problems, validate_in_any_region};
 pub use super::address_slot::{AddressSlot, device_scope};
 use super::content_check::ContentCheck;
 use super::links::{LinkContext, LinkSealer};

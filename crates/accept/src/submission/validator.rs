@@ -32,6 +32,28 @@ pub(crate) async fn validate_in_any_region<'a>(
     extra_member: Option<&str>,
     context: ValidationContext<'a>,
 ) -> Result<Submission<'a>, Refusal> {
+    validate(node, extra_member, context, Hashing::Required).await
+}
+
+/// Returns the problems of a request that will not be stored, regardless of the region it belongs to.
+pub(crate) async fn find_problems(node: &Node<'_>, context: ValidationContext<'_>) -> Vec<FieldProblem> {
+    validate(node, None, context, Hashing::Skipped).await.err().map(|refusal| refusal.errors).unwrap_or_default()
+}
+
+/// Whether to compute the messages' hashes.
+#[derive(Clone, Copy)]
+enum Hashing {
+    Required,
+    /// Each hash is left empty, so the submission must not be stored.
+    Skipped,
+}
+
+async fn validate<'a>(
+    node: &Node<'_>,
+    extra_member: Option<&str>,
+    context: ValidationContext<'a>,
+    hashing: Hashing,
+) -> Result<Submission<'a>, Refusal> {
     let mut problems = Problems::default();
     let Some(request) = read_request(node, extra_member, &mut problems) else {
         return Err(to_refusal(problems, false, false));
@@ -66,7 +88,7 @@ pub(crate) async fn validate_in_any_region<'a>(
     if let (Some(class), Some(source), true) = (class, source, validator.problems.is_empty()) {
         let mut inputs = context.freeze(ParsedRecipient { to, locale, time_zone }, source, brand, &slots);
         context.add_links(class, category.as_deref(), &mut inputs, &slots);
-        if let Some(hashes) = validator.render_content_hashes(class, &mut inputs, &slots, is_digest_class).await {
+        if let Some(hashes) = validator.render_messages(class, &mut inputs, &slots, is_digest_class, hashing).await {
             return validator.finish(Submission {
                 class,
                 category,
@@ -209,12 +231,13 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
     }
 
     /// Renders the message for every slot and returns the hashes, or records why it cannot be rendered or sent.
-    async fn render_content_hashes(
+    async fn render_messages(
         &mut self,
         class: &Class,
         frozen: &mut RenderInputs,
         slots: &[AddressSlot],
         is_digest_class: bool,
+        hashing: Hashing,
     ) -> Option<Vec<String>> {
         let inputs = &*frozen;
         let mut has_unread_badge = false;
@@ -238,9 +261,14 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
         };
         let tenant = &context.request_context.caller.tenant;
         let requester = Requester { tenant, purpose: Purpose::Accept, is_urgent: class.priority == Priority::High };
-        let rendered = match &context.request_context.templates.render_cache {
-            Some(cache) => cache.render_and_hash(context.content_check, requester, inputs, slots, &mut inspect).await,
-            None => context.content_check.render_and_hash(requester, inputs, slots, &mut inspect).await,
+        let renderer = context.content_check;
+        let rendered = match (&context.request_context.templates.render_cache, hashing) {
+            (Some(cache), _) => cache.render_and_hash(renderer, requester, inputs, slots, &mut inspect).await,
+            (None, Hashing::Required) => renderer.render_and_hash(requester, inputs, slots, &mut inspect).await,
+            (None, Hashing::Skipped) => {
+                let result = renderer.render_slots(requester, inputs, slots, &mut inspect).await;
+                result.map(|()| vec![String::new(); slots.len()])
+            }
         };
         if has_unread_badge {
             // The hashes hold, because such a push is rendered the same in every format.

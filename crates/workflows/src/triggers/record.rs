@@ -1,7 +1,7 @@
 //! A trigger as it is stored: a state record that workers update, and a content record that only an erasure changes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use belfry_core::brand::Brand;
@@ -248,6 +248,8 @@ pub(crate) struct Trigger {
     /// The key of the group that holds the workflow's per-step counters.
     pub step_counters: Key,
     group: Option<TenantGroup>,
+    /// Cached, because every send needs it and finding it takes several hashes.
+    cancel_key_list: OnceLock<Option<Key>>,
 }
 
 impl Trigger {
@@ -258,6 +260,10 @@ impl Trigger {
 
     /// Returns the list of the triggers with this one's cancel key. The key itself is not stored.
     pub fn cancel_key_list(&self) -> Option<Key> {
+        *self.cancel_key_list.get_or_init(|| self.find_cancel_key_list())
+    }
+
+    fn find_cancel_key_list(&self) -> Option<Key> {
         let owner = self.state.owner();
         let workflow_list = List::triggers_of_workflow(&owner, &self.state.workflow).key;
         let candidate = *self.state.lists.iter().take_while(|list| **list != workflow_list).last()?;
@@ -382,6 +388,6 @@ impl TriggerRecords {
         let step_counters = step_counter_group(&state.owner(), &state.workflow);
         state.is_urgent = self.is_urgent(&workflow);
         let group = self.group_of(&state);
-        Ok(Arc::new(Trigger { id, state, content, workflow, step_counters, group }))
+        Ok(Arc::new(Trigger { id, state, content, workflow, step_counters, group, cancel_key_list: OnceLock::new() }))
     }
 }
