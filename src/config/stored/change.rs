@@ -4,7 +4,9 @@ use belfry_admin::settings::{MAX_BYTES, StoredSettings, Values};
 use belfry_api::api_keys::secret::{LIVE_ENVIRONMENT, TEST_ENVIRONMENT};
 use belfry_api::settings::{ChangeError, EntryKey, Section};
 use belfry_core::text::file::trim_lines;
+use belfry_providers::web_push::vapid;
 use belfry_request::fields::FieldProblem;
+use secrecy::ExposeSecret as _;
 use serde_json::{Value, json};
 
 use super::BuildCheck;
@@ -104,6 +106,12 @@ impl Config {
         trim_secrets(key.section, &mut values);
         for (url_key, _) in stored_urls(key.section, &values).into_iter().filter(|(_, url)| has_password(url)) {
             problems.push(FieldProblem::new(pointer(url_key), "must not contain a password, which has its own key"));
+        }
+        if key.is_cors_origins() {
+            problems.extend(super::origins::check(&values));
+        }
+        if key.section == Section::Providers {
+            problems.extend(add_vapid_key(&mut values, previous).err());
         }
         problems.extend(self.overridden_keys(key, &values).into_iter().map(|(overridden, origin)| {
             let message = format!("is read-only, because {origin} sets it");
@@ -210,6 +218,18 @@ fn add_dkim_key(values: &mut Values) -> Result<(), ChangeError> {
         let key = belfry_email::domain_keys::generate_key().map_err(ChangeError::Conflict)?;
         values.insert("dkim_key".into(), key.into());
     }
+    Ok(())
+}
+
+/// Gives a new Web Push provider a key. An existing provider never gets another one by itself.
+fn add_vapid_key(values: &mut Values, previous: Option<&Values>) -> Result<(), FieldProblem> {
+    if values.get("kind").is_none_or(|kind| kind != "web_push") || values.contains_key("vapid_key") {
+        return Ok(());
+    }
+    if previous.is_some_and(|previous| previous.contains_key("vapid_key")) {
+        return Err(FieldProblem::new("/vapid_key", "cannot be removed, because browsers have subscribed with it"));
+    }
+    values.insert("vapid_key".into(), vapid::generate().pem.expose_secret().into());
     Ok(())
 }
 

@@ -16,6 +16,9 @@ const MULTILINE_SECRETS: [&str; 5] = ["key", "service_account", "vapid_key", "ke
 /// Optional in the file, where the machine's credentials are the default.
 const AWS_KEYS: [&str; 2] = ["access_key_id", "secret_access_key"];
 const PEM_KEYS: [&str; 4] = ["ca", "certificate", "oauth2.ca", "receipts.imap.ca"];
+/// The file needs a key, but a stored provider gets one.
+const VAPID_KEY_DESCRIPTION: &str = "Belfry generates one for a new provider. Give your own, in PEM, only if browsers \
+    have already subscribed with it: a subscription stops working when the key changes.";
 
 /// A key of an example, relative to its entry.
 #[derive(Clone)]
@@ -56,6 +59,10 @@ fn provider_form(examples: &[ExampleSection], kind: &RegisteredKind) -> Option<S
     let mut fields = to_fields(&keys, &shared_keys, Allowlist::new(Section::Providers, kind.name));
     for field in &mut fields {
         field.required |= AWS_KEYS.contains(&field.key.as_str());
+        if field.key == "vapid_key" {
+            field.required = false;
+            field.description = VAPID_KEY_DESCRIPTION.into();
+        }
     }
     let introduction = example.description.first().map(|lines| lines.join(" ")).unwrap_or_default();
     Some(SettingForm {
@@ -124,7 +131,9 @@ fn read_legend(lines: &[String]) -> Vec<(&str, String)> {
     for line in lines {
         let (key, description) = line.split_once("  ").unwrap_or((line, ""));
         match legend.last_mut() {
-            Some((_, previous)) if key.is_empty() => *previous += description.trim(),
+            Some((_, previous)) if key.is_empty() => {
+                *previous = format!("{previous} {}", description.trim()).trim().into();
+            }
             _ => legend.push((key, description.trim().into())),
         }
     }
@@ -145,15 +154,35 @@ fn to_fields(keys: &[ExampleKey], shared_keys: &[ExampleKey], allowlist: Allowli
         let description = described.next().map_or("", |other| other.description.as_str());
         let is_secret = allowlist.secret_keys().any(|secret| secret == key);
         let field_type = field_type(key, &example.value, is_secret);
+        let hint = description.strip_prefix("Required.").unwrap_or(description).trim();
+        let is_abbreviated = example.value.as_str().is_some_and(|text| text.contains('…'));
         fields.push(SettingField {
             key: key.into(),
             field_type,
             required: description.starts_with("Required."),
-            description: description.strip_prefix("Required.").unwrap_or(description).trim().into(),
-            example: serde_json::to_value(&example.value).ok().filter(|_| key == example.key),
+            description: to_form_syntax(hint, field_type).unwrap_or_else(|| hint.into()),
+            example: serde_json::to_value(&example.value).ok().filter(|_| key == example.key && !is_abbreviated),
         });
     }
     fields
+}
+
+/// Rewrites the TOML value in a description as it is typed into a form: a list without brackets, and a table as JSON.
+/// Returns `None` if there is no such value.
+fn to_form_syntax(description: &str, field_type: FieldType) -> Option<String> {
+    let (start, end) = match field_type {
+        FieldType::List => (description.find('[')?, description.rfind(']')?),
+        FieldType::Json => (description.find("{ ")?, description.rfind('}')?),
+        _ => return None,
+    };
+    let table: toml::Table = format!("value = {}", description.get(start..=end)?).parse().ok()?;
+    let text = match table.get("value")? {
+        Value::Array(items) => format!("\"{}\"", Vec::from_iter(items.iter().filter_map(Value::as_str)).join(", ")),
+        value => serde_json::to_string(value).ok()?,
+    };
+    let before = description[..start].trim_end_matches('`');
+    let after = description[end + 1..].trim_start_matches('`');
+    Some(format!("{before}{text}{after}"))
 }
 
 fn field_type(key: &str, example: &Value, is_secret: bool) -> FieldType {

@@ -3,9 +3,11 @@
 mod change;
 mod forms;
 mod keys;
+mod origins;
 mod view;
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 
 use belfry_admin::settings::{StoredSettings, Values};
 use belfry_api::api_keys::secret::LIVE_ENVIRONMENT;
@@ -30,6 +32,9 @@ use keys::Allowlist;
 pub struct SettingsConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub editable: Option<bool>,
+    /// The DNS servers that are asked for senders' records, instead of the machine's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dns_servers: Option<Vec<SocketAddr>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -154,6 +159,12 @@ impl Config {
         let dotted_key = key.to_string();
         let name = key.name.clone();
         match key.section {
+            Section::Http if key.is_cors_origins() => {
+                match layers::find(&reader.tree, &dotted_key).and_then(|list| list.deserialize::<Vec<String>>().ok()) {
+                    Some(origins) => self.http.cors_origins = origins,
+                    None => reader.report(&dotted_key, "expected a list such as [\"https://app.example.com\"]"),
+                }
+            }
             Section::Http => match layers::find(&reader.tree, &dotted_key).and_then(Value::as_str) {
                 Some(url) => self.http.public_url = Some(url.to_owned()),
                 None => reader.report(&dotted_key, "expected a URL such as \"https://notify.example.com\""),
@@ -188,8 +199,7 @@ impl Config {
     pub(super) fn stored_warnings(&self) -> Vec<ConfigWarning> {
         let invalid = self.stored.problems.keys().map(|key| {
             let problem = self.stored.describe_problems(key).unwrap_or_default();
-            let is_alert_target = key.starts_with(Section::AlertTargets.name());
-            let consequence = if is_alert_target { "it gets no alerts" } else { "its messages wait" };
+            let consequence = EntryKey::consequence_of_problem(key);
             let message = format!("is stored but cannot be applied, so {consequence}: {problem}");
             (key.clone(), message, true)
         });
@@ -247,6 +257,7 @@ impl ValidEntries<'_> {
         let held = &mut self.state.held;
         let name = key.name.clone();
         match key.section {
+            Section::Http if key.is_cors_origins() => {}
             Section::Http | Section::Outbox => held.all = true,
             Section::AlertTargets => {}
             // A stored class that lists a missing cap is invalid itself.
@@ -303,5 +314,7 @@ fn to_tree(entries: &[Entry]) -> Dict {
     Value::serialize(sections).ok().and_then(Value::into_dict).unwrap_or_default()
 }
 
+#[cfg(test)]
+mod suggestion_tests;
 #[cfg(test)]
 mod tests;

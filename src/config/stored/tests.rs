@@ -102,10 +102,44 @@ fn a_problem_names_its_field() {
         ("classes.marketing", json!({"track": ["views"]}), "/track "),
         ("http.public_url", json!({"value": "example.com"}), "/value expected a URL"),
         ("http.public_url", json!({}), "/value expected a URL"),
+        ("http.cors_origins", json!({"value": "https://app.example.com"}), "/value expected a list"),
     ] {
         let error = Installation::new("").change(entry, &values).unwrap_err();
         assert!(error.starts_with(expected), "{values}: {error}");
     }
+}
+
+#[test]
+fn an_origin_that_no_browser_would_send_is_refused_with_the_reason() {
+    let mut installation = Installation::new("");
+    for (origin, reason) in [
+        ("https://app.example.com/", "without a path; use https://app.example.com\n"),
+        ("http://localhost:3000/inbox?tab=1", "without a path; use http://localhost:3000\n"),
+        ("https://*.example.com", "has a wildcard"),
+        ("*://app.example.com", "has a wildcard"),
+        ("app.example.com", "must start with https://"),
+        ("null", "must start with https://"),
+        ("https://app.example.com:443", "default port, which browsers leave out; use https://app.example.com\n"),
+        ("https://app.example.com:port", "optionally a port"),
+        ("https://bücher.example", "Punycode"),
+        ("https://ann:secret@app.example.com", "user name or password"),
+    ] {
+        let error = installation.change("http.cors_origins", &json!({"value": ["*", origin]})).unwrap_err();
+        assert!(error.starts_with("/value ") && error.contains(reason) && !error.contains("secret"), "{error}");
+    }
+    let origins = ["*", "https://app.example.com", "http://localhost:3000", "http://[::1]", "capacitor://localhost"];
+    installation.change("http.cors_origins", &json!({"value": origins})).unwrap();
+    assert_eq!(installation.config().http.cors_origins, origins);
+}
+
+#[test]
+fn the_files_origins_replace_the_stored_ones() {
+    let mut installation = Installation::new("");
+    let stored = json!({"value": ["https://stored.example.com"]});
+    installation.change("http.cors_origins", &stored).unwrap();
+    installation.file_config = Installation::new("http.cors_origins = ['https://file.example.com']").file_config;
+    assert_eq!(installation.config().http.cors_origins, ["https://file.example.com"]);
+    assert!(installation.change("http.cors_origins", &stored).unwrap_err().contains("read-only"));
 }
 
 #[test]
@@ -193,6 +227,7 @@ fn a_bad_entry_holds_its_own_messages_and_leaves_the_others_in_effect() {
         ("classes.code", HeldMessages { classes: names("code"), ..none() }),
         ("environments.staging", HeldMessages { environments: names("staging"), ..none() }),
         ("senders.acme", HeldMessages { channels: [ChannelKind::Email, ChannelKind::Sms].into(), ..none() }),
+        ("http.cors_origins", none()),
         ("newer.section", HeldMessages { all: true, ..none() }),
     ] {
         let mut installation = Installation::new("");

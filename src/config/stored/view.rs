@@ -1,5 +1,6 @@
 //! Describes the entries that can be stored, with their effective values and without secrets.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 
 use belfry_admin::settings::{StoredSettings, Values};
@@ -7,8 +8,12 @@ use belfry_api::settings::views::{DnsRecord, SettingView};
 use belfry_api::settings::{EntryKey, Section};
 use belfry_domain::ChannelKind;
 use belfry_email::domain_keys::dns_value;
+use belfry_providers::web_push::config::WebPushConfig;
+use belfry_providers::web_push::vapid;
+use secrecy::ExposeSecret as _;
 
 use super::keys::{self, Allowlist};
+use crate::config::provider::ProviderConfig;
 use crate::config::show::SettingValue;
 use crate::config::{Config, Origin, SenderConfig};
 
@@ -62,12 +67,14 @@ impl Config {
             problem,
             channel: channel.map(|channel| channel.name().to_owned()),
             receipt_url: self.callback_url(&key.name).filter(|_| takes_receipts),
+            vapid_public_key: provider.and_then(vapid_public_key),
             dns_records: sender.map(|sender| self.dns_records(sender)).unwrap_or_default(),
             ..SettingView::new(key, settings)
         }
     }
 
-    fn dns_records(&self, sender: &SenderConfig) -> Vec<DnsRecord> {
+    /// Returns what must be published for a sender's domain.
+    pub(crate) fn dns_records(&self, sender: &SenderConfig) -> Vec<DnsRecord> {
         let Some(domain) = sender.ascii_domain() else { return Vec::new() };
         let record =
             |purpose: &str, name, value| DnsRecord { purpose: purpose.into(), kind: "TXT".into(), name, value };
@@ -82,6 +89,12 @@ impl Config {
         let dmarc = (!may_be_subdomain).then(|| record("dmarc", format!("_dmarc.{domain}"), "v=DMARC1; p=none".into()));
         dkim.into_iter().chain(dmarc).collect()
     }
+}
+
+fn vapid_public_key(provider: &ProviderConfig) -> Option<String> {
+    let settings: &dyn Any = &*provider.settings;
+    let pem = settings.downcast_ref::<WebPushConfig>()?.vapid_key.as_ref()?;
+    vapid::public_key_from_pem(pem.expose_secret()).ok()
 }
 
 /// Splits a dotted key into its entry and the key within that.

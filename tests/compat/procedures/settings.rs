@@ -17,12 +17,13 @@ const PATH: &str = "/v1/settings/providers/stored";
 const ALERT_TARGET: &str = "/v1/settings/alerts.to/ops";
 const FALLBACK: &str = "/v1/settings/outbox/fallback";
 
-fn settings_of_format_0_5() -> [(&'static str, Value); 3] {
+fn settings_of_format_0_5() -> [(&'static str, Value); 4] {
     let gateway = json!({"kind": "http_sms", "url": "https://sms.example.com/", "from": "Shop", "countries": ["SE"],
         "body": {"to": "{to}", "text": "{text}", "ttl": "{validity_seconds}"}});
     [
         (ALERT_TARGET, json!({"provider": "stored", "address": "ops@example.com"})),
         (FALLBACK, json!({"value": false})),
+        ("/v1/settings/http/cors_origins", json!({"value": ["https://app.example.com"]})),
         ("/v1/settings/providers/texts", gateway),
     ]
 }
@@ -73,6 +74,8 @@ fn an_upgraded_store_takes_settings_only_by_choice_and_keeps_them_through_a_rota
     assert_eq!(api.exchange("POST /v1/redrives", &json!({"kind": "expired"}))["status"], 409);
     let cancellation = json!({"cancel_key": "paid", "sequence": 1});
     assert_eq!(api.exchange("POST /v1/workflows/order/cancel", &cancellation)["status"], 409);
+    let withdrawal = json!({"workflow": "order", "cancel_key": "paid", "sequence": 1});
+    assert_eq!(api.exchange("POST /v1/withdrawals", &withdrawal)["status"], 409);
     let trigger = json!({"to": {"recipients": ["ann"]}, "group": "daily"});
     let schedule = json!({"cron": "0 9 * * *", "time_zone": "UTC", "workflow": "order", "trigger": trigger});
     assert_eq!(api.exchange("PUT /v1/schedules/daily", &schedule)["status"], 409);

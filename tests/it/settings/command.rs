@@ -1,25 +1,47 @@
 //! `belfry settings`, and the other commands' use of stored settings.
 
+use std::path::Path;
+
 use belfry_test_support::smtp_stub::{SmtpScript, SmtpStub};
 use rustix::process::Signal;
 use tokio::runtime::Runtime;
 
 use super::PASSWORD;
+use super::sender_check::DnsMock;
 use crate::cli::belfry_command;
 use crate::cli::server_process::ServerProcess;
+
+/// Runs a command, checks its exit code and returns all that it printed.
+fn run_in(dir: &Path, command: &str, expected_code: i32) -> String {
+    let args = Vec::from_iter(command.split(' '));
+    let output = belfry_command(dir, &args, &[("WRONG", "wrong")]).output().unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(output.status.code() == Some(expected_code) && !text.contains(PASSWORD), "{command}: {text}");
+    text
+}
+
+#[test]
+fn origins_a_web_push_key_and_a_senders_status_are_available_from_the_command_line() {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |command: &str, expected_code: i32| run_in(dir.path(), command, expected_code);
+    let dns_servers = format!("[\"{}\"]", DnsMock::start().address);
+    let variables = [("BELFRY__SETTINGS__DNS_SERVERS", dns_servers.as_str())];
+    let _server = ServerProcess::start(dir.path(), &["--port", "0"], &variables);
+    let origins = run("settings set http.cors_origins https://a.example,https://b.example http://c.example", 0);
+    assert!(origins.contains(r#"["https://a.example","https://b.example","http://c.example"]"#), "{origins}");
+    let web_push = run("settings set providers.web kind=web_push subject=mailto:ops@example.com", 0);
+    assert!(web_push.contains("Public key for browsers: B"), "{web_push}");
+    assert!(run("settings export", 0).starts_with("# A Web Push key"));
+    run("settings set senders.shop tenants=default domain=example.com", 0);
+    assert!(run("settings check senders.shop", 3).contains("missing: _dmarc.example.com"));
+}
 
 #[test]
 fn a_provider_is_set_checked_tested_and_exported_from_the_command_line() {
     let runtime = Runtime::new().unwrap();
     let stub = runtime.block_on(SmtpStub::start(SmtpScript::default().with_login("shop", PASSWORD)));
     let dir = tempfile::tempdir().unwrap();
-    let run = |command: &str, expected_code: i32| {
-        let args = Vec::from_iter(command.split(' '));
-        let output = belfry_command(dir.path(), &args, &[("WRONG", "wrong")]).output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert!(output.status.code() == Some(expected_code) && !text.contains(PASSWORD), "{command}: {text}");
-        text
-    };
+    let run = |command: &str, expected_code: i32| run_in(dir.path(), command, expected_code);
     let server = ServerProcess::start(dir.path(), &["--port", "0"], &[]);
     let set = format!("settings set providers.main kind=smtp url=smtp://shop@{} from=shop@example.com", stub.address());
     assert!(run(&format!("{set} password=x"), 2).contains("--file password=PATH"));

@@ -1,11 +1,13 @@
 //! Settings that are stored at run time.
 
 mod alerts;
+mod browsers;
 mod command;
 mod fallback;
 mod lost_store;
 mod nodes;
 mod removed_environment;
+mod sender_check;
 mod unusable;
 
 use std::process::Command;

@@ -263,6 +263,7 @@ operations! {
     settings::remove => Local, allow_audited(Administer), recorded(key::<CanAdmin>);
     settings::providers::check => Local, allow(Administer), repeat(NoEffect);
     settings::providers::send_test => Tenant, allow_audited(Administer), repeat(Deduplicated);
+    settings::senders::check => Local, allow(Administer), repeat(NoEffect);
     settings::alerts::send_test => Local, allow(Administer), repeat(NoEffect);
 
     // Restore from backup

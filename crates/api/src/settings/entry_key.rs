@@ -11,6 +11,8 @@ use utoipa::IntoParams;
 use crate::problem::Problem;
 use crate::state::SharedApi;
 
+const CORS_ORIGINS: &str = "cors_origins";
+
 /// The sections that can be stored. An entry can refer to those of earlier sections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Section {
@@ -67,7 +69,7 @@ pub struct EntryKey {
     /// `providers`, `channels`, `senders`, `environments`, `classes`, `caps`, `alerts.to`, `http` or `outbox`.
     #[param(value_type = String, example = "providers")]
     pub section: Section,
-    /// The entry's name. In `http`, it is `public_url`, and in `outbox`, `fallback`.
+    /// The entry's name. In `http`, it is `public_url` or `cors_origins`, and in `outbox`, `fallback`.
     #[param(pattern = "^[a-z][a-z0-9_-]{0,63}$", example = "main")]
     pub name: String,
 }
@@ -76,6 +78,22 @@ impl EntryKey {
     #[must_use]
     pub fn parse(section: &str, name: &str) -> Option<Self> {
         Self::from_path(section, name).ok()
+    }
+
+    /// Whether this is `http.cors_origins`.
+    #[must_use]
+    pub fn is_cors_origins(&self) -> bool {
+        self.section == Section::Http && self.name == CORS_ORIGINS
+    }
+
+    /// Says what follows if the stored entry at a dotted key cannot be applied.
+    #[must_use]
+    pub fn consequence_of_problem(dotted_key: &str) -> &'static str {
+        match Self::split_section(dotted_key).and_then(|(section, name)| Self::parse(section, name)) {
+            Some(key) if key.section == Section::AlertTargets => "it gets no alerts",
+            Some(key) if key.is_cors_origins() => "its origins are not allowed",
+            _ => "its messages wait",
+        }
     }
 
     /// Splits a dotted key into its section and the rest. The name of a section may itself contain a dot.
@@ -93,7 +111,9 @@ impl EntryKey {
             FieldProblem::new("/path/section", format!("must be one of {}", Section::ALL.map(Section::name).join(", ")))
         })?;
         let detail = match section {
-            Section::Http if name != "public_url" => "must be public_url; the other keys of http need the file".into(),
+            Section::Http if !["public_url", CORS_ORIGINS].contains(&name) => {
+                "must be public_url or cors_origins; the other keys of http need the file".into()
+            }
             Section::Outbox if name != "fallback" => "must be fallback; the other keys of outbox need the file".into(),
             Section::Channels if ChannelKind::ALL.iter().all(|channel| channel.name() != name) => {
                 format!("must be {}", ChannelKind::list_names(|_| true, "or"))

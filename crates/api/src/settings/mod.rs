@@ -5,6 +5,7 @@ mod entry_key;
 mod newer_keys;
 mod outcome;
 pub(crate) mod providers;
+pub(crate) mod senders;
 pub mod views;
 
 use async_trait::async_trait;
@@ -29,7 +30,7 @@ use crate::request::precondition::Precondition;
 use crate::state::{Api, SharedApi};
 pub use entry_key::{EntryKey, Section};
 use outcome::ChangeOutcome;
-use views::{SettingForm, SettingView, SettingWarning, SettingsView};
+use views::{SenderCheck, SettingForm, SettingView, SettingWarning, SettingsView};
 
 /// Enough for a certificate chain and its key.
 pub const MAX_ENTRY_BYTES: usize = 64 * 1024;
@@ -64,6 +65,8 @@ pub trait SettingsHost: Send + Sync + 'static {
     async fn roll_out(&self);
     /// Runs `doctor`'s check. `None` if there is no such provider.
     async fn check_provider(&self, name: &str) -> Option<Result<String, String>>;
+    /// Looks up a sender's DNS records. `None` if there is no such sender.
+    async fn check_sender(&self, name: &str) -> Option<SenderCheck>;
     /// Sends a test alert. `None` if there is no such target.
     async fn test_alert(&self, target: &str) -> Option<Result<(), String>>;
 }
@@ -94,8 +97,8 @@ async fn find_entry(api: &Api, key: &EntryKey) -> Result<SettingView, Problem> {
 
 /// List settings
 ///
-/// Returns every provider, channel, sender, environment, class, cap and alert target, `http.public_url` and
-/// `outbox.fallback`, wherever it is set.
+/// Returns every provider, channel, sender, environment, class, cap and alert target, `http.public_url`,
+/// `http.cors_origins` and `outbox.fallback`, wherever it is set.
 /// Secrets are never returned. Requires an operator key.
 #[utoipa::path(
     get,
@@ -139,8 +142,9 @@ pub(crate) async fn read(
 
 /// Create or replace a setting
 ///
-/// Replaces the entry's stored keys; `http/public_url` and `outbox/fallback` take `{"value": …}`. A secret that is left out is kept, unless
-/// a URL or certificate changes, and `null` removes it. A channel's first provider is used at once. The response is sent
+/// Replaces the entry's stored keys; `http/public_url`, `http/cors_origins` and `outbox/fallback` take `{"value": …}`.
+/// A secret that is left out is kept, unless a URL or certificate changes, and `null` removes it. A new `web_push`
+/// provider without a `vapid_key` gets a generated one. A channel's first provider is used at once. The response is sent
 /// when every node has the change, or after 5 seconds. Safe to repeat. Requires an operator key.
 #[utoipa::path(
     put,
@@ -227,7 +231,7 @@ async fn change(
         }
         // An older node would send without the settings.
         api.require_format(StoreFormat::V0_4, "settings").await?;
-        if matches!(key.section, Section::Outbox | Section::AlertTargets) {
+        if matches!(key.section, Section::Outbox | Section::AlertTargets) || key.is_cors_origins() {
             api.require_format(StoreFormat::V0_5, &dotted_key).await?;
         }
         let provider = changed.values(&dotted_key).filter(|_| key.section == Section::Providers);

@@ -60,7 +60,7 @@ pub struct SettingView {
     pub read_only: Option<String>,
     /// The file or environment variable that sets a key, by dotted key.
     pub read_only_keys: BTreeMap<String, String>,
-    /// Why this node cannot apply the stored entry. Its messages wait, unless it is an alert target.
+    /// Why this node cannot apply the stored entry. Its messages wait, unless it is an alert target or the CORS origins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub problem: Option<String>,
@@ -72,6 +72,10 @@ pub struct SettingView {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub receipt_url: Option<String>,
+    /// A Web Push provider's public key, which a page passes to `pushManager.subscribe` as `applicationServerKey`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub vapid_public_key: Option<String>,
     /// What to publish for a sender's domain.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dns_records: Vec<DnsRecord>,
@@ -94,6 +98,37 @@ pub struct DnsRecord {
     pub kind: String,
     pub name: String,
     pub value: String,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct SenderCheck {
+    /// Whether every record was found.
+    pub ok: bool,
+    /// One for each of the sender's `dns_records`.
+    pub records: Vec<DnsRecordCheck>,
+}
+
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct DnsRecordCheck {
+    /// `dkim` or `dmarc`.
+    pub purpose: String,
+    pub name: String,
+    pub status: DnsStatus,
+    /// What was found and what to do, in full sentences.
+    pub detail: String,
+    /// The first four TXT records that are published at the name, each cut to 1,024 characters.
+    pub published: Vec<String>,
+}
+
+/// Whether a record is published. Any single DMARC policy counts as `found`, and `unknown` means that the lookup failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum DnsStatus {
+    Found,
+    Missing,
+    Different,
+    #[serde(other)]
+    Unknown,
 }
 
 /// The keys of a kind of provider, or of another section.

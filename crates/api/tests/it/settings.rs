@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use belfry_admin::settings::{StoredSettings, Values};
-use belfry_api::settings::views::{SettingForm, SettingView, SettingWarning};
+use belfry_api::settings::views::{SenderCheck, SettingForm, SettingView, SettingWarning};
 use belfry_api::settings::{ChangeError, EntryKey, SettingsHost};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::ports::StoreError;
@@ -59,6 +59,10 @@ impl SettingsHost for UncheckedSettings {
         None
     }
 
+    async fn check_sender(&self, _: &str) -> Option<SenderCheck> {
+        None
+    }
+
     async fn test_alert(&self, _: &str) -> Option<Result<(), String>> {
         None
     }
@@ -74,6 +78,7 @@ async fn a_tenants_admin_key_can_use_no_settings_route() {
         (Method::DELETE, "/providers/main"),
         (Method::POST, "/providers/main/check"),
         (Method::POST, "/providers/main/test"),
+        (Method::POST, "/senders/shop/check"),
     ] {
         let request = app.request(method, &format!("/v1/settings{path}")).idempotency_key("k");
         assert_eq!(request.json(&json!({})).send().await.status, 403, "{path}");

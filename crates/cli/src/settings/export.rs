@@ -7,6 +7,8 @@ use super::set_key;
 
 const DKIM_NOTE: &str = "# A DKIM key that Belfry generated cannot be exported. Leave its sender out of this file, or publish a\n\
                          # new key under another selector.\n\n";
+const VAPID_NOTE: &str = "# A Web Push key that Belfry generated cannot be exported. Leave its provider out of this file, because\n\
+                          # subscriptions stop working with another key.\n\n";
 
 pub(super) fn to_toml(entries: &[SettingView]) -> anyhow::Result<String> {
     let mut file = Value::from(Map::new());
@@ -18,6 +20,10 @@ pub(super) fn to_toml(entries: &[SettingView]) -> anyhow::Result<String> {
             set_key(&mut file, &format!("{key}.{secret}_file"), format!("secrets/{key}.{secret}").into());
         }
     }
-    let has_dkim_key = entries.iter().any(|entry| entry.secrets.iter().any(|secret| secret == "dkim_key"));
-    Ok(if has_dkim_key { DKIM_NOTE } else { "" }.to_owned() + &toml::to_string(&file)?)
+    let note_for = |key: &str, note: &'static str| {
+        let stored_entries = entries.iter().filter(|entry| entry.etag.is_some());
+        if stored_entries.flat_map(|entry| &entry.secrets).any(|secret| secret == key) { note } else { "" }
+    };
+    let text = toml::to_string(&file)?;
+    Ok([note_for("dkim_key", DKIM_NOTE), note_for("vapid_key", VAPID_NOTE), text.as_str()].concat())
 }

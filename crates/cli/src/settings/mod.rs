@@ -3,7 +3,7 @@
 mod export;
 mod set;
 
-use belfry_api::settings::views::{ProviderCheck, ProviderTestView, SettingView, SettingsView};
+use belfry_api::settings::views::{ProviderCheck, ProviderTestView, SenderCheck, SettingView, SettingsView};
 use belfry_api::settings::{EntryKey, Section};
 use clap::{Args, Subcommand};
 use serde_json::{Map, Value, json};
@@ -26,8 +26,8 @@ pub enum SettingsCommand {
     Set(set::SetArgs),
     /// Delete an entry's stored keys; safe to repeat
     Delete(EntryArgs),
-    /// Check a provider's connection and credentials from the server; exit code 3 if that fails
-    Check(ProviderArgs),
+    /// Check a provider's connection and credentials, or a sender's DNS records; exit code 3 if that fails
+    Check(CheckArgs),
     /// Send a test message through a provider
     Test(TestArgs),
     /// Print the stored settings as TOML, with a file name in place of each secret
@@ -47,6 +47,14 @@ pub struct EntryArgs {
 pub struct ProviderArgs {
     /// The provider's name
     provider: String,
+    #[command(flatten)]
+    server: ServerArgs,
+}
+
+#[derive(Args)]
+pub struct CheckArgs {
+    /// A provider's name, or a sender such as senders.shop
+    name: String,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -88,6 +96,11 @@ pub async fn check_provider(client: &Client, name: &str) -> Result<ProviderCheck
     client.post(&path, None, "{}".into()).await?.error_for_status()?.parse("a check")
 }
 
+async fn check_sender(client: &Client, name: &str) -> Result<SenderCheck, CommandError> {
+    let path = format!("{PATH}/senders/{}/check", path_segment(name));
+    client.post(&path, None, "{}".into()).await?.error_for_status()?.parse("a check")
+}
+
 /// # Errors
 /// The same as [`fetch`], or there is no such alert target.
 pub async fn test_alert(client: &Client, name: &str) -> Result<ProviderCheck, CommandError> {
@@ -123,14 +136,16 @@ pub async fn run(context: &CommandContext, command: &SettingsCommand) -> anyhow:
             let before = fetch(&client).await?;
             client.delete(&entry_path(entry)).await?.error_for_status()?;
             print_new_warnings(&client, &before).await;
-            let text = match before.find(entry).is_some_and(|entry| entry.etag.is_some()) {
-                true => format!("Deleted the stored keys of {entry}.\n"),
-                false => format!("Nothing is stored for {entry}; see `belfry settings list`.\n"),
-            };
-            print_result(json!({"deleted": entry.to_string()}), text)?;
+            print_result(json!({"deleted": entry.to_string()}), format_deletion(entry, &before))?;
             Ok(Exit::Ok)
         }
-        SettingsCommand::Check(ProviderArgs { provider, server }) => {
+        SettingsCommand::Check(CheckArgs { name, server }) if let Some(sender) = name.strip_prefix("senders.") => {
+            let check = check_sender(&connect(server)?, sender).await?;
+            print_result(json!(check), format_sender_check(&check))?;
+            Ok(if check.ok { Exit::Ok } else { Exit::Findings })
+        }
+        SettingsCommand::Check(CheckArgs { name, server }) => {
+            let provider = name.strip_prefix("providers.").unwrap_or(name);
             let check = check_provider(&connect(server)?, provider).await?;
             print_result(json!(check), format!("{}: {}\n", if check.ok { "ok" } else { "failed" }, check.detail))?;
             Ok(if check.ok { Exit::Ok } else { Exit::Findings })
@@ -159,8 +174,28 @@ async fn print_new_warnings(client: &Client, before: &SettingsView) {
     }
 }
 
-fn is_alert_target(entry: &SettingView) -> bool {
-    entry.section == Section::AlertTargets.name()
+fn consequence_of_problem(entry: &SettingView) -> &'static str {
+    EntryKey::consequence_of_problem(&format!("{}.{}", entry.section, entry.name))
+}
+
+fn format_deletion(entry: &EntryKey, before: &SettingsView) -> String {
+    match before.find(entry).is_some_and(|entry| entry.etag.is_some()) {
+        true => format!("Deleted the stored keys of {entry}.\n"),
+        false => format!("Nothing is stored for {entry}; see `belfry settings list`.\n"),
+    }
+}
+
+fn format_sender_check(check: &SenderCheck) -> String {
+    if check.records.is_empty() {
+        return "ok: Belfry has no DNS record to check for this sender\n".to_owned();
+    }
+    let mut text = String::new();
+    for record in &check.records {
+        let status = json!(record.status);
+        text += &format!("{}: {}: {}\n", status.as_str().unwrap_or_default(), record.name, record.detail);
+        text.extend(record.published.iter().map(|value| format!("  published: {value}\n")));
+    }
+    text
 }
 
 fn format_list(style: &OutputStyle, entries: &[SettingView]) -> String {
@@ -173,8 +208,7 @@ fn format_list(style: &OutputStyle, entries: &[SettingView]) -> String {
         let summary =
             ["kind", "providers", "domain", "value", "provider"].iter().find_map(|key| entry.values.get(*key));
         let detail = match (&entry.problem, summary) {
-            (Some(problem), _) if is_alert_target(entry) => format!("it gets no alerts: {problem}"),
-            (Some(problem), _) => format!("its messages wait: {problem}"),
+            (Some(problem), _) => format!("{}: {problem}", consequence_of_problem(entry)),
             (None, summary) => summary.map(Value::to_string).unwrap_or_default(),
         };
         vec![format!("{}.{}", entry.section, entry.name), source, detail]
@@ -193,8 +227,9 @@ fn format_entry(style: &OutputStyle, entry: &SettingView) -> String {
         vec![key, value, source]
     };
     let mut text = format_table(style, &["KEY", "VALUE", "SOURCE"], &Vec::from_iter(values.chain(secrets).map(to_row)));
-    let consequence = if is_alert_target(entry) { "It gets no alerts" } else { "Its messages wait" };
-    text.extend(entry.problem.iter().map(|problem| format!("\n{consequence}: {problem}\n")));
+    let consequence = consequence_of_problem(entry);
+    text.extend(entry.problem.iter().map(|problem| format!("\nIt cannot be applied, so {consequence}: {problem}\n")));
+    text.extend(entry.vapid_public_key.iter().map(|key| format!("\nPublic key for browsers: {key}\n")));
     text.extend(entry.receipt_url.iter().map(|url| format!("\nReceipt URL: {url}\n")));
     for record in &entry.dns_records {
         text += &format!(

@@ -16,7 +16,7 @@ use crate::exit::{CommandError, Exit};
 pub struct SetArgs {
     #[command(flatten)]
     pub(super) target: EntryArgs,
-    /// Such as kind=smtp, receipts.kind=ses or track=clicks,opens; a table is TOML; http.public_url takes just the URL
+    /// Such as kind=smtp, receipts.kind=ses or track=clicks,opens; a table is TOML; http.public_url and http.cors_origins take just their values
     #[arg(value_name = "KEY=VALUE")]
     values: Vec<String>,
     /// Read a key's value from a file, such as password=smtp.txt; may be repeated
@@ -59,13 +59,17 @@ impl SetArgs {
         let section = self.target.entry.section;
         let fields = || forms.iter().filter(|form| form.section == section.name()).flat_map(|form| &form.fields);
         let mut changes = Vec::from_iter(self.unset.iter().map(|key| (key.clone(), Value::Null)));
-        for text in &self.values {
+        let is_origin_list = self.target.entry.is_cors_origins();
+        // Origins may also be given as separate arguments.
+        let joined_origins = (is_origin_list && !self.values.is_empty()).then(|| vec![self.values.join(",")]);
+        for text in joined_origins.as_ref().unwrap_or(&self.values) {
             let (key, text) = match text.split_once('=') {
                 _ if section.is_single_value() => ("value", text.strip_prefix("value=").unwrap_or(text)),
                 Some(assignment) => assignment,
                 None => return Err(usage_error("each value must look like KEY=VALUE".into())),
             };
             let value = match fields().find(|field| field.key == key).map(|field| field.field_type) {
+                _ if is_origin_list => parse_value(text, Some(FieldType::List)),
                 // Of an alert target's addresses, only URLs are secret.
                 Some(FieldType::Secret) if section == Section::AlertTargets && !text.contains("://") => text.into(),
                 Some(FieldType::Secret | FieldType::MultilineSecret) => {

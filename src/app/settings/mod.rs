@@ -1,11 +1,14 @@
 //! Serves the settings endpoints from the node's configuration.
 
+mod dns;
+mod sender_check;
+
 use std::net::IpAddr;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use belfry_admin::settings::{StoredSettings, Values};
-use belfry_api::settings::views::{SettingForm, SettingView, SettingWarning};
+use belfry_api::settings::views::{SenderCheck, SettingForm, SettingView, SettingWarning};
 use belfry_api::settings::{ChangeError, EntryKey, SettingsHost};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::rollout::RolloutMonitor as _;
@@ -107,6 +110,12 @@ impl SettingsHost for LiveConfig {
         }
         let result = timeout(CHECK_TIMEOUT, probe::check_provider(current.config.providers.get(name)?)).await;
         Some(result.unwrap_or_else(|_| Err(format!("no answer within {} seconds", CHECK_TIMEOUT.as_secs()))))
+    }
+
+    async fn check_sender(&self, name: &str) -> Option<SenderCheck> {
+        let current = self.current();
+        let records = current.config.dns_records(current.config.senders.get(name)?);
+        Some(sender_check::check_records(current.config.settings.dns_servers.as_deref(), records).await)
     }
 
     async fn test_alert(&self, target: &str) -> Option<Result<(), String>> {
