@@ -53,6 +53,13 @@ test("each type is read back from its text", () => {
   assert.throws(() => fromText({ type: "number" }, "8x"), /must be a number/);
 });
 
+test("a list is also read as hints and error messages write it", () => {
+  const read = (text) => fromText({ type: "list" }, text);
+  for (const text of ["*", '"*"', '["*"]']) assert.deepEqual(read(text), ["*"]);
+  for (const text of ["SE, GB,", '"SE, GB"', '[ "SE", "GB" ]']) assert.deepEqual(read(text), ["SE", "GB"]);
+  assert.deepEqual(read("http://[::1]"), ["http://[::1]"]);
+});
+
 test("labels are plain words", () => {
   const labels = ["api_key", "account_sid", "idle", "receipts.imap.url"].map(fullLabelOf);
   assert.deepEqual(labels, ["API key", "Account SID", "Idle", "Receipts: IMAP: URL"]);

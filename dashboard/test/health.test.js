@@ -45,6 +45,30 @@ test("urgent issues come first, and an open circuit hides the backlog that it ca
   assert.deepEqual(issuesOf({ lanes, nodes }), ["danger providers", "warning nodes"]);
 });
 
+test("a configuration warning leads an admin to the screen that changes its key", () => {
+  const screenFor = (text, isAdmin) =>
+    healthIssues({ ...HEALTHY, nodes: [{ ...NODE, warnings: [{ text }] }] }, isAdmin)[0].to[0];
+  for (const [key, screen] of [
+    ["channels.sms", "providers"],
+    ["senders.shop", "senders"],
+    ["caps.daily", "classes"],
+    ["alerts.to", "alerts"],
+    ["environments.staging", "general"],
+    ["http.max_streams", "nodes"],
+  ]) {
+    assert.equal(screenFor(`${key} has a problem`, true), screen);
+    assert.equal(screenFor(`${key} has a problem`, false), "nodes");
+  }
+});
+
+test("a missing public URL is urgent only while live messages of an affected class are sent", () => {
+  const text = "http.public_url is not set: emails of digest, marketing have an unsubscribe link";
+  const nodes = [{ ...NODE, warnings: [{ text, is_serious: true }] }];
+  const toneWith = (recent) => healthIssues({ ...HEALTHY, nodes, recent })[0].tone;
+  assert.equal(toneWith({ "in/receipt": 5, "in/marketing": 1, "test_in/marketing": 1 }), "warning");
+  assert.equal(toneWith({ "in/marketing": 1 }), "danger");
+});
+
 test("nodes are not reported missing while the store is unavailable", () => {
   assert.deepEqual(issuesOf({ nodes: [] }), ["danger nodes", "danger nodes"]);
   assert.deepEqual(issuesOf({ nodes: [], away: "timeout" }), ["danger nodes"]);

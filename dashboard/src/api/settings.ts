@@ -26,11 +26,31 @@ export interface Entry {
   problem?: string;
   channel?: string;
   receipt_url?: string;
-  dns_records?: { purpose: string; type: string; name: string; value: string }[];
+  /** What a page subscribes to a Web Push provider with. */
+  vapid_public_key?: string;
+  dns_records?: DnsRecord[];
+}
+
+export interface DnsRecord {
+  purpose: string;
+  type: string;
+  name: string;
+  value: string;
+}
+
+export interface DnsRecordCheck {
+  purpose: string;
+  name: string;
+  status: "found" | "missing" | "different" | "unknown";
+  detail: string;
+  /** The TXT records that the name has now. */
+  published: string[];
 }
 
 export interface FormField {
   key: string;
+  /** Replaces the label that is made from the key. */
+  label?: string;
   type: "text" | "multiline" | "secret" | "multiline_secret" | "number" | "boolean" | "list" | "json";
   /** In a nested table, only if that table is given. */
   required: boolean;
@@ -93,6 +113,11 @@ export const deleteEntry = (entry: Entry, options: RequestOptions) => request("D
 
 export const checkProvider = (entry: Entry) =>
   request<{ ok: boolean; detail: string }>("POST", `${pathOf(entry)}/check`, { timeoutMs: CHECK_TIMEOUT_MS });
+
+export const checkSender = (entry: Entry) =>
+  request<{ ok: boolean; records: DnsRecordCheck[] }>("POST", `${pathOf(entry)}/check`, {
+    timeoutMs: CHECK_TIMEOUT_MS,
+  });
 
 export const testAlert = (entry: Entry) =>
   request<{ ok: boolean; detail: string }>("POST", `${pathOf(entry)}/test`, { timeoutMs: CHECK_TIMEOUT_MS });

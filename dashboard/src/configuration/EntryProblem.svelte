@@ -4,7 +4,12 @@
 
   let { entry }: { entry: Entry } = $props();
 
-  const consequence = $derived(entry.section === "alerts.to" ? "no alerts are sent" : "their messages wait");
+  const consequence = $derived.by(() => {
+    if (entry.section === "alerts.to") return "no alerts are sent";
+    return entry.section === "http" && entry.name === "cors_origins"
+      ? "the origins are not allowed"
+      : "their messages wait";
+  });
 </script>
 
 {#if entry.problem}

@@ -1,4 +1,4 @@
-<!-- The public URL, the use of the outbox and the environments. -->
+<!-- The public URL, the allowed origins, the use of the outbox and the environments. -->
 <script lang="ts">
   import { entryNamed, listAt, publicUrl, readSettings, type Entry } from "../api/settings";
   import Button from "../ui/Button.svelte";
@@ -7,6 +7,7 @@
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
   import { confirmDeletion } from "./actions";
+  import AllowedOrigins from "./AllowedOrigins.svelte";
   import EntryList from "./EntryList.svelte";
   import EntryProblem from "./EntryProblem.svelte";
   import EnvironmentDialog from "./EnvironmentDialog.svelte";
@@ -46,6 +47,7 @@
       </div>
       <EntryProblem {entry} />
     </Card>
+    <AllowedOrigins {settings} />
     <OutboxFallback {settings} />
     <EntryList
       {settings}

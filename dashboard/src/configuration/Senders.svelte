@@ -2,13 +2,12 @@
 <script lang="ts">
   import { listAt, readSettings, type Entry } from "../api/settings";
   import { router } from "../shell/router.svelte";
-  import CopyId from "../ui/CopyId.svelte";
   import Load from "../ui/Load.svelte";
   import PageHeader from "../ui/PageHeader.svelte";
-  import Table from "../ui/Table.svelte";
   import type { Draft } from "./draft.svelte";
   import EntryList from "./EntryList.svelte";
   import ReadOnlyNotice from "./ReadOnlyNotice.svelte";
+  import SenderRecords from "./SenderRecords.svelte";
   import SettingDialog from "./SettingDialog.svelte";
 
   /** `mail.acme.example` becomes `mail-acme-example`. */
@@ -40,27 +39,12 @@
       deletionEffect="Brands can no longer send from it, and its DKIM key is lost."
     >
       {#snippet summary(entry)}{describeSender(entry)}{/snippet}
-      {#snippet details({ name, dns_records })}
-        {#if dns_records}
-          <Table
-            label="DNS records of {name}"
-            columns={["Record", "Type", { label: "Name", width: "38%" }, { label: "Value", width: "46%" }]}
-            rows={dns_records}
-          >
-            {#snippet row(record)}
-              {const purpose = $derived(record.purpose.toUpperCase())}
-              <td>{purpose}</td>
-              <td>{record.type}</td>
-              <td><CopyId value={record.name} label="the {purpose} name" /></td>
-              <td><CopyId value={record.value} label="the {purpose} value" /></td>
-            {/snippet}
-          </Table>
+      {#snippet details(entry)}
+        {#if entry.dns_records}<SenderRecords {entry} records={entry.dns_records} />
+        {:else if entry.values.domain && !entry.problem}
           <small>
-            Publish these at the domain’s DNS host. Add a DMARC record only if neither this domain nor a parent domain
-            has one, because it would replace that policy.
-            {#if !dns_records.some(({ purpose }) => purpose === "dkim")}
-              A DKIM record is shown only if Belfry has a key for the domain and an SMTP provider.
-            {/if}
+            Belfry has no DNS record to check for this domain. A DKIM record is shown only if Belfry has a key for the
+            domain and an SMTP provider.
           </small>
         {/if}
       {/snippet}

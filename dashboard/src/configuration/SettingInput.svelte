@@ -13,7 +13,7 @@
   const FORMAT_HINTS: Partial<Record<FormField["type"], string>> = { list: "Separate with commas.", json: "As JSON." };
 
   const { key, type } = $derived(field);
-  const label = $derived(labelOf(key));
+  const label = $derived(field.label ?? labelOf(key));
   const origin = $derived(draft.originOf(key));
   const effective = $derived(toText(field, valueAt(draft.entry.values, key)));
   const hasSecret = $derived(isSecret(field) && draft.entry.secrets.includes(key));

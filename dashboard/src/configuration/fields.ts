@@ -13,7 +13,6 @@ const LABELS = new Map([
   ["oauth2", "OAuth 2"],
   ["on_limit", "At the limit"],
   ["sms", "SMS senders"],
-  ["value", "Public URL"],
 ]);
 const ACRONYMS = /\b(api|dkim|id|imap|sid|url|vapid)\b/g;
 
@@ -64,6 +63,15 @@ export function toText({ type }: FormField, value: unknown): string {
   return typeof value === "string" && type !== "json" ? value : JSON.stringify(value);
 }
 
+/** Also reads quoted items and a list in brackets, which is how hints, error messages and the manual write them. */
+function readList(text: string): string[] {
+  const items = /^\[\s*((?:".*)?)\]$/s.exec(text)?.[1] ?? text;
+  return items
+    .split(/[,\n]/)
+    .map((item) => item.trim().replace(/^"|"$/g, ""))
+    .filter(Boolean);
+}
+
 /** Empty text leaves the key unset. Throws an error for the user if the text is not of the field's type. */
 export function fromText(field: FormField, text: string): unknown {
   // A password may start or end with a space.
@@ -72,7 +80,7 @@ export function fromText(field: FormField, text: string): unknown {
   if (!trimmed) return undefined;
   switch (field.type) {
     case "list":
-      return trimmed.split(/\s*[,\n]\s*/).filter(Boolean);
+      return readList(trimmed);
     case "boolean":
       return trimmed === "true";
     case "number":

@@ -7,13 +7,17 @@
   import { listFailedRuns } from "../api/workflows";
   import { live } from "../shell/live.svelte";
   import { link } from "../shell/router.svelte";
+  import { can } from "../shell/session.svelte";
   import { Resource } from "../ui/resource.svelte";
   import { FAILED_RUNS, healthIssues } from "./health";
 
   const POLL_SECONDS = 30;
 
   const failedRuns = new Resource(listFailedRuns, () => POLL_SECONDS);
-  const issues = $derived([...healthIssues(live.snapshot), ...(failedRuns.value?.data.length ? [FAILED_RUNS] : [])]);
+  const issues = $derived([
+    ...healthIssues(live.snapshot, can("administer")),
+    ...(failedRuns.value?.data.length ? [FAILED_RUNS] : []),
+  ]);
 </script>
 
 {#if issues.length}

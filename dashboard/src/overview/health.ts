@@ -4,6 +4,7 @@ import { activeNodes, configWarnings, isSilent, STUCK_AFTER_MS, type Snapshot } 
 import { describePause } from "../pauses/labels";
 import { providerStatuses, queueStatuses, type ProviderStatus } from "../providers/status";
 import { formatDuration, formatNumber, plural } from "../ui/format";
+import { adviceFor } from "./config-warnings";
 
 export interface HealthIssue {
   tone: "danger" | "warning";
@@ -48,7 +49,7 @@ function* storeIssues({ now, read_at, away, unfit, findings, restored_at, held_b
   }
 }
 
-function* nodeIssues(snapshot: Snapshot) {
+function* nodeIssues(snapshot: Snapshot, canChangeSettings: boolean) {
   const consequences = { worker: "nothing is sent", scheduler: "scheduled work does not run" };
   for (const [role, consequence] of Object.entries(consequences)) {
     if (!snapshot.away && !activeNodes(snapshot).some(({ roles }) => roles.includes(role))) {
@@ -61,8 +62,9 @@ function* nodeIssues(snapshot: Snapshot) {
   if (snapshot.differing_sections?.length) {
     yield warning(`The nodes' configurations differ in: ${snapshot.differing_sections.join(", ")}.`, "nodes");
   }
-  for (const { text, isSerious } of configWarnings(snapshot)) {
-    yield (isSerious ? danger : warning)(`Configuration: ${text}`, "nodes");
+  for (const configWarning of configWarnings(snapshot)) {
+    const { text, isUrgent, screen } = adviceFor(configWarning, snapshot.recent);
+    yield (isUrgent ? danger : warning)(text, canChangeSettings && screen ? screen : "nodes");
   }
   if (snapshot.recent.overflow) yield warning("There are too many counters, so some charts are incomplete.", "nodes");
 }
@@ -129,10 +131,10 @@ function* pauseIssues({ pauses }: Snapshot) {
 export const FAILED_RUNS = warning("Workflow runs have failed in this environment.", "failed-runs");
 
 /** The most serious issue is first. */
-export function healthIssues(snapshot: Snapshot): HealthIssue[] {
+export function healthIssues(snapshot: Snapshot, canChangeSettings = false): HealthIssue[] {
   const issues = [
     ...storeIssues(snapshot),
-    ...nodeIssues(snapshot),
+    ...nodeIssues(snapshot, canChangeSettings),
     ...providerStatuses(snapshot).flatMap((provider) => [...providerIssues(provider, snapshot.now)]),
     ...queueIssues(snapshot),
     ...trafficIssues(snapshot),

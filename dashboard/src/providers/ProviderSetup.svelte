@@ -6,6 +6,7 @@
   import EntryProblem from "../configuration/EntryProblem.svelte";
   import PublicUrlButton from "../configuration/PublicUrlButton.svelte";
   import SettingDialog from "../configuration/SettingDialog.svelte";
+  import { link } from "../shell/router.svelte";
   import Button from "../ui/Button.svelte";
   import Callout from "../ui/Callout.svelte";
   import { channelLabel, factsOf } from "../ui/channels";
@@ -86,6 +87,16 @@
         {:else if channelOrigin && channelOrigin !== entry.read_only}<small>Set by {channelOrigin}</small>{/if}
       </dd>
     {/if}
+    {#if entry.vapid_public_key}
+      <dt>Public key</dt>
+      <dd>
+        <CopyId value={entry.vapid_public_key} label="the public key" />
+        <small class="note">
+          Your pages subscribe with it. To register the subscription with a recipient’s token, their site must be among
+          the <a href={link("general")}>allowed origins</a>.
+        </small>
+      </dd>
+    {/if}
     {#if takesReceipts}
       <dt>Receipt URL</dt>
       <dd class="row">
@@ -146,6 +157,9 @@
 <style>
   .facts {
     align-items: center;
+  }
+  .note {
+    display: block;
   }
   /* Stays in the page, so that screen readers announce what appears in it. */
   [role="status"]:not(:has(*)) {

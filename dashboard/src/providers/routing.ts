@@ -70,6 +70,9 @@ export function takeOutOfChannel(placement: Placement): void {
 }
 
 export function deleteProvider(provider: Entry, placement: Placement | undefined): void {
-  const description = `Its settings and secrets are deleted. ${effectOfLeaving(placement)}`;
+  const keyLoss = provider.vapid_public_key
+    ? " Without a copy of its key, no existing browser subscription can be reached again."
+    : "";
+  const description = `Its settings and secrets are deleted.${keyLoss} ${effectOfLeaving(placement)}`;
   confirmDeletion(provider, "Delete provider", `Delete ${provider.name}`, description);
 }

@@ -1,6 +1,7 @@
 <!-- The store's state and what it reports, and every node's heartbeat. -->
 <script lang="ts">
   import { configWarnings, isSilent } from "../api/live";
+  import { adviceFor } from "../overview/config-warnings";
   import { live } from "../shell/live.svelte";
   import { link } from "../shell/router.svelte";
   import Badge from "../ui/Badge.svelte";
@@ -14,6 +15,7 @@
   const { snapshot } = $derived(live);
   const findings = $derived([...snapshot.unfit, ...snapshot.findings]);
   const warnings = $derived(configWarnings(snapshot));
+  const isUrgent = $derived(warnings.some((warning) => adviceFor(warning, snapshot.recent).isUrgent));
   const differingSections = $derived(snapshot.differing_sections ?? []);
 
   /** One period that covers what all shards report as lost. Their times are truncated to seconds. */
@@ -64,7 +66,7 @@
   </Callout>
 {/if}
 {#if warnings.length}
-  <Callout tone={warnings.some(({ isSerious }) => isSerious) ? "danger" : "warning"} title="Configuration warnings">
+  <Callout tone={isUrgent ? "danger" : "warning"} title="Configuration warnings">
     <ul>
       {#each warnings as { text } (text)}<li>{text}</li>{/each}
     </ul>

@@ -214,7 +214,7 @@ export const ROUTES: Route[] = [
     {
       name: "general",
       title: "General",
-      keywords: "public url environments staging outbox fallback",
+      keywords: "public url cors origins environments staging outbox fallback",
       permission: "administer",
       load: () => import("../configuration/General.svelte"),
     },

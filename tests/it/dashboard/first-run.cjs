@@ -1,10 +1,9 @@
 // From `belfry serve` in an empty folder to a tracked email, in the browser alone. Email goes to a real mail server.
 const assert = require("node:assert/strict");
-const fs = require("node:fs");
 const net = require("node:net");
-const { chromium } = require("playwright-core");
+const { runInEmptyFolder } = require("./empty-folder.cjs");
 const { checkScreen } = require("./page-checks.cjs");
-const { PASSWORD, folder, gestures, said, start, until, useLocalBuild } = require("./stage.cjs");
+const { PASSWORD, until } = require("./stage.cjs");
 
 const { SMTP_URL, IMAP_ADDRESS, IMAP_PASSWORD } = process.env;
 const REFUSAL = "Refuse live messages for channels without a provider";
@@ -26,32 +25,6 @@ const emailWithSubject = (user, subject) =>
     const email = await newestEmail(user);
     return email.includes(`Subject: ${subject}`) && email;
   });
-
-/** A browser window with cookies of its own. */
-async function openWindow(browser, url, errors) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 800 } });
-  context.setDefaultTimeout(120_000);
-  await useLocalBuild(context);
-  const page = await context.newPage();
-  page.on("pageerror", (error) => errors.push(error));
-  const dialog = page.locator("dialog[open]");
-  const button = (scope, name) => scope.getByRole("button", { name, exact: true });
-  const field = (label) => dialog.getByLabel(label, { exact: true }).first();
-  /** Presses a button of the open dialog, which then closes. */
-  const submit = async (name = "Save") => {
-    await button(dialog, name).click();
-    await dialog.waitFor({ state: "detached" });
-  };
-  /** Saves the dialog, and expects the focus on a field that has an error. */
-  const rejects = async (label, pattern) => {
-    await button(dialog, "Save").click();
-    const invalid = dialog.getByLabel(label, { exact: true }).and(page.locator("[aria-invalid=true]:focus"));
-    assert.match(await page.locator(`#${await invalid.getAttribute("aria-describedby")}`).innerText(), pattern);
-  };
-  const card = (name) => page.getByRole("region", { name, exact: true });
-  const entry = (name) => page.getByRole("group", { name, exact: true });
-  return { ...gestures(page, url), page, url, dialog, button, field, submit, rejects, card, entry };
-}
 
 async function connectsTheMailServer(admin) {
   const { page, dialog, button, field, submit, rejects, card, click, sees } = admin;
@@ -191,6 +164,7 @@ async function addsASenderDomainAndACap(admin) {
   assert.equal(await field("Tenants").inputValue(), "default");
   await submit();
   const dkim = entry("mail-acme-example").getByRole("row", { name: /belfry\._domainkey\.mail\.acme\.example/ });
+  await dkim.getByText("Could not check").waitFor();
   const record = await dkim.innerText();
   assert.match(record, /v=DKIM1/);
   await click("Edit mail-acme-example");
@@ -269,38 +243,14 @@ async function replacesTheProvider(admin) {
   await sees("Saved provider smtp-2: changed password, url");
 }
 
-async function main() {
-  assert.deepEqual(fs.readdirSync(folder), []);
-  // On a terminal, where it prints the sign-in link.
-  const serve = `exec env -u BELFRY_BOOTSTRAP_KEY setpriv --pdeathsig KILL ${process.argv[1]} serve --port 0`;
-  const [link, url] = await said(start("script", "-qfec", serve, "/dev/null"), /(http:\S+)\/admin#first\S+(?=\s)/);
-  const browser = await chromium.launch({
-    executablePath: "/usr/bin/chromium-headless-shell",
-    args: ["--no-sandbox", "--no-proxy-server", "--disable-site-isolation-trials"],
-  });
-  const errors = [];
-  const admin = await openWindow(browser, url, errors);
-  try {
-    await admin.page.goto(link);
-    await admin.page.getByLabel("Name").fill(ADMIN);
-    await admin.enter("Password", PASSWORD);
-    await connectsTheMailServer(admin);
-    await getsATestEmail(admin);
-    await addsStaging(admin);
-    const invitation = await invitesAColleague(admin);
-    await turnsOnTracking(admin);
-    await sendsATrackedEmail(await openWindow(browser, url, errors), invitation);
-    await addsASenderDomainAndACap(admin);
-    await getsATestAlert(admin);
-    await replacesTheProvider(admin);
-    assert.deepEqual(errors, []);
-  } catch (error) {
-    const pages = browser.contexts().flatMap((context) => context.pages());
-    console.error(error, errors, ...(await Promise.all(pages.map((page) => page.locator("main").innerText()))));
-    process.exitCode = 1;
-  }
-  await browser.close();
-  process.exit();
-}
-
-void main();
+void runInEmptyFolder({ admin: ADMIN }, async (admin, openAnotherWindow) => {
+  await connectsTheMailServer(admin);
+  await getsATestEmail(admin);
+  await addsStaging(admin);
+  const invitation = await invitesAColleague(admin);
+  await turnsOnTracking(admin);
+  await sendsATrackedEmail(await openAnotherWindow(), invitation);
+  await addsASenderDomainAndACap(admin);
+  await getsATestAlert(admin);
+  await replacesTheProvider(admin);
+});

@@ -100,6 +100,7 @@ async function servers(settings) {
     channels.apns.providers = ["ios"]
     providers.ios = { kind = "apns", topic = "com.example.shop", team_id = "TEAM000001", key_id = "KEY0000001", key_file = "apns.p8", ca_file = "tls.pem", url = "${apnsAt}" }
     classes.receipt.retry = { base = "50ms", cap = "100ms" }
+    settings.dns_servers = []
     transports.main.url = "${redisAt}"
     sources.shop = { transport = "main", from = "events" }
     routes.shipped = { type = "*", class = "receipt", template = "order_shipped", to.email = "/data/email" }
