@@ -182,3 +182,56 @@ fn a_withdrawal_between_two_batches_keeps_the_item_out_of_the_second() {
     let email = wait_for_items(&server, "/v1/outbox", 1).to_string();
     assert!(email.contains("Bob Ray") && email.contains("Cy Lund") && !email.contains("Zoe Moss"), "{email}");
 }
+
+/// Audience files with one row, whose address is `ADDRESS`, and the name by which that row is greeted.
+const NAMES_IN_FILES: &[(&str, &str)] = &[
+    ("email,name\nADDRESS,Ann Lee\n", "Ann Lee"),
+    ("E-Mail;Full Name\nADDRESS;\"Ann\n  Lee\"\n", "Ann Lee"),
+    ("Last Name,First Name,Email\nLee,Ann,ADDRESS\n", "Ann Lee"),
+    ("Name;Vorname;E-Mail\nLee;Ann;ADDRESS\n", "Ann Lee"),
+    ("email,name,first_name\nADDRESS,NULL,Ann\n", "Ann"),
+    ("Ann Lee <ADDRESS>\n", "Ann Lee"),
+    (r#"[{"email": "ADDRESS", "displayName": "Ann Lee"}]"#, "Ann Lee"),
+    ("recipient,email,name\nnameless,ADDRESS,Ann Lee\n", "Ann Lee"),
+    ("recipient,email,name\nnamed,ADDRESS,Ann Lee\n", "Stored Name"),
+    ("email,name\nADDRESS,\n", "there"),
+    ("email,name\nADDRESS,ADDRESS\n", "there"),
+    ("Name,Email\n#1001,ADDRESS\n", "there"),
+    ("Company Name,Email\nAcme,ADDRESS\n", "there"),
+    (r#"[{"to": {"email": "ADDRESS"}, "data": {"name": "Pro plan"}}]"#, "there"),
+];
+
+/// Broadcasts a greeting to each file's row, and asserts the name in it.
+fn assert_greetings(server: &LiveServer, files: &[(&str, &str)]) {
+    let workflow = json!({"class": "receipt", "steps": [send(&["email"])]});
+    define(server, "Hi {{ belfry.recipient.name|default('there') }}", &workflow);
+    let notification = json!({"class": "receipt", "channels": ["email"], "template": "note"});
+    for (index, (file, _)) in files.iter().enumerate() {
+        let key = format!("file-{index}");
+        let broadcast = server.post("/v1/broadcasts", &key, &json!({"name": key, "notification": notification}));
+        let path = format!("/v1/broadcasts/{}", broadcast["id"].as_str().unwrap());
+        let upload = server.request("PUT", &format!("{path}/audience")).header("content-type", "text/csv");
+        let upload = upload.body(file.replace("ADDRESS", &format!("row{index}@example.com")));
+        server.runtime.block_on(async { upload.send().await.unwrap().error_for_status().unwrap() });
+        server.post(&format!("{path}/start"), &key, &json!({}));
+    }
+    for (index, (file, name)) in files.iter().enumerate() {
+        let messages = wait_for_items(server, &format!("/v1/outbox?to=row{index}@example.com"), 1);
+        assert_eq!(messages[0]["message"]["subject"], format!("Hi {name}"), "{file}");
+    }
+}
+
+#[test]
+fn a_broadcasts_row_supplies_the_recipients_name_unless_a_profile_does() {
+    let server = LiveServer::start_persistent(Runtime::new().unwrap(), "", &[]);
+    server.put("/v1/recipients/named", &json!({"name": "Stored Name"}));
+    server.put("/v1/recipients/nameless", &json!({"locale": "en"}));
+    assert_greetings(&server, NAMES_IN_FILES);
+}
+
+#[test]
+fn a_row_supplies_no_name_while_an_older_release_may_run() {
+    let store = "store.sqlite.path = '{dir}/belfry.db'\nstore.keep_rollback = true\n";
+    let server = LiveServer::start_with_store(Runtime::new().unwrap(), store, "");
+    assert_greetings(&server, &[("email,name\nADDRESS,Ann Lee\n", "there")]);
+}

@@ -21,7 +21,7 @@ use belfry_templates::people::{People, sample_recipient};
 use super::plan::{Arrival, PlanContext, derive_notification_id, plan_deliveries, plan_notification};
 use super::recent_renders::{HashedMessage, MAX_NOTIFICATION_BYTES, RenderGroup};
 use super::stored_recipients::RequestContext;
-use super::submission::{Refusal, Submission, ValidationContext, validate_in_any_region, validate_request};
+use super::submission::{Refusal, Submission, ValidationContext, find_problems, validate_request};
 use super::{Candidate, IntakeService, rollout};
 
 /// Where a request that Belfry has built comes from, which decides its id.
@@ -62,6 +62,8 @@ pub struct RowIntent<'a> {
     pub cells: Option<&'a Cells>,
     /// The row's data with the values from its recipient's profile, which may have changed when the row is repeated.
     pub data: Option<&'a str>,
+    /// The recipient as templates see them, if the row supplies their name. It is not part of the fingerprint.
+    pub people: Option<&'a People>,
     /// The time to which the broadcast's rate postpones the row.
     pub send_at: Option<UnixMs>,
 }
@@ -226,11 +228,12 @@ impl IntakeService {
         context: RequestContext<'_>,
         node: &Node<'_>,
     ) -> Candidate {
-        let RowIntent { id, arrival, legacy_node, cells, data, send_at } = row;
+        let RowIntent { id, arrival, legacy_node, cells, data, people, send_at } = row;
         let policy = (self.platform.policy)();
         let validation = ValidationContext {
             cells,
             data,
+            people,
             send_at,
             ..self.validation_context(&policy, context, self.platform.clock.now())
         };
@@ -328,7 +331,7 @@ impl IntakeService {
         let (policy, now) = ((self.platform.policy)(), self.platform.clock.now());
         let people = actors.with_recipient(sample_recipient());
         let validation = ValidationContext { people: Some(&people), ..self.validation_context(&policy, context, now) };
-        validate_in_any_region(node, None, validation).await.err().map(|refusal| refusal.errors).unwrap_or_default()
+        find_problems(node, validation).await
     }
 }
 

@@ -97,7 +97,9 @@ impl StoredRecipients {
         person.name.as_deref().or_else(|| stored.profile.email.as_ref()?.name.as_deref())
     }
 
-    pub(super) fn person(&self, id: &str) -> Option<Person> {
+    /// Returns a stored recipient as templates see them.
+    #[must_use]
+    pub fn person(&self, id: &str) -> Option<Person> {
         let (stored, person) = self.by_id.get(id)?;
         Some(Person { attributes: stored.profile.attributes.clone(), ..person.clone() })
     }

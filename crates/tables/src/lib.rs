@@ -13,6 +13,7 @@ mod header_search;
 mod item;
 mod item_iter;
 mod json_columns;
+pub mod names;
 mod options;
 mod reader;
 mod shared_columns;

@@ -48,6 +48,10 @@
     </td>
   {/snippet}
 </Table>
+<small>
+  The variable <code>name</code>, or else <code>first_name</code> and <code>last_name</code>, also fills a template’s
+  “Recipient name”, unless the person’s stored profile has a name.
+</small>
 
 <style>
   .name {

@@ -4,6 +4,7 @@ use belfry_core::text::column_name::comparison_key;
 use belfry_domain::ChannelKind;
 use belfry_request::address;
 use belfry_request::recipient::{INVALID_AVATAR_MESSAGE, is_avatar_url};
+use belfry_tables::names::{FIRST_NAME, LAST_NAME, NAME, full_name};
 use belfry_tables::values::{email, locale, phone, unwrap_cell, words, zone};
 use belfry_tables::{
     Column, ConsentColumn, EMAIL_SYNONYMS, Field, Header, LOCALE_SYNONYMS, Options, PHONE_SYNONYMS, Row, Schema,
@@ -156,13 +157,6 @@ fn has_value(cell: &str) -> bool {
     !matches!(cell, "" | "undefined") && !words::is_missing(cell) && !words::is_formula_error(cell)
 }
 
-/// Whether `Name` is the surname, as it is beside a first name alone in German, French and Swedish exports.
-fn is_name_a_surname(header: &Header) -> bool {
-    let first_name = header.column_index("first_name").map(|index| comparison_key(&header.columns[index].name));
-    header.column_index("last_name").is_none()
-        && matches!(first_name.as_deref(), Some("vorname" | "prénom" | "förnamn"))
-}
-
 /// Whether the export has put an apostrophe before every text, as Auth0 does against formula injection. A spreadsheet
 /// marks only what looks like a number, and a name such as `'t Hart` has an apostrophe of its own.
 fn has_escaped_text(header: &Header, row: &Row) -> bool {
@@ -172,24 +166,8 @@ fn has_escaped_text(header: &Header, row: &Row) -> bool {
         && ["recipient", "email"].into_iter().filter_map(cell).any(|text| text.contains(char::is_alphabetic))
 }
 
-fn full_name(header: &Header, first: Option<&str>, last: Option<&str>, name: Option<&str>) -> Option<String> {
-    // Identity providers use the address as the name of someone who has not entered one.
-    let name = name.filter(|name| first.or(last).is_none() || !email::is_one_address(name));
-    let parts = match (first, name) {
-        (Some(first), Some(name))
-            if is_name_a_surname(header)
-                && !name.split([' ', ',']).any(|word| first.split(' ').next() == Some(word)) =>
-        {
-            [Some(first), Some(name)]
-        }
-        (_, Some(name)) => [Some(name), None],
-        (_, None) => [first, last],
-    };
-    (parts != [None, None]).then(|| to_one_line(parts.into_iter().flatten()))
-}
-
-fn to_one_line<'a>(parts: impl IntoIterator<Item = &'a str>) -> String {
-    Vec::from_iter(parts.into_iter().flat_map(str::split_ascii_whitespace)).join(" ")
+fn to_one_line(text: &str) -> String {
+    Vec::from_iter(text.split_ascii_whitespace()).join(" ")
 }
 
 impl Target for Profiles<'_> {
@@ -198,9 +176,9 @@ impl Target for Profiles<'_> {
     const SCHEMA: &'static Schema = &Schema {
         fields: &[
             RECIPIENT,
-            field("name", &["fullname", "displayname", "contactname", "customername", "namn"]),
-            field("first_name", &["givenname", "forename", "fname", "vorname", "förnamn", "prénom"]),
-            field("last_name", &["familyname", "surname", "lname", "nachname", "efternamn", "nom"]),
+            NAME,
+            FIRST_NAME,
+            LAST_NAME,
             field("avatar_url", &["avatar", "picture", "pictureurl", "photourl", "imageurl", "profileimageurl"]),
             field("email", EMAIL_SYNONYMS),
             field("phone", PHONE_SYNONYMS),
@@ -314,7 +292,7 @@ impl Target for Profiles<'_> {
             (has_value(cell) && cell != "None").then_some(cell)
         };
         let mut item = json!({"id": id});
-        if let Some(name) = full_name(header, cell("first_name"), cell("last_name"), cell("name")) {
+        if let Some(name) = full_name(header, cell) {
             item["name"] = name.into();
         }
         for field in ["email", "phone", "locale", "time_zone", "avatar_url"] {
@@ -336,7 +314,7 @@ impl Target for Profiles<'_> {
         for Attribute { name, text, .. } in self.attribute_cells(header, row) {
             let date = conventions.to_iso_date(&name, &text, &self.options, &mut warn);
             let value = date.or_else(|| conventions.to_plain_number(&name, &text, &self.options, &mut warn));
-            item["attributes"][name] = value.unwrap_or_else(|| to_one_line([text.as_str()])).into();
+            item["attributes"][name] = value.unwrap_or_else(|| to_one_line(text.as_str())).into();
         }
         if let Some(export) = Columns::find(header) {
             let is_subscribed_on = |channel| conventions.subscribers.contains(header, row, channel);

@@ -9,6 +9,7 @@ pub mod fan_out;
 pub mod file;
 pub mod preview;
 mod profile_data;
+mod recipient_name;
 mod redaction;
 pub mod request;
 pub mod row;

@@ -89,12 +89,12 @@ impl RowService {
         broadcast: &Broadcast,
         rows: &[AudienceRow],
     ) -> Result<StoredRecipients, StoreError> {
+        // Refreshes the known format, which decides whether profiles and rows supply names to the template.
+        self.platform.format.allows(StoreFormat::V0_5).await?;
         let recipient_ids: BTreeSet<String> = rows.iter().filter_map(|row| row.recipient_field("recipient")).collect();
         if recipient_ids.is_empty() {
             Ok(StoredRecipients::default())
         } else {
-            // Refreshes the known format, which decides whether profiles fill `name`.
-            self.platform.format.allows(StoreFormat::V0_4).await?;
             self.loader.load_chosen_recipients(&broadcast_caller(broadcast), recipient_ids, broadcast.created_at).await
         }
     }
@@ -156,7 +156,12 @@ impl RowService {
         send_times: &mut SendTimes,
     ) -> Vec<PreparedRow> {
         let caller = broadcast_caller(broadcast);
-        let profiles = ProfileData { content, recipients, fills_name: self.fills_name(content, templates) };
+        let profiles = ProfileData {
+            content,
+            recipients,
+            fills_name: self.fills_name(content, templates),
+            fills_recipient_name: self.fills_recipient_name(content, templates),
+        };
         let context = RequestContext { caller: &caller, recipients, brands, templates };
         // Concurrent renders reach the sandbox in batches. A row that reserves a send time must not be dropped.
         let concurrency = if SendTimes::key(broadcast).is_some() { 1 } else { MAX_CONCURRENT_RENDERS };
@@ -188,6 +193,14 @@ impl RowService {
         let name = content.template.as_deref().filter(|_| self.platform.format.is_known_to_allow(StoreFormat::V0_4));
         let content_check = templates.content_check(name, &*self.loader.content_check);
         name.is_some_and(|name| content_check.variables_read(name).contains(NAME_VARIABLE))
+    }
+
+    /// Whether rows fill `belfry.recipient.name`. They do not while version 0.4, which could refuse those rows, may run.
+    fn fills_recipient_name(&self, content: &BroadcastContent, templates: &LoadedTemplates) -> bool {
+        let name = content.template.as_deref().filter(|_| self.platform.format.is_known_to_allow(StoreFormat::V0_5));
+        let content_check = templates.content_check(name, &*self.loader.content_check);
+        let template = name.and_then(|name| content_check.pin_template(name, None).ok());
+        template.is_some_and(|template| content_check.people_used(&template).recipient)
     }
 
     /// Whether the rows should wait, because this node refuses the broadcast itself and another node may not.
@@ -260,6 +273,7 @@ impl RowService {
         let legacy_request = legacy_request.as_ref().and_then(|request| parse(request.as_bytes()).ok());
         let cell_formats = layout.and_then(|layout| layout.cells.as_ref()).filter(|_| content.uses_template());
         let data = profiles.fill(row, cell_formats);
+        let people = profiles.named_recipient(row, layout);
         let now = self.platform.clock.now();
         let intent = DerivedIntent::Row(RowIntent {
             id,
@@ -267,6 +281,7 @@ impl RowService {
             legacy_node: legacy_request.as_ref(),
             cells: data.cells.as_ref(),
             data: data.json.as_deref(),
+            people: people.as_ref(),
             send_at: reserved_at,
         });
         let mut candidate = self.intake.prepare_derived(intent, context, &node).await;
