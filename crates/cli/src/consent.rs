@@ -20,7 +20,7 @@ pub fn to_views(values: Vec<ConsentValue>) -> Vec<ConsentValueView> {
 pub fn format_values(values: &[ConsentValueView]) -> String {
     let mut text = String::new();
     for column in values.chunk_by(|first, second| first.column == second.column) {
-        text.push_str(&format!("Consent column {}:\n", column[0].column));
+        text.push_str(&format!("Column {} may hold opt-outs:\n", column[0].column));
         for ConsentValueView { value, rows, meaning, effect, .. } in column {
             let meaning = match meaning.as_str() {
                 "unknown" => "not understood",
