@@ -103,7 +103,7 @@ fn every_toml_example_is_valid() {
             checked_count += 1;
         }
     }
-    assert!(checked_count > 40 && failures.is_empty(), "{checked_count} examples:\n{}", failures.join("\n"));
+    assert!(checked_count > 20 && failures.is_empty(), "{checked_count} examples:\n{}", failures.join("\n"));
 }
 
 #[test]

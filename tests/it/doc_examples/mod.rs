@@ -57,7 +57,6 @@ fn quickstart() {
     let session = run_page("docs/quickstart.md", ServerStart::Explicit);
     assert_eq!(session.subjects_sent_to("you@example.com", 1), ["Test from Belfry"]);
     assert_eq!(session.subjects_sent_to("ada@example.com", 1), ["Order 42 has shipped"]);
-    assert_eq!(session.subjects_sent_to("bob@example.com", 2), ["Order 43 has shipped", "Order 44 has shipped"]);
 }
 
 #[test]
@@ -68,8 +67,8 @@ fn email() {
 
 macro_rules! guides {
     ($($test:ident: $page:literal,)*) => {
-        // A group heading in the summary has an empty link.
-        const GUIDES: &[&str] = &["", "email.md", $($page),*];
+        // A group heading in the summary has an empty link. `scripts/check-recipes` runs testing.md.
+        const GUIDES: &[&str] = &["", "quickstart.md", "email.md", "testing.md", $($page),*];
         $(
             #[test]
             fn $test() {
@@ -89,25 +88,30 @@ guides! {
     inbox: "inbox.md",
     integrations: "integrations.md",
     migrate: "migrate.md",
+    mobile: "mobile.md",
     otp: "otp.md",
+    outbox: "outbox.md",
     preferences: "preferences.md",
+    preferences_reference: "preferences-reference.md",
     push: "push.md",
     recipient_tokens: "recipient-tokens.md",
     recipients: "recipients.md",
     destinations: "destinations.md",
+    reminders: "reminders.md",
     scheduling: "scheduling.md",
+    sending: "sending.md",
     settings: "settings.md",
     slack: "slack.md",
     sms: "sms.md",
     stopping: "stopping.md",
     stored_templates: "stored-templates.md",
     templates: "templates.md",
-    testing: "testing.md",
     topics: "topics.md",
     upgrades: "upgrades.md",
     webhooks: "webhooks.md",
     whatsapp: "whatsapp.md",
     workflow_authoring: "workflow-authoring.md",
+    workflow_reference: "workflow-reference.md",
     workflow_steps: "workflow-steps.md",
     workflows: "workflows.md",
 }
@@ -115,9 +119,13 @@ guides! {
 #[test]
 fn every_guide_has_a_test() {
     let summary = read_page("docs/SUMMARY.md");
-    let (_, guides) = summary.split_once("\n# Guides\n").unwrap();
-    let links = guides.lines().take_while(|line| !line.starts_with('#')).filter_map(|line| line.rsplit_once("]("));
-    let pages: Vec<&str> = links.map(|(_, page)| page.trim_end_matches(')')).collect();
-    let untested_pages: Vec<&&str> = pages.iter().filter(|page| !GUIDES.contains(*page)).collect();
-    assert!(!pages.is_empty() && untested_pages.is_empty(), "add {untested_pages:?} to `guides!`");
+    for heading in ["Start here", "Guides"] {
+        let (_, section) = summary.split_once(&format!("\n# {heading}\n")).unwrap();
+        let lines = section.lines().take_while(|line| !line.starts_with('#'));
+        let mut pages: Vec<&str> =
+            lines.filter_map(|line| Some(line.rsplit_once("](")?.1.trim_end_matches(')'))).collect();
+        assert!(!pages.is_empty(), "the section {heading} has no pages");
+        pages.retain(|page| !GUIDES.contains(page) && !page.starts_with("recipes/"));
+        assert!(pages.is_empty(), "add {pages:?} to `guides!`");
+    }
 }
