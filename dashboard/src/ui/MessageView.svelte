@@ -23,6 +23,7 @@
 <script lang="ts">
   import Callout from "./Callout.svelte";
   import Disclosure from "./Disclosure.svelte";
+  import { hasBlockedImages, withImagePlaceholders } from "./email-images";
   import { plural } from "./format";
   import SlackMessage from "./SlackMessage.svelte";
   import WhatsAppMessage from "./WhatsAppMessage.svelte";
@@ -50,7 +51,13 @@
       {/each}
     </dl>
     {#if message.html}
-      <iframe sandbox="" title="Email" srcdoc={message.html}></iframe>
+      {#if hasBlockedImages(message.html)}
+        <small>
+          The dashboard loads no images, so that viewing an email contacts no other host. It shows grey placeholders
+          where recipients see the images.
+        </small>
+      {/if}
+      <iframe sandbox="" title="Email" srcdoc={withImagePlaceholders(message.html)}></iframe>
       <Disclosure label="Plain text"><pre>{message.text}</pre></Disclosure>
     {:else}<pre>{message.text}</pre>{/if}
   {:else if message.kind === "whatsapp" && message.payload}<WhatsAppMessage payload={message.payload} />

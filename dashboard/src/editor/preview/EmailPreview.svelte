@@ -1,8 +1,9 @@
 <!-- The frame's sandbox lets nothing run, and the page's policy, which it inherits, lets it fetch nothing. -->
 <script lang="ts">
   import type { Email } from "../../api/templates";
+  import { hasBlockedImages, withImagePlaceholders } from "../../ui/email-images";
   import Segmented from "../../ui/Segmented.svelte";
-  import { formatMailbox, hasRemoteImages, withColorScheme, withImagePlaceholders, withInlineImages } from "./messages";
+  import { formatMailbox, withColorScheme, withInlineImages } from "./messages";
 
   let { email }: { email: Email } = $props();
 
@@ -49,7 +50,7 @@
       ></iframe>
     {/key}
   </div>
-  {#if hasRemoteImages(html)}
+  {#if hasBlockedImages(html)}
     <small class="note">The preview does not load images from other hosts. A test email shows them.</small>
   {/if}
 {:else}<pre class="plain">{email.text}</pre>{/if}

@@ -25,22 +25,11 @@ export function withInlineImages({ html = "", attachments }: Email): string {
   });
 }
 
-const IMAGE_PLACEHOLDER = `data:image/svg+xml;base64,${btoa(
-  '<svg xmlns="http://www.w3.org/2000/svg" width="120" height="36"><rect width="120" height="36" rx="6" fill="#dde1e7"/>' +
-    '<path d="m49 26 7-10 5 6 3-3 7 7z" fill="#8793a6"/><circle cx="66" cy="13" r="2.5" fill="#8793a6"/></svg>',
-)}`;
-
-/** Replaces remote images, which the page's policy would block, so that they do not look broken. */
-export const withImagePlaceholders = (html: string): string =>
-  html.replace(/(<img\s(?:[^<>]*\s)?src=)(["'])https?:[^"'<>]*\2/gi, `$1"${IMAGE_PLACEHOLDER}"`);
-
 /** Decides the email's colour scheme queries. Not all browsers take them from the frame's `color-scheme`. */
 export const withColorScheme = (html: string, scheme: string): string =>
   html.replace(/\(\s*prefers-color-scheme\s*:\s*(light|dark)\s*\)/gi, (_, wanted: string) =>
     wanted.toLowerCase() === scheme ? "(min-width: 0)" : "(max-width: 0)",
   );
-
-export const hasRemoteImages = (html: string): boolean => /(\ssrc\s*=|url\()\s*["']?(https?:|\/\/)/i.test(html);
 
 /** Finds the title and body in the first payload that has one. */
 export function bannerOf(previews: ChannelPreview[]): { title?: string; body?: string } {
