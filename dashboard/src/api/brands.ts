@@ -2,6 +2,9 @@
 import { listUpTo, request, unlessMissing, type RequestOptions } from "./client";
 import type { Switches } from "./preferences";
 
+/** The id of the brand that applies to requests that name none. */
+export const DEFAULT_BRAND = "default";
+
 /** What applies in a workspace to those who have not chosen for themselves. */
 export interface WorkspaceDefaults {
   every?: Switches;

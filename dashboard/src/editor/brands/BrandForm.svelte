@@ -1,7 +1,7 @@
 <!-- A brand's values beside a preview of any template with them. -->
 <script lang="ts">
   import { onMount } from "svelte";
-  import { deleteBrand } from "../../api/brands";
+  import { DEFAULT_BRAND, deleteBrand } from "../../api/brands";
   import { errorAt, toApiError, type FieldError } from "../../api/errors";
   import { listTemplates } from "../../api/templates";
   import { link, navigate, router } from "../../shell/router.svelte";
@@ -14,6 +14,7 @@
   import Select from "../../ui/Select.svelte";
   import { Previewer } from "../preview/previewer.svelte";
   import PreviewPane from "../preview/PreviewPane.svelte";
+  import DefaultBrandNotice from "./DefaultBrandNotice.svelte";
   import { FIELD_LABELS, type BrandDraft, type Field } from "./draft.svelte";
   import SlackConnection from "./SlackConnection.svelte";
   import WorkspaceFields from "./WorkspaceFields.svelte";
@@ -89,7 +90,7 @@
 
   function remove() {
     const effect =
-      draft.id === "default"
+      draft.id === DEFAULT_BRAND
         ? "Requests that name no brand will be sent without one."
         : "New requests that name it will be rejected, including those of schedules and running broadcasts.";
     confirmAction({
@@ -157,6 +158,8 @@
   {/snippet}
 </PageHeader>
 {#if problem}<ErrorState message={problem} />{/if}
+{#if draft.id === DEFAULT_BRAND}<small>This brand applies to every request that names no other.</small>
+{:else if !draft.isWorkspace}<DefaultBrandNotice id={draft.id} saved={draft.isDirty ? undefined : draft.stored} />{/if}
 
 <div class="workspace with-form">
   <form id="brand" class="pane" onsubmit={save}>
@@ -169,7 +172,7 @@
       <h2>Slack</h2>
       <SlackConnection brand={draft.id} />
     {/if}
-    {#if draft.id !== "default"}
+    {#if draft.id !== DEFAULT_BRAND}
       <h2>Workspace</h2>
       <WorkspaceFields {draft} errors={saveErrorsOf("defaults")} />
     {/if}

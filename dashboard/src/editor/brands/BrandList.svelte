@@ -1,7 +1,7 @@
 <script lang="ts">
   import Palette from "@lucide/svelte/icons/palette";
   import Plus from "@lucide/svelte/icons/plus";
-  import type { Brand } from "../../api/brands";
+  import { DEFAULT_BRAND, readBrand, type Brand } from "../../api/brands";
   import { pagesOf } from "../../api/client";
   import { link, navigate, router } from "../../shell/router.svelte";
   import { can } from "../../shell/session.svelte";
@@ -12,13 +12,26 @@
   import PagedTable from "../../ui/PagedTable.svelte";
   import PageHeader from "../../ui/PageHeader.svelte";
 
-  function create() {
+  async function create() {
+    // If this cannot be read, the dialog only lacks its suggestion.
+    const lacksDefault = await readBrand(DEFAULT_BRAND).then(
+      (brand) => !brand,
+      () => false,
+    );
     confirmAction({
       label: "New brand",
-      description:
-        "Callers name the brand by its id. The brand with the id “default” applies to requests that name none.",
+      description: lacksDefault
+        ? "For your own brand, keep the id “default”: it applies to every request that names no brand. A brand with another id applies only when a request names it."
+        : "Callers name the brand by its id. The brand with the id “default” applies to requests that name none.",
       isLocal: true,
-      fields: [{ name: "id", label: "Id (letters, digits, ., _ and -)", pattern: "[A-Za-z0-9][\\w.\\-]{0,63}" }],
+      fields: [
+        {
+          name: "id",
+          label: "Id (letters, digits, ., _ and -)",
+          value: lacksDefault ? DEFAULT_BRAND : undefined,
+          pattern: "[A-Za-z0-9][\\w.\\-]{0,63}",
+        },
+      ],
       run(_, { id = "" }) {
         navigate(link("brands", id));
         return "";
@@ -41,6 +54,7 @@
   {#snippet row(brand: Brand)}
     <td>
       <i class="swatch" style:background-color={brand.color}></i><a href={link("brands", brand.id)}>{brand.name}</a>
+      {#if brand.id === DEFAULT_BRAND}<Badge tone="success" dot={false}>Used unless a request names another</Badge>{/if}
       {#if brand.workspace}<Badge tone="info" dot={false}>Workspace</Badge>{/if}
     </td>
     <td><code>{brand.id}</code></td>
