@@ -2,7 +2,7 @@
 import { readTemplate, type Template } from "../../api/templates";
 import type { Definition } from "../../api/workflows";
 import { getAt, isObject } from "../definition/json";
-import { fieldsRead } from "../definition/references";
+import { dataListsRead, fieldsRead } from "../definition/references";
 import { allSteps, followsBatch, placedSteps } from "../definition/tree";
 import { toRows, withSuggestions, type Row } from "./rows";
 import { sampleTimes } from "./times";
@@ -35,6 +35,7 @@ export function sampleRows(definition: Definition, templates: Template[]): Row[]
     [
       ...sampleTimes(definition),
       ...fromTemplates,
+      ...dataListsRead(definition).map((name) => ({ name, value: "[]" })),
       ...fieldsRead(definition, "data.").map((name) => ({ name, value: "1" })),
     ],
   );

@@ -5,7 +5,16 @@ import { getAt, isEqual, parsePath, setAt, type Path } from "./json";
 import { allSteps, findStep, placedSteps, unusedName } from "./tree";
 
 const CONDITION_FIELDS = ["if", "stop_if", "batch.drop_if", "wait_for.condition"];
-const TEMPLATE_FIELDS = ["batch.key", "throttle.key", "delay.until", "send.expires_at", "wait_for.until", "fetch.url"];
+const TEMPLATE_FIELDS = [
+  "batch.key",
+  "throttle.key",
+  "delay.until",
+  "send.expires_at",
+  "send.collapse",
+  "send.version",
+  "wait_for.until",
+  "fetch.url",
+];
 
 // Each pattern also matches string literals, so that it skips what is inside them.
 const TAG = new RegExp(String.raw`\{\{(?:${STRING_LITERAL}|[^"'])*?\}\}`, "g");
@@ -14,6 +23,7 @@ const STEP_REFERENCE = new RegExp(
   "g",
 );
 const VARIABLE = new RegExp(String.raw`${STRING_LITERAL}|\w+(?:\.\w+)*`, "g");
+const LIST_OPERAND = new RegExp(String.raw`${STRING_LITERAL}|\bin\s+data\.(\w+(?:\.\w+)*)`, "g");
 
 function expressionsOf(definition: Definition): { path: Path; text: string; isTemplate: boolean }[] {
   return placedSteps(definition).flatMap((placed) => {
@@ -66,3 +76,9 @@ export function fieldsRead(definition: Definition, prefix: string): string[] {
     .filter((name) => name.startsWith(prefix) && !isParent(name))
     .map((name) => name.slice(prefix.length));
 }
+
+/** The data fields that conditions use as lists, such as `mentions` in `recipient.id in data.mentions`. */
+export const dataListsRead = (definition: Definition): string[] =>
+  expressionsOf(definition)
+    .flatMap(({ text }) => [...text.matchAll(LIST_OPERAND)])
+    .flatMap(([, name]) => name ?? []);
