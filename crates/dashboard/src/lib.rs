@@ -5,6 +5,7 @@ mod assets;
 mod audiences;
 mod drill;
 mod due;
+mod first_steps;
 mod installation;
 mod masking;
 mod messages;

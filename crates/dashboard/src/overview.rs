@@ -1,4 +1,4 @@
-//! The overview's charts and first-steps checklist, and the choices that filters and forms offer.
+//! The overview's charts, and the choices that filters and forms offer.
 
 use std::collections::BTreeMap;
 
@@ -8,18 +8,13 @@ use belfry_admin::outcomes::TimeRange;
 use belfry_api::notifications::Id;
 use belfry_api::request::auth::{Authorized, CanRead};
 use belfry_api::state::SharedApi;
-use belfry_core::policy::{OUTBOX_PROVIDER, UNSERVED_PROVIDER};
-use belfry_core::ports::search::SearchQuery;
+use belfry_core::policy::UNSERVED_PROVIDER;
 use belfry_core::store_format::StoreFormat;
 use belfry_domain::ChannelKind;
 use belfry_domain::engagement::{Engagement, is_trackable_class};
-use futures::future::try_join5;
 use serde_json::{Value, json};
 
 use crate::{AdminExtension, JsonResult};
-
-/// Number of a tenant's oldest API keys that are checked to see whether a user has created one.
-const MAX_KEYS_TO_CHECK: u16 = 20;
 
 pub(crate) async fn read_outcomes(
     State(api): State<SharedApi>,
@@ -28,39 +23,6 @@ pub(crate) async fn read_outcomes(
     Id(range): Id<TimeRange>,
 ) -> JsonResult {
     Ok(Json(json!(api.call_store("history", admin.outcome_report(&auth.caller.environment, range)).await?)))
-}
-
-/// Returns which steps of the onboarding checklist are done.
-pub(crate) async fn read_first_steps(
-    State(api): State<SharedApi>,
-    admin: AdminExtension,
-    auth: Authorized<CanRead>,
-) -> JsonResult {
-    let (deps, owner) = (&api.deps, auth.caller.owner());
-    let reads = try_join5(
-        deps.deliveries.search(SearchQuery { limit: 1, ..SearchQuery::for_owner(owner.clone()) }),
-        deps.api_keys.list_key_page(Some(&owner.tenant), None, MAX_KEYS_TO_CHECK),
-        deps.templates.is_used_by(&owner),
-        api.directory.brands.is_used_by(&owner),
-        admin.list_users(),
-    );
-    let (notifications, keys, has_template, has_brand, users) = api.call_store("read", reads).await?;
-    let policy = (deps.policy)();
-    // The in-app inbox needs no external provider, so it does not count as a configured provider.
-    let mut routes = policy
-        .routes
-        .iter()
-        .filter(|(channel, _)| **channel != ChannelKind::Inbox)
-        .flat_map(|(_, channel_routes)| channel_routes);
-    let has_provider = routes.any(|route| route.provider != OUTBOX_PROVIDER && route.provider != UNSERVED_PROVIDER);
-    Ok(Json(json!({
-        "notification": !notifications.records.is_empty(),
-        "provider": has_provider,
-        "api_key": keys.keys.iter().any(|key| !key.is_operator),
-        "template": has_template,
-        "brand": has_brand,
-        "teammate": users.len() > 1,
-    })))
 }
 
 /// Returns the classes, channels and providers that filters and forms offer.

@@ -7,8 +7,8 @@ use belfry_admin::users::DashboardPermission::{Administer, Broadcast, Edit, Open
 use belfry_api::routes::Route;
 
 use crate::{
-    activity, assets, audiences, drill, due, installation, messages, names, otp, outbox, overview, pauses, preferences,
-    providers, recipients, reconcile, rules, sso, stop_email, users,
+    activity, assets, audiences, drill, due, first_steps, installation, messages, names, otp, outbox, overview, pauses,
+    preferences, providers, recipients, reconcile, rules, sso, stop_email, users,
 };
 
 pub(crate) static ROUTES: LazyLock<Vec<Route>> =
@@ -56,7 +56,7 @@ fn session_routes() -> Vec<Route> {
         Route::post("/admin/api/would-hold", pauses::preview).allow(Operate),
         Route::post("/admin/api/names", names::look_up).allow(View),
         Route::get("/admin/api/choices", overview::list_choices).allow(View),
-        Route::get("/admin/api/first-steps", overview::read_first_steps).allow(View),
+        Route::get("/admin/api/first-steps", first_steps::read).allow(View),
         Route::get("/admin/api/outcomes/{id}", overview::read_outcomes).allow(View),
         Route::post("/admin/api/activity", activity::list).allow(View),
         Route::post("/admin/api/activity/content", activity::reveal_content).allow(Operate),

@@ -1,82 +1,121 @@
-<!-- A checklist for a tenant and environment that has not sent anything. Once shown, it stays until done or dismissed. -->
+<!-- A checklist for a tenant and environment that no application has called. Once shown, it stays until done or dismissed. -->
 <script lang="ts">
-  import CircleCheck from "@lucide/svelte/icons/circle-check";
-  import CircleDashed from "@lucide/svelte/icons/circle-dashed";
   import X from "@lucide/svelte/icons/x";
-  import { get } from "../api/client";
+  import { DEFAULT_BRAND } from "../api/brands";
+  import { get, toApiError } from "../api/client";
+  import { readSettings } from "../api/settings";
+  import CallExample from "../calls/CallExample.svelte";
+  import { keyExample } from "../calls/examples";
+  import { saveEntry } from "../configuration/actions";
+  import { bodyWith } from "../configuration/body";
   import { link, router } from "../shell/router.svelte";
-  import { can, type Permission } from "../shell/session.svelte";
+  import { can, session, type Permission } from "../shell/session.svelte";
   import Button from "../ui/Button.svelte";
   import Card from "../ui/Card.svelte";
-  import CopyId from "../ui/CopyId.svelte";
+  import Disclosure from "../ui/Disclosure.svelte";
   import Progress from "../ui/Progress.svelte";
   import { Resource } from "../ui/resource.svelte";
+  import { toast } from "../ui/toast.svelte";
+  import FirstStep from "./FirstStep.svelte";
+  import { inboxChanges, recommendationsFor, type Change } from "./recommended-settings";
 
   interface Step {
-    name: "notification" | "provider" | "api_key" | "template" | "brand" | "teammate";
+    name: "provider" | "api_key" | "api_call" | "template" | "brand" | "inbox" | "teammate";
     title: string;
     text: string;
-    command?: string;
-    action?: { label: string; screen: string; permission: Permission };
+    screen?: { label: string; path: string[]; permission: Permission };
   }
 
   const STEPS: Step[] = [
     {
-      name: "notification",
-      title: "Send your first notification",
-      text: "Until you connect a provider, it goes to the test outbox, or is refused if outbox.fallback is false.",
-      command: 'belfry send --class transactional --to you@example.com --subject Hello --text "It works."',
-    },
-    {
       name: "provider",
       title: "Connect a provider",
       text: "Add an email, SMS or push provider, check it, and send yourself a test.",
-      action: { label: "Providers", screen: "providers", permission: "administer" },
+      screen: { label: "Providers", path: ["providers"], permission: "administer" },
     },
     {
       name: "api_key",
       title: "Create an API key",
       text: "Give each application its own key, so that you can stop one without the others.",
-      action: { label: "API keys", screen: "api-keys", permission: "administer" },
+      screen: { label: "API keys", path: ["api-keys"], permission: "administer" },
+    },
+    {
+      name: "api_call",
+      title: "Send from your code",
+      text: `Waiting for the first message or trigger from an API key of ${router.owner}. Tests in the dashboard do not count. Until you connect a provider, messages go to the outbox, or are refused if outbox.fallback is false.`,
     },
     {
       name: "template",
       title: "Write a template",
       text: "Edit and publish messages here, without a deploy.",
-      action: { label: "Templates", screen: "editor", permission: "edit" },
+      screen: { label: "Templates", path: ["editor"], permission: "edit" },
     },
     {
       name: "brand",
       title: "Add your brand",
       text: "Set the sender, logo and colour that templates use.",
-      action: { label: "Brands", screen: "brands", permission: "edit" },
+      screen: { label: "Your brand", path: ["brands", DEFAULT_BRAND], permission: "edit" },
+    },
+    {
+      name: "inbox",
+      title: "Turn on the in-app inbox",
+      text: "Belfry stores these messages itself, so the inbox needs no account elsewhere.",
     },
     {
       name: "teammate",
       title: "Add your team",
       text: "Support staff, editors and operators each get their own role.",
-      action: { label: "Users", screen: "users", permission: "administer" },
+      screen: { label: "Users", path: ["users"], permission: "administer" },
     },
   ];
+  const INBOX_ADDED = "The inbox is on. To let browsers read it, add your app’s URL to its origins under Providers.";
 
   const storageKey = `first-steps:${router.owner}`;
+  const callStorageKey = `first-call:${router.owner}`;
   let visibility = $state(localStorage.getItem(storageKey));
+  /** Remembered, because the server looks only at recent notifications. */
+  let hasSeenCall = $state(!!localStorage.getItem(callStorageKey));
+  let isSaving = $state(false);
 
   function remember(value: "shown" | "dismissed") {
     visibility = value;
     localStorage.setItem(storageKey, value);
   }
 
-  const status: Resource<Record<Step["name"], boolean> | undefined> = new Resource(
+  const status = new Resource<Record<Step["name"] | "notification", boolean> | undefined>(
     async () => (visibility === "dismissed" ? undefined : get("/admin/api/first-steps")),
-    () => (visibility === "shown" ? 10 : undefined),
+    () => (visibility === "shown" ? (hasSeenCall ? 10 : 4) : undefined),
   );
-  const doneCount = $derived(STEPS.filter(({ name }) => status.value?.[name]).length);
+  const settings = new Resource(async () => (visibility === "shown" && can("administer") ? readSettings() : undefined));
+  const isDone = ({ name }: Step) => (name === "api_call" && hasSeenCall) || status.value?.[name];
+  const doneCount = $derived(STEPS.filter(isDone).length);
+  const inbox = $derived(settings.value?.editable ? inboxChanges(settings.value) : []);
+  const recommendations = $derived(settings.value ? recommendationsFor(settings.value, !!status.value?.provider) : []);
 
   $effect(() => {
-    if (doneCount === STEPS.length) remember("dismissed");
-    else if (!visibility && status.value?.notification === false) remember("shown");
+    if (!status.value) return;
+    const { api_call, api_key, notification } = status.value;
+    if (!visibility && !api_call && !(api_key && notification)) remember("shown");
+    if (visibility === "shown" && api_call) {
+      hasSeenCall = true;
+      localStorage.setItem(callStorageKey, "seen");
+    }
   });
+  $effect(() => {
+    const hasRecommendations = can("administer") && (!settings.value || recommendations.length > 0);
+    if (doneCount === STEPS.length && !hasRecommendations) remember("dismissed");
+  });
+
+  async function apply(changes: Change[], message: string) {
+    isSaving = true;
+    try {
+      for (const { entry, values } of changes) await saveEntry(entry, bodyWith(entry, values));
+      toast(message);
+    } catch (error) {
+      toast(`Not saved: ${toApiError(error).message}`, "danger");
+    }
+    isSaving = false;
+  }
 </script>
 
 {#if visibility === "shown" && status.value}
@@ -92,58 +131,48 @@
       />
     {/snippet}
     <ol>
-      {#each STEPS as { name, title, text, command, action } (name)}
-        {const isDone = $derived(status.value?.[name])}
-        <li data-tone={isDone ? "success" : "neutral"}>
-          {#if isDone}<CircleCheck size={18} />{:else}<CircleDashed size={18} />{/if}
-          <div class="text">
-            <b class={{ muted: isDone }}>{title}<span class="sr-only">{isDone ? ": done" : ": to do"}</span></b>
-            {#if !isDone}
-              <p class="muted">{text}</p>
-              {#if command}<div class="command"><CopyId value={command} label="the command" /></div>{/if}
-            {/if}
-          </div>
-          {#if !isDone && action && can(action.permission)}
-            <Button size="sm" href={link(action.screen)}>{action.label}</Button>
+      {#each STEPS as step (step.name)}
+        <FirstStep title={step.title} text={step.text} isDone={isDone(step)}>
+          {#if step.name === "api_call"}
+            <Disclosure label="Show the call">
+              <CallExample example={keyExample(["send"], session.user?.name ?? "")} />
+            </Disclosure>
           {/if}
-        </li>
+          {#snippet action()}
+            {#if step.screen && can(step.screen.permission)}
+              <Button size="sm" href={link(...step.screen.path)}>{step.screen.label}</Button>
+            {:else if step.name === "inbox" && inbox.length}
+              <Button size="sm" disabled={isSaving} onclick={() => apply(inbox, INBOX_ADDED)}>Turn on</Button>
+            {/if}
+          {/snippet}
+        </FirstStep>
       {/each}
     </ol>
+    {#if recommendations.length}
+      <div>
+        <h3>Recommended settings</h3>
+        <small>They apply to all tenants, and you can change them later in the settings.</small>
+      </div>
+      <ul>
+        {#each recommendations as { title, text, action: label, changes } (title)}
+          <FirstStep {title} {text}>
+            {#snippet action()}
+              <Button size="sm" disabled={isSaving} onclick={() => apply(changes, "Saved.")}>{label}</Button>
+            {/snippet}
+          </FirstStep>
+        {/each}
+      </ul>
+    {/if}
   </Card>
 {/if}
 
 <style>
-  ol {
+  ol,
+  ul {
     margin: 0 0 -12px;
     padding: 0;
   }
-  li {
-    display: flex;
-    gap: 12px;
-    padding: 12px 0;
-    border-top: 1px solid var(--border);
-    font-size: var(--text-sm);
-    > :global(svg) {
-      margin-top: 1px;
-      color: var(--tone);
-    }
-    > :global(.button) {
-      align-self: center;
-    }
-  }
-  .text {
-    flex: 1;
-    min-width: 0;
-  }
-  b {
-    font-weight: 500;
-  }
-  .command {
-    display: inline-flex;
+  h3 {
     margin-top: 8px;
-    padding: 6px 4px 6px 10px;
-    border: 1px solid var(--border);
-    border-radius: var(--radius);
-    background: var(--bg-subtle);
   }
 </style>

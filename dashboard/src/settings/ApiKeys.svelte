@@ -4,9 +4,13 @@
   import Plus from "@lucide/svelte/icons/plus";
   import { onDestroy } from "svelte";
   import { pagesOf } from "../api/client";
+  import CallExample from "../calls/CallExample.svelte";
+  import { keyExample } from "../calls/examples";
+  import { session } from "../shell/session.svelte";
   import Badge from "../ui/Badge.svelte";
   import Button from "../ui/Button.svelte";
   import Callout from "../ui/Callout.svelte";
+  import Card from "../ui/Card.svelte";
   import CopyId from "../ui/CopyId.svelte";
   import EmptyState from "../ui/EmptyState.svelte";
   import { capitalize } from "../ui/format";
@@ -28,18 +32,24 @@
     revoked_at?: string;
   }
 
-  const forgetSecret = () => (createdKey.secret = undefined);
+  const forgetSecret = () => (createdKey.value = undefined);
   onDestroy(forgetSecret);
 </script>
 
 <PageHeader description="Keys let applications call the API. Each belongs to one tenant and environment.">
   {#snippet actions()}<Button variant="primary" icon={Plus} onclick={createApiKey}>Create API key</Button>{/snippet}
 </PageHeader>
-{#if createdKey.secret}
+{#if createdKey.value}
   <Callout tone="success" title="Copy the new key now. It will not be shown again." alert>
-    <CopyId value={createdKey.secret} label="the new key" />
+    <CopyId value={createdKey.value.secret} label="the new key" />
     {#snippet actions()}<Button size="sm" onclick={forgetSecret}>Done</Button>{/snippet}
   </Callout>
+  <Card title="Make a first call with it">
+    <CallExample
+      example={keyExample(createdKey.value.permissions, session.user?.name ?? "")}
+      newKey={createdKey.value}
+    />
+  </Card>
 {/if}
 <PagedTable
   label="API keys"

@@ -154,7 +154,8 @@ export function createApiKey(): void {
         throw new Error("Only a key of the environment live can promote. Set Environment to live.");
       }
       const body = { ...values, can: can.split(",") };
-      createdKey.secret = (await request<{ key: string }>("POST", "/v1/keys", { ...confirmation, body })).key;
+      const { key } = await request<{ key: string }>("POST", "/v1/keys", { ...confirmation, body });
+      createdKey.value = { secret: key, owner: `${values.tenant}/${values.environment}`, permissions: body.can };
       navigate(link("api-keys"));
       return "";
     },

@@ -1,3 +1,10 @@
-// A new API key's secret, which is kept in memory until the user has seen it.
+// A new API key with its secret, which is kept in memory until the user has seen it.
 
-export const createdKey = $state<{ secret?: string }>({});
+interface CreatedKey {
+  secret: string;
+  /** `tenant/environment` */
+  owner: string;
+  permissions: string[];
+}
+
+export const createdKey = $state<{ value?: CreatedKey }>({});

@@ -1,35 +1,13 @@
 <!-- An id with a button that copies it. With `short`, only its start is shown. -->
 <script lang="ts">
-  import Check from "@lucide/svelte/icons/check";
-  import Copy from "@lucide/svelte/icons/copy";
-  import { toast } from "./toast.svelte";
+  import CopyButton from "./CopyButton.svelte";
 
   let { value, label = "id", short }: { value: string; label?: string; short?: boolean } = $props();
-  let isCopied = $state(false);
-
-  async function copy() {
-    try {
-      await navigator.clipboard.writeText(value);
-      isCopied = true;
-    } catch {
-      toast("The browser did not allow copying. Copying needs HTTPS or localhost.", "danger");
-    }
-  }
-
-  const reset = () => (isCopied = false);
 </script>
 
 <span class="copy">
   <code class={{ truncate: short }} title={short ? value : undefined}>{value}</code>
-  <button
-    type="button"
-    aria-label={isCopied ? "Copied" : `Copy ${label}`}
-    onclick={copy}
-    onblur={reset}
-    onpointerleave={reset}
-  >
-    {#if isCopied}<Check size={13} />{:else}<Copy size={13} />{/if}
-  </button>
+  <CopyButton {value} {label} />
 </span>
 
 <style>
@@ -44,19 +22,5 @@
   }
   .truncate {
     max-width: 14ch;
-  }
-  button {
-    display: grid;
-    flex: none;
-    place-items: center;
-    width: 24px;
-    height: 24px;
-    margin-block: -3px;
-    border-radius: var(--radius-sm);
-    color: var(--muted);
-    &:hover {
-      background: var(--selected);
-      color: var(--text);
-    }
   }
 </style>

@@ -1,7 +1,8 @@
-<!-- A workflow's steps with their counts, beside its triggers, and how people react to its messages. -->
+<!-- A workflow's steps with their counts, beside its triggers, how people react to its messages, and its API call. -->
 <script lang="ts">
   import { countByStep, listTriggers, readDraft, readWorkflow, TOPIC_WORKFLOW } from "../api/workflows";
   import type { Trigger } from "../api/workflows";
+  import WorkflowCall from "../calls/WorkflowCall.svelte";
   import Engagement from "../engagement/Engagement.svelte";
   import PromoteButton from "../promote/PromoteButton.svelte";
   import { link, router, withQuery } from "../shell/router.svelte";
@@ -36,6 +37,7 @@
   const [workflow, counts] = $derived(steps.value ?? []);
   const hasOpenRuns = $derived(counts?.some(({ waiting, failed }) => waiting + failed > 0));
   const showsEngagement = $derived(router.query.view === "engagement");
+  const showsCall = $derived(router.query.view === "call");
 </script>
 
 {#if name === TOPIC_WORKFLOW}<PageHeader />
@@ -57,12 +59,15 @@
   <Tabs
     label="Views of {name}"
     tabs={[
-      { label: "Runs", href: withQuery({ view: "" }), isCurrent: !showsEngagement },
+      { label: "Runs", href: withQuery({ view: "" }), isCurrent: !showsEngagement && !showsCall },
       { label: "Engagement", href: withQuery({ view: "engagement" }), isCurrent: showsEngagement },
+      { label: "API call", href: withQuery({ view: "call" }), isCurrent: showsCall },
     ]}
   />
 {/if}
-{#if showsEngagement}<Engagement workflow={name} />{:else}
+{#if showsEngagement}<Engagement workflow={name} />
+{:else if showsCall}<WorkflowCall {name} hasChanges={!!draft.value} />
+{:else}
   <div class="halves">
     <Card title="Steps" plain>
       {#if steps.error}<ErrorState message={steps.error.message} onretry={steps.reload} />{/if}

@@ -34,6 +34,16 @@ fn an_empty_folder_leads_to_a_tracked_email_without_a_terminal() {
 }
 
 #[test]
+fn the_calls_that_the_dashboard_shows_run_in_curl_typescript_and_python() {
+    run_browser_script("calls", "sqlite");
+}
+
+#[test]
+fn web_push_origins_and_sender_domains_are_set_up_without_a_terminal() {
+    run_browser_script("self-service", "sqlite");
+}
+
+#[test]
 fn five_incidents_are_diagnosed_within_the_promised_number_of_clicks() {
     run_browser_script("incidents", "redis");
 }

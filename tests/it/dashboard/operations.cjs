@@ -1,7 +1,5 @@
 // Broadcasts, pauses and the overview. A broadcast under test waits at its canary or for a later day, never for a timer.
 const assert = require("node:assert/strict");
-const { execFile } = require("node:child_process");
-const { promisify } = require("node:util");
 const { checkScreen, signIn, switchToNewUser, watchForInjection } = require("./page-checks.cjs");
 const XSS_STRINGS = require("./xss-strings.cjs");
 
@@ -183,14 +181,9 @@ async function overview(stage) {
   assert.equal(await page.getByText("Get started").count(), 0);
 
   await page.goto(`${url}/admin#default/test/overview`);
-  await sees("Send your first notification: to do");
+  await sees("Send from your code: to do");
   await sees("Connect a provider: done");
   await checkScreen(stage, "overview-first-steps");
-  // The checklist's command works as it is shown.
-  const command = await page.getByText(/^belfry send /).innerText();
-  const words = command.match(/"[^"]*"|\S+/g).map((word) => word.replaceAll('"', ""));
-  const env = { BELFRY_SERVER: url, BELFRY_API_KEY: stage.KEY };
-  assert.match((await promisify(execFile)(process.argv[1], words.slice(1), { env })).stdout, /ntf_/);
   await click("Dismiss the checklist");
   await page.getByText("Get started").waitFor({ state: "detached" });
 }

@@ -70,16 +70,38 @@ async fn outcomes_are_reported_by_channel_provider_and_template() {
 async fn the_first_steps_checklist_tracks_completed_steps() {
     let app = dashboard_app().await;
     let admin = app.sign_in(Role::Admin).await;
-    let mut expected = json!({"notification": false, "provider": false, "api_key": true, "template": false,
-        "brand": false, "teammate": false});
+    let mut expected = json!({"notification": false, "api_call": false, "provider": false, "inbox": false,
+        "api_key": true, "template": false, "brand": false, "teammate": false});
     assert_eq!(admin.get("/admin/api/first-steps").await, expected);
     send_and_read_record(&app, "a", json!({"content": {"subject": "s", "text": "t"}})).await;
     app.sign_in(Role::Viewer).await;
     expected["notification"] = true.into();
+    expected["api_call"] = true.into();
     expected["teammate"] = true.into();
     assert_eq!(admin.get("/admin/api/first-steps").await, expected);
     assert_eq!(
         admin.get("/admin/api/choices").await["classes"],
         json!(["code", "marketing", "receipt", "transactional"])
     );
+}
+
+#[tokio::test]
+async fn a_trigger_counts_as_the_first_call_before_it_sends_but_not_if_a_dashboard_user_made_it() {
+    let app = dashboard_app().await;
+    let admin = app.sign_in(Role::Admin).await;
+    let steps = json!([{"name": "wait", "delay": "1h"}, {"name": "mail", "send": {"template": "order_shipped"}}]);
+    let definition = json!({"class": "receipt", "steps": steps});
+    let response = admin.request(Method::PUT, "/v1/workflows/shipping").json(&definition).send().await;
+    assert!(response.status.is_success(), "{}", response.text);
+    let path = "/v1/workflows/shipping/trigger";
+    let trigger = json!({"to": {"recipients": [{"id": "ann", "email": "ann@example.com"}]}, "data": {"order": 7}});
+    let response = admin.request(Method::POST, path).idempotency_key("a").json(&trigger).send().await;
+    assert_eq!(response.status, 202, "{}", response.text);
+    assert_eq!(admin.get("/admin/api/first-steps").await["api_call"], false);
+
+    app.clock.advance(Duration::from_secs(2));
+    let response = app.request(Method::POST, path).idempotency_key("b").json(&trigger).send().await;
+    assert_eq!(response.status, 202, "{}", response.text);
+    let status = admin.get("/admin/api/first-steps").await;
+    assert_eq!([&status["api_call"], &status["notification"]], [true, false]);
 }

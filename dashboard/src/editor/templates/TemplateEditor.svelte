@@ -1,9 +1,10 @@
-<!-- One template: its wording or source beside a preview, its changes, its history and its engagement. -->
+<!-- One template: its wording or source beside a preview, its changes, its history, its engagement and its API call. -->
 <script lang="ts">
   import { onMount, untrack } from "svelte";
   import { listBrands, type Brand } from "../../api/brands";
   import { toApiError } from "../../api/client";
   import type { Place, Template } from "../../api/templates";
+  import TemplateCall from "../../calls/TemplateCall.svelte";
   import Engagement from "../../engagement/Engagement.svelte";
   import { formatHash } from "../../shell/location";
   import { link, router } from "../../shell/router.svelte";
@@ -35,7 +36,7 @@
 
   let { draft }: { draft: TemplateDraft } = $props();
 
-  const VIEWS = ["Wording", "Source", "Changes", "History", "Engagement"] as const;
+  const VIEWS = ["Wording", "Source", "Changes", "History", "Engagement", "API call"] as const;
   const NOT_COMPILED = "The template was not saved, because it does not compile.";
   const MAX_LISTED_BRANDS = 500;
   const previewer = new Previewer(router.owner);
@@ -222,4 +223,5 @@
 {:else if view === "History"}
   <History {draft} {attempt} onopen={startFrom} />
 {:else if view === "Engagement"}<Engagement template={draft.name} />
+{:else if view === "API call"}<TemplateCall live={draft.live} hasChanges={draft.differsFromLive} />
 {/if}

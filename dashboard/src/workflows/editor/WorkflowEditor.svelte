@@ -1,8 +1,9 @@
-<!-- One workflow's draft: its diagram and forms, a simulation, its changes, its history and its JSON. -->
+<!-- One workflow's draft: its diagram and forms, a simulation, its changes, its history, its JSON and its API call. -->
 <script lang="ts">
   import Redo from "@lucide/svelte/icons/redo-2";
   import Undo from "@lucide/svelte/icons/undo-2";
   import { onDestroy, untrack } from "svelte";
+  import WorkflowCall from "../../calls/WorkflowCall.svelte";
   import { link, navigate, router, withQuery } from "../../shell/router.svelte";
   import Badge from "../../ui/Badge.svelte";
   import Button from "../../ui/Button.svelte";
@@ -27,7 +28,7 @@
   let { draft }: { draft: WorkflowDraft } = $props();
 
   const AUTOSAVE_MS = 500;
-  const VIEWS = ["Edit", "Play", "Changes", "History", "JSON"] as const;
+  const VIEWS = ["Edit", "Play", "Changes", "History", "JSON", "API call"] as const;
 
   const { copy, save } = untrack(() => draft);
   const catalog = loadCatalog(() => (copy.isDrawable ? copy.definition : EMPTY_WORKFLOW));
@@ -113,6 +114,7 @@
   {#if view === "JSON"}<JsonView {copy} />
   {:else if view === "Changes"}<Changes before={draft.live?.source} after={copy.definition} />
   {:else if view === "History"}<History {draft} onopen={() => (view = "Edit")} />
+  {:else if view === "API call"}<WorkflowCall name={draft.name} hasChanges={draft.differsFromLive} />
   {:else if !copy.isDrawable}
     <Callout tone="warning">This draft cannot be drawn. Correct it in the JSON view, or undo the last change.</Callout>
   {:else if view === "Edit"}

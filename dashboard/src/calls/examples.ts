@@ -1,0 +1,146 @@
+// The example calls for an API key, a template and a workflow.
+import type { Template } from "../api/templates";
+import type { Definition, Workflow } from "../api/workflows";
+import { META, SAMPLE } from "../editor/templates/files";
+import { channelLabel, factsOf, groupOf } from "../ui/channels";
+import { toData } from "../workflows/data/rows";
+import { sampleRows } from "../workflows/data/samples";
+import { isObject } from "../workflows/definition/json";
+import { fieldsRead } from "../workflows/definition/references";
+import { allSteps } from "../workflows/definition/tree";
+import type { ApiRequest, Body } from "./snippets";
+
+export interface Example {
+  requests: ApiRequest[];
+  /** What the user must know before running it. */
+  notes: string[];
+}
+
+/** The examples overwrite this profile, so its id must not be one that an application would use. */
+const RECIPIENT_ID = "example-user";
+const ACTOR = { id: "example-actor", name: "Maya Patel" };
+const PLACEHOLDER_EMAIL = "you@example.com";
+/** From the range that is reserved for fiction. */
+const PLACEHOLDER_PHONE = "+12025550142";
+const DEFAULT_CLASS = "transactional";
+/** The channels that a new profile can receive on, in order of preference. */
+const PROFILE_CHANNELS = ["email", "inbox", "sms", "whatsapp"];
+
+const KEY_NOTE =
+  "Make the idempotency key from your own ids, such as order-42/shipped. A repeat with the same key sends nothing new.";
+const CANCEL_KEY_NOTE =
+  "Set cancel_key to what the messages are about, such as invoice-7, and sequence to that record’s version. A newer trigger then replaces this one, and you can cancel it.";
+
+/**
+ * Stands for the application's own id. It changes with `content`, because Belfry refuses an idempotency key that was
+ * used for a different request.
+ */
+function exampleId(...content: unknown[]): string {
+  let hash = 0;
+  for (const character of JSON.stringify(content)) hash = (hash * 31 + (character.codePointAt(0) ?? 0)) % 999_983;
+  return `example-${hash}`;
+}
+
+const sourceOf = (templates: Template[]) => templates.flatMap(({ files }) => Object.values(files)).join("\n");
+
+/** `userName` is that of the signed-in user, who gets the messages if it is an email address. */
+function profileFor(userName: string, channels: string[], templates: Template[]): Body {
+  const names = Array.from(sourceOf(templates).matchAll(/belfry\.recipient\.attributes\.(\w+)/g), ([, name]) => name);
+  return {
+    name: "Ann Lee",
+    email: /^[^\s@]+@[^\s@]+$/.test(userName) ? userName : PLACEHOLDER_EMAIL,
+    phone: channels.some((channel) => factsOf(channel)?.usesPhone) ? PLACEHOLDER_PHONE : undefined,
+    // As in previews, this value serves both as text and as a number.
+    attributes: names.length ? Object.fromEntries(names.map((name) => [name, "1"])) : undefined,
+  };
+}
+
+/** Stores the profile, and then makes the request that is addressed to it. */
+function withProfile(profile: Body, request: ApiRequest, notes: string[]): Example {
+  const placeholders = [PLACEHOLDER_EMAIL, PLACEHOLDER_PHONE].filter((text) => Object.values(profile).includes(text));
+  const advice = placeholders.length ? ` Replace ${placeholders.join(" and ")} with your own.` : "";
+  return {
+    requests: [{ kind: "update_recipient", id: RECIPIENT_ID, body: profile }, request],
+    notes: [
+      `This stores the recipient ${RECIPIENT_ID}, and then sends to them like any other call.${advice}`,
+      ...notes,
+    ],
+  };
+}
+
+/** A first call that a key with these permissions may make. */
+export function keyExample(permissions: string[], userName: string): Example {
+  if (!permissions.includes("send")) {
+    const path = permissions.includes("templates") ? "/v1/templates" : "/v1/notifications";
+    return { requests: [{ kind: "list", path }], notes: ["This key cannot send, so the example reads a list."] };
+  }
+  const profile = profileFor(userName, ["email"], []);
+  const body = {
+    class: DEFAULT_CLASS,
+    to: { recipient: RECIPIENT_ID },
+    channels: ["email"],
+    content: { subject: "Hello from your code", text: "It works." },
+  };
+  return withProfile(profile, { kind: "send", key: `${exampleId(profile)}/hello`, body }, [KEY_NOTE]);
+}
+
+/** Leaves out `belfry`, under which a sample can have values that Belfry itself supplies. */
+function sampleData({ files }: Template): Body | undefined {
+  const sample: unknown = JSON.parse(files[SAMPLE] ?? "{}");
+  const members = Object.entries(isObject(sample) ? sample : {}).filter(([name]) => name !== "belfry");
+  return members.length ? Object.fromEntries(members) : undefined;
+}
+
+export function templateExample(template: Template, userName: string): Example {
+  const channels = template.channels.map(groupOf);
+  const channel = PROFILE_CHANNELS.find((candidate) => channels.includes(candidate)) ?? channels[0] ?? "webhook";
+  const data = sampleData(template);
+  // A digest class would wrap the sample's `items` in items of its own.
+  const ownClass = data?.items ? undefined : /^\s*class\s*=\s*["']([^"']+)/m.exec(template.files[META] ?? "")?.[1];
+  const body = {
+    class: ownClass ?? DEFAULT_CLASS,
+    to: { recipient: RECIPIENT_ID },
+    channels: [channel],
+    template: template.name,
+    data,
+  };
+  const profile = profileFor(userName, [channel], [template]);
+  const request = { kind: "send", key: `${exampleId(profile, template.version)}/${template.name}`, body } as const;
+  const notes = [KEY_NOTE];
+  if (/belfry\.(actor|steps)/.test(sourceOf([template]))) {
+    notes.push("This template reads an actor or the results of steps, which it gets only when a workflow sends it.");
+  }
+  if (PROFILE_CHANNELS.includes(channel)) return withProfile(profile, request, notes);
+  const address = channel === "push" ? "registered device" : `${channelLabel(channel).toLowerCase()} destination`;
+  return { requests: [request], notes: [`Replace ${RECIPIENT_ID} with a recipient who has a ${address}.`, ...notes] };
+}
+
+/** Whether a run can still have something to send after the thing that it is about has changed. */
+const canWait = (definition: Definition) =>
+  allSteps(definition).some(({ delay, wait_for, batch }) => delay ?? wait_for ?? batch);
+
+/** `templates` are the live versions of those that the workflow sends. */
+export function workflowExample(
+  { name, version, definition }: Workflow,
+  templates: Template[],
+  userName: string,
+): Example {
+  const channels = allSteps(definition).flatMap(({ send }) => send?.channels ?? []);
+  const profile = profileFor(userName, channels, templates);
+  const data = toData(sampleRows(definition, templates));
+  const readsActor = sourceOf(templates).includes("belfry.actor") || fieldsRead(definition, "actor").length > 0;
+  const actor = readsActor ? ACTOR : undefined;
+  const id = exampleId(name, version, profile, actor, data);
+  const isCancellable = canWait(definition);
+  const body = {
+    to: { recipients: [RECIPIENT_ID] },
+    actor,
+    data: Object.keys(data).length ? data : undefined,
+    ...(isCancellable && { cancel_key: id, replace: true, sequence: 1 }),
+  };
+  const notes = isCancellable ? [KEY_NOTE, CANCEL_KEY_NOTE] : [KEY_NOTE];
+  if (channels.some((channel) => !PROFILE_CHANNELS.includes(channel))) {
+    notes.push("Push, chat and webhook messages are skipped until the recipient has a device or a destination.");
+  }
+  return withProfile(profile, { kind: "trigger", workflow: name, key: `${id}/v1`, body }, notes);
+}
