@@ -1,6 +1,6 @@
 //! Checks the delivery guarantees after a run against what the recipient received.
 //!
-//! `docs/testing.md` defines the guarantees P1 to P5.
+//! `docs/outbox.md` defines the guarantees P1 to P5.
 
 use std::collections::BTreeMap;
 

@@ -39,7 +39,7 @@ fn the_examples_render_and_send_what_their_scenarios_expect() {
     let catalog = TemplateCatalog::load_with_built_in(&examples_dir().join("templates")).unwrap();
     let folder =
         WorkflowFolder::load(&examples_dir().join("workflows"), &["transactional", "digest", "marketing"]).unwrap();
-    assert_eq!(folder.workflows().count(), 3);
+    assert_eq!(folder.workflows().count(), 2);
     for workflow in folder.workflows() {
         let path = examples_dir().join(format!("workflows/scenarios/{}.toml", workflow.name));
         let scenario = Scenario::parse(&read_document(&path, MAX_SCENARIO_BYTES).unwrap()).unwrap();

@@ -1,0 +1,42 @@
+from dataclasses import dataclass
+from datetime import date
+from typing import Literal
+
+from belfry_client import Belfry
+
+
+@dataclass
+class Invoice:
+    id: str
+    version: int
+    status: Literal["failed", "paid", "void"]
+    customer_id: str
+    cents: int
+    currency: str
+    pay_by: date
+
+
+def invoice_changed(belfry: Belfry, invoice: Invoice) -> None:
+    cancel_key = f"invoice-{invoice.id}"
+    url = f"https://app.example/invoices/{invoice.id}"
+    data = {"invoice": invoice.id, "cents": invoice.cents, "currency": invoice.currency, "url": url}
+    if invoice.status == "failed":
+        belfry.trigger(
+            "dunning",
+            f"{cancel_key}/{invoice.version}",
+            to={"recipients": [invoice.customer_id]},
+            cancel_key=cancel_key,
+            replace=True,
+            sequence=invoice.version,
+            data={**data, "pay_by": invoice.pay_by.isoformat()},
+        )
+        return
+    belfry.cancel_workflow("dunning", cancel_key, sequence=invoice.version)
+    if invoice.status == "paid":
+        belfry.send(
+            f"{cancel_key}/receipt",
+            class_="receipt",
+            to={"recipient": invoice.customer_id},
+            template="invoice_receipt",
+            data=data,
+        )

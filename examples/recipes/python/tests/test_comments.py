@@ -1,0 +1,72 @@
+from dataclasses import replace
+
+from belfry_client import Belfry
+from comments import Comment, comment_changed
+
+from .support import (
+    NotificationTest,
+    belfry,
+    in_every_order,
+    inbox,
+    settle,
+    subjects,
+    through_belfry_outage,
+    waiting,
+)
+
+POSTED = Comment("9", 1, "posted", "7", "Budget", "bob", "Bob", text="Is travel included?", mentioned_ids=["ann"])
+EDITED = replace(POSTED, version=2, text="Are hotels included?")
+DELETED = replace(POSTED, version=3, status="deleted")
+
+
+def watch_and_change(client: Belfry, comment: Comment) -> None:
+    belfry.subscribe("doc-7", ["ann", "bob", "cat"])
+    comment_changed(client, comment)
+
+
+class Comments(NotificationTest):
+    def assert_notified_of(self, comment: Comment) -> None:
+        self.assertEqual(inbox("ann"), [f"Bob mentioned you in Budget | {comment.text}"])
+        self.assertEqual(inbox("cat"), [f"Bob commented on Budget | {comment.text}"])
+        self.assertEqual(inbox("bob"), [])
+        version = f"version {comment.version}"
+        self.assertEqual(waiting("comment"), [f"ann at time_to_read, {version}", f"cat at unread, {version}"])
+
+    def assert_nothing_is_left(self) -> None:
+        self.assertEqual(inbox("ann") + inbox("cat") + waiting("comment"), [])
+
+    def test_a_watcher_who_is_mentioned_is_told_once(self) -> None:
+        watch_and_change(belfry, POSTED)
+        self.assert_notified_of(POSTED)
+        self.assertEqual(subjects("ann") + subjects("cat"), [])
+
+    def test_a_comment_needs_neither_watchers_nor_mentions(self) -> None:
+        comment_changed(belfry, replace(POSTED, mentioned_ids=[]))
+        self.assert_nothing_is_left()
+
+    def test_an_edit_replaces_the_text(self) -> None:
+        for _ in in_every_order(watch_and_change, [POSTED, EDITED]):
+            self.assert_notified_of(EDITED)
+
+    def test_an_edit_turns_a_comment_into_a_mention(self) -> None:
+        for _ in in_every_order(watch_and_change, [replace(POSTED, mentioned_ids=[]), EDITED]):
+            self.assert_notified_of(EDITED)
+
+    def test_a_deletion_leaves_nothing_in_every_order(self) -> None:
+        for _ in in_every_order(watch_and_change, [POSTED, EDITED, DELETED]):
+            self.assert_nothing_is_left()
+
+    def test_a_deletion_reaches_someone_whose_mention_was_removed(self) -> None:
+        comment_changed(belfry, POSTED)
+        settle()
+        comment_changed(belfry, replace(EDITED, mentioned_ids=["cat"]))
+        self.assertEqual(waiting("comment"), ["cat at time_to_read, version 2"])
+        self.assertEqual(inbox("ann"), ["Bob mentioned you in Budget | Is travel included?"])
+        comment_changed(belfry, DELETED)
+        self.assert_nothing_is_left()
+
+    def test_a_belfry_outage_loses_and_doubles_nothing(self) -> None:
+        through_belfry_outage(watch_and_change, POSTED)
+        self.assert_notified_of(POSTED)
+        through_belfry_outage(watch_and_change, DELETED)
+        self.assert_nothing_is_left()

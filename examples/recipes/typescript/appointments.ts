@@ -1,0 +1,20 @@
+import type { Belfry } from "belfry-client";
+
+export interface Appointment {
+  id: string;
+  version: number;
+  status: "booked" | "cancelled";
+  customerId: string;
+  title: string;
+  startsAt: Date;
+}
+
+export async function appointmentChanged(belfry: Belfry, appointment: Appointment): Promise<void> {
+  await belfry.trigger("appointment", `appointment-${appointment.id}/${appointment.version}`, {
+    to: { recipients: [appointment.customerId] },
+    cancel_key: `appointment-${appointment.id}`,
+    replace: true,
+    sequence: appointment.version,
+    data: { status: appointment.status, title: appointment.title, starts_at: appointment.startsAt.toISOString() },
+  });
+}

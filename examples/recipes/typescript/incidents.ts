@@ -1,0 +1,27 @@
+import type { Belfry } from "belfry-client";
+
+export interface Incident {
+  id: string;
+  version: number;
+  status: "open" | "acknowledged" | "resolved";
+  title: string;
+  primaryId: string;
+  backupId: string;
+}
+
+export async function incidentChanged(belfry: Belfry, incident: Incident): Promise<void> {
+  await belfry.trigger("incident", `incident-${incident.id}/${incident.version}`, {
+    to: { recipients: [incident.primaryId, incident.backupId] },
+    cancel_key: `incident-${incident.id}`,
+    replace: true,
+    sequence: incident.version,
+    data: {
+      incident: incident.id,
+      version: incident.version,
+      status: incident.status,
+      title: incident.title,
+      primary: incident.primaryId,
+      url: `https://app.example/incidents/${incident.id}`,
+    },
+  });
+}

@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { beforeEach, describe, test } from "node:test";
+import type { Belfry } from "belfry-client";
+import { type Comment, commentChanged } from "../comments.js";
+import { belfry, inbox, inEveryOrder, reset, settle, subjects, throughBelfryOutage, waiting } from "./support.js";
+
+const POSTED: Comment = {
+  id: "9",
+  version: 1,
+  status: "posted",
+  documentId: "7",
+  documentTitle: "Budget",
+  authorId: "bob",
+  authorName: "Bob",
+  text: "Is travel included?",
+  mentionedIds: ["ann"],
+};
+const WITHOUT_MENTION: Comment = { ...POSTED, mentionedIds: [] };
+const EDITED: Comment = { ...POSTED, version: 2, text: "Are hotels included?" };
+const DELETED: Comment = { ...POSTED, version: 3, status: "deleted" };
+
+async function watchAndChange(client: Belfry, comment: Comment) {
+  await belfry.subscribe("doc-7", ["ann", "bob", "cat"]);
+  await commentChanged(client, comment);
+}
+
+async function assertNotifiedOf({ text, version }: Comment) {
+  assert.deepEqual(await inbox("ann"), [`Bob mentioned you in Budget | ${text}`]);
+  assert.deepEqual(await inbox("cat"), [`Bob commented on Budget | ${text}`]);
+  assert.deepEqual(await inbox("bob"), []);
+  const runs = [`ann at time_to_read, version ${version}`, `cat at unread, version ${version}`];
+  assert.deepEqual(await waiting("comment"), runs);
+}
+
+async function assertNothingIsLeft() {
+  assert.deepEqual([await inbox("ann"), await inbox("cat"), await waiting("comment")], [[], [], []]);
+}
+
+describe("comments", () => {
+  beforeEach(reset);
+
+  test("a watcher who is mentioned is told once", async () => {
+    await watchAndChange(belfry, POSTED);
+    await assertNotifiedOf(POSTED);
+    assert.deepEqual([await subjects("ann"), await subjects("cat")], [[], []]);
+  });
+
+  test("a comment needs neither watchers nor mentions", async () => {
+    await commentChanged(belfry, WITHOUT_MENTION);
+    await assertNothingIsLeft();
+  });
+
+  test("an edit replaces the text", () =>
+    inEveryOrder(watchAndChange, [POSTED, EDITED], () => assertNotifiedOf(EDITED)));
+
+  test("an edit turns a comment into a mention", () =>
+    inEveryOrder(watchAndChange, [WITHOUT_MENTION, EDITED], () => assertNotifiedOf(EDITED)));
+
+  test("a deletion leaves nothing in every order", () =>
+    inEveryOrder(watchAndChange, [POSTED, EDITED, DELETED], assertNothingIsLeft));
+
+  test("a deletion reaches someone whose mention was removed", async () => {
+    await commentChanged(belfry, POSTED);
+    await settle();
+    await commentChanged(belfry, { ...EDITED, mentionedIds: ["cat"] });
+    assert.deepEqual(await waiting("comment"), ["cat at time_to_read, version 2"]);
+    assert.deepEqual(await inbox("ann"), ["Bob mentioned you in Budget | Is travel included?"]);
+    await commentChanged(belfry, DELETED);
+    await assertNothingIsLeft();
+  });
+
+  test("a Belfry outage loses and doubles nothing", async () => {
+    await throughBelfryOutage(watchAndChange, POSTED);
+    await assertNotifiedOf(POSTED);
+    await throughBelfryOutage(watchAndChange, DELETED);
+    await assertNothingIsLeft();
+  });
+});
