@@ -58,9 +58,19 @@
   run={create}
 >
   {#snippet content()}
-    <Fieldset legend="Start from"><RadioCards label="Start from" {options} bind:value={starter} /></Fieldset>
+    <Fieldset legend="Start from">
+      <div class="starters"><RadioCards label="Start from" {options} bind:value={starter} /></div>
+    </Fieldset>
     {#if templates.length}
       <small>Also publishes the templates {templates.map(([name]) => name).join(", ")}, unless they exist.</small>
     {/if}
   {/snippet}
 </ActionButton>
+
+<style>
+  /* The list scrolls, so that the dialog's buttons stay in view. */
+  .starters {
+    max-height: 48vh;
+    overflow-y: auto;
+  }
+</style>

@@ -7,8 +7,15 @@ const { checkScreen, switchToNewUser } = require("./page-checks.cjs");
 async function readyWorkflowsPlay({ page, open, create, press, messagesTo, savedDraft, sees }) {
   for (const [name, starter, expected] of [
     ["summary", "Weekly summary", /^After [^,]*: mail$/],
-    ["comment", "Comment", /^At once: in_app,After 10 minutes: mail$/],
-    ["visit", "Appointment reminder", /^After [5-6] days[^,]*: day_reminder,After [6-7] days[^,]*: hour_reminder$/],
+    ["comment", "Comments and mentions", /^At once: in_app,After 10 minutes: mail$/],
+    [
+      "visit",
+      "Appointment reminder",
+      /^At once: notice,After [5-6] days[^,]*: day_reminder,After [6-7] days[^,]*: hour_reminder$/,
+    ],
+    ["unpaid", "Failed payment", /^At once: notice,(After [^,]*: week_reminder,)?After [5-6] days[^,]*: day_reminder$/],
+    ["renewal", "Renewal reminder", /^[^,]*: reminder$/],
+    ["incident", "Incident escalation", /^At once: status,At once: page,After 5 minutes: page_again$/],
     ["chat", "Chat messages", /^At once: mail$/],
     ["welcome", "Onboarding", /^At once: welcome,After [3-6] days[^,]*: reminder$/],
   ]) {
@@ -17,7 +24,10 @@ async function readyWorkflowsPlay({ page, open, create, press, messagesTo, saved
     const { problems, definition } = await savedDraft(name);
     assert.deepEqual([problems, definition.keep_messages], [[], false]);
     await press("Play");
-    assert.match((await messagesTo(name === "visit" ? "Ann" : "Ben")).join(), expected);
+    assert.match(
+      (await messagesTo(["summary", "comment", "chat", "welcome"].includes(name) ? "Ben" : "Ann")).join(),
+      expected,
+    );
   }
   await sees("You are up and running");
   await sees("Ready to get started?");
@@ -39,10 +49,10 @@ async function playsRequestsThatArriveOutOfOrder({ page, open, field, press, sav
   await press("Add action");
   await ann.getByLabel("Action", { exact: true }).selectOption("cancel_all");
   await ann.getByLabel("Sequence").fill("4");
-  assert.equal((await messagesTo("Ann")).length, 2);
+  assert.equal((await messagesTo("Ann")).length, 3);
   await picture("workflow-play-sequence");
   await ann.getByLabel("Sequence").fill("5");
-  assert.deepEqual(await messagesTo("Ann"), []);
+  assert.deepEqual(await messagesTo("Ann"), ["At once: notice"]);
 }
 
 async function anEditorTestsTheDraft(stage) {
@@ -161,10 +171,8 @@ async function mergesTwoEditorsAndRollsBack(stage) {
   const path = "/v1/workflows/comment";
   await open("edit-workflow/comment?step=unread");
   const { definition, revision } = await savedDraft("comment");
-  const withBatch = (fields) => ({
-    ...definition,
-    steps: definition.steps.map((step) => (step.batch ? { ...step, batch: { ...step.batch, ...fields } } : step)),
-  });
+  const withBatch = (fields) =>
+    JSON.parse(JSON.stringify(definition), (key, value) => (key === "batch" ? { ...value, ...fields } : value));
   await api("PUT", `${path}/draft`, { definition: withBatch({ window: "1h", max_items: 5 }), expected: revision });
   await field("Time since the first item").fill("20");
   await page.getByRole("radio", { name: "Keep mine" }).check();
@@ -221,9 +229,9 @@ async function keepsJsonThatCannotBeDrawn({ page, api, dialog, press, choose, se
 
 async function marksMissingData({ dialog, press, picture }) {
   await press("Send me a test");
-  await dialog.getByLabel("Value of document", { exact: true }).fill("");
+  await dialog.getByLabel("Value of title", { exact: true }).fill("");
   await dialog.getByRole("button", { name: "Send me a test" }).click();
-  await dialog.getByText("The data needs a value for document.").waitFor();
+  await dialog.getByText("The data needs a value for title.").waitFor();
   await dialog.getByPlaceholder("Required").waitFor();
   await picture("workflow-missing-data");
   await press("Cancel");
@@ -241,6 +249,29 @@ async function aFailedDeletionKeepsTheDraft({ page, api, dialog, field, choose, 
   await confirm();
   const { data, drafts } = await api("GET", "/v1/workflows");
   assert(![...data, ...drafts].some(({ name }) => name === "comment"));
+}
+
+async function recipesPublishAndRun({ page, api, dialog, open, create, press, confirm }) {
+  await open("workflows");
+  await create("mentions", "Comments and mentions");
+  for (const [name, waitsAt] of [
+    ["mentions", "unread"],
+    ["visit", "day_before"],
+    ["unpaid", "(week|day)_before"],
+    ["renewal", "week_before"],
+    ["incident", "backup_waits"],
+  ]) {
+    await open(`edit-workflow/${name}`);
+    await press("Publish");
+    await confirm();
+    assert.deepEqual((await api("GET", `/v1/workflows/${name}`)).problems ?? [], []);
+    await press("Send me a test");
+    // The sample date is a week away, so the renewal's wait might already be over.
+    if (name === "renewal")
+      await dialog.getByLabel("Value of renews_on").fill(new Date(Date.now() + 30 * 86_400_000).toISOString());
+    await dialog.getByRole("button", { name: "Send me a test" }).click();
+    await page.getByRole("row", { name: new RegExp(`the tester \\w+.* ${waitsAt}`) }).waitFor();
+  }
 }
 
 async function showingEveryFormChangesNothing({ page, api, open, field, savedDraft }) {
@@ -276,6 +307,7 @@ module.exports = async function checkEditor(stage) {
   await keepsJsonThatCannotBeDrawn(stage);
   await marksMissingData(stage);
   await aFailedDeletionKeepsTheDraft(stage);
+  await recipesPublishAndRun(stage);
   await showingEveryFormChangesNothing(stage);
   await anEditorTestsTheDraft(stage);
 };

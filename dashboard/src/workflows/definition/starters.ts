@@ -4,12 +4,34 @@ import type { Definition, StepDefinition, StepKind } from "../../api/workflows";
 import { GREETING } from "../../editor/wording/channels";
 
 const DEFAULTS = { class: "transactional", keep_messages: false };
-const STARTS_AT = "{{ data.starts_at }}";
 
-const reminderBefore = (name: string, before: string): StepDefinition[] => [
-  { name: `${name}_before`, delay: { until: STARTS_AT, before, if_past: "skip" } },
-  { name: `${name}_reminder`, send: { channels: ["email"], template: "appointment_reminder", expires_at: STARTS_AT } },
-];
+// The manual's recipes are starters too. Vite embeds their files in the build.
+const RECIPE_WORKFLOWS = import.meta.glob<Definition>("./*.json", {
+  base: "../../../../examples/recipes/workflows",
+  import: "default",
+  eager: true,
+});
+const RECIPE_TEMPLATE_FILES = import.meta.glob<string>("./*/*", {
+  base: "../../../../examples/recipes/templates",
+  query: "?raw",
+  import: "default",
+  eager: true,
+});
+
+function recipeWorkflow(name: string): Definition {
+  const definition = RECIPE_WORKFLOWS[`./${name}.json`];
+  if (!definition) throw new Error(`examples/recipes has no workflow named ${name}`);
+  return definition;
+}
+
+function recipeTemplates(): Record<string, Files> {
+  const templates: Record<string, Files> = {};
+  for (const [path, text] of Object.entries(RECIPE_TEMPLATE_FILES)) {
+    const [, name = "", file = ""] = path.split("/");
+    (templates[name] ??= {})[file] = text;
+  }
+  return templates;
+}
 
 export const STARTERS: Record<string, Definition> = {
   Onboarding: {
@@ -35,20 +57,11 @@ export const STARTERS: Record<string, Definition> = {
       },
     ],
   },
-  Comment: {
-    description: "Shows a comment in the app at once, and sends one email about those that stay unread.",
-    ...DEFAULTS,
-    steps: [
-      { name: "in_app", send: { channels: ["inbox"], template: "comment" } },
-      { name: "unread", batch: { window: "10m", key: "{{ data.document }}", drop_if: "steps.in_app.seen" } },
-      { name: "mail", send: { channels: ["email"], template: "digest" } },
-    ],
-  },
-  "Appointment reminder": {
-    description: "Reminds a day and an hour before an appointment, and never after it has begun.",
-    ...DEFAULTS,
-    steps: [...reminderBefore("day", "1d"), ...reminderBefore("hour", "1h")],
-  },
+  "Comments and mentions": recipeWorkflow("comment"),
+  "Appointment reminder": recipeWorkflow("appointment"),
+  "Failed payment": recipeWorkflow("dunning"),
+  "Renewal reminder": recipeWorkflow("renewal"),
+  "Incident escalation": recipeWorkflow("incident"),
   "Chat messages": {
     description: "Emails a conversation’s first message at once, and the next ones together.",
     ...DEFAULTS,
@@ -70,12 +83,7 @@ export const STARTERS: Record<string, Definition> = {
 
 /** The templates of `STARTERS` that are not built in. */
 export const STARTER_TEMPLATES: Record<string, Files> = {
-  appointment_reminder: {
-    "meta.toml": 'description = "Reminds of an appointment."\nchannels = ["email"]\nlocale = "en"\n',
-    "subject.txt": "Reminder: {{ title }} on {{ starts_at|date }}\n",
-    "body.md": `${GREETING},\n\n{{ title }} starts on {{ starts_at|datetime }}.\n`,
-    "sample.json": '{\n  "title": "Haircut",\n  "starts_at": "2026-12-01T14:00:00Z"\n}\n',
-  },
+  ...recipeTemplates(),
   onboarding_welcome: {
     "meta.toml": 'description = "Welcomes a new user."\nchannels = ["email"]\nlocale = "en"\n',
     "subject.txt": "Your account is ready\n",
