@@ -112,6 +112,7 @@ async fn measure(name: &str, plan: &BenchPlan, report: &mut Report) -> Result<()
         "history-memory" => memory::measure_with_history(plan, report).await,
         "search" => search::measure(plan, report).await,
         "fan-out" => workflows::latency::measure_fan_out_beside_codes(plan, report).await,
+        "fan-out-regression" => workflows::fan_out_regression::measure(plan, report).await,
         "fairness" => workflows::fairness::measure(plan, report).await,
         "device-import" => people::measure_device_import(plan, report).await,
         "selection" => broadcast::selection::measure(plan, report).await,

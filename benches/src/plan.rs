@@ -10,7 +10,7 @@ use crate::stores::StoreKind;
 use crate::workload::Workload;
 
 /// The benchmark names, in the order in which they run.
-const BENCHMARKS: [&str; 29] = [
+const BENCHMARKS: [&str; 30] = [
     "bullmq",
     "regression",
     "instructions",
@@ -27,6 +27,7 @@ const BENCHMARKS: [&str; 29] = [
     "broadcast",
     "workflows",
     "fan-out",
+    "fan-out-regression",
     "fairness",
     "streams",
     "idle",

@@ -2,6 +2,7 @@
 
 pub(crate) mod fairness;
 mod fan_out;
+pub(crate) mod fan_out_regression;
 mod fill;
 pub(crate) mod latency;
 pub(crate) mod node;
