@@ -1,5 +1,6 @@
 //! Decodes stored JSON, and tells a record that a newer version wrote from a corrupt one. A node must neither rewrite
-//! nor act on a record that it understands only in part (see `docs/decisions/0056-formats-that-can-grow.md`).
+//! nor act on a record that it understands only in part (see
+//! `docs/decisions/formats.md#a-node-keeps-a-newer-record-and-waits`).
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! The due queues of the record store. The design is in `docs/decisions/0087-fair-workflow-queues.md`.
+//! The due queues of the record store. The design is in
+//! `docs/decisions/workflows.md#tenants-take-turns-in-three-tiers`.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

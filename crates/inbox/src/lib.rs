@@ -1,5 +1,5 @@
-//! In-app inboxes (see `docs/decisions/0064-inbox-records.md`). Every fallible operation fails with a
-//! `StoreError` and is safe to retry.
+//! In-app inboxes (see `docs/decisions/inbox.md#an-inbox-is-one-partition-of-records`). Every fallible operation fails
+//! with a `StoreError` and is safe to retry.
 
 mod documents;
 mod inboxes;

@@ -1,5 +1,5 @@
 //! Copies published definitions from one of a tenant's environments to another. The design is in
-//! `docs/decisions/0073-drafts-and-promotion.md`.
+//! `docs/decisions/workflows.md#a-promotion-stores-no-progress`.
 
 mod environment;
 mod error;

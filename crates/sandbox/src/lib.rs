@@ -1,5 +1,5 @@
 //! Runs work whose cost a tenant controls in child processes, which are killed when they exceed their CPU time or
-//! memory. The design is in `docs/decisions/0059-sandbox.md`.
+//! memory. The design is in `docs/decisions/templates.md#untrusted-jobs-run-in-child-processes`.
 //!
 //! A [`Job`] is a pure function with serializable input and output. [`Sandbox`] is the server's side, and
 //! [`child::run`] is the child's `main`.

@@ -1,7 +1,7 @@
 //! The history store, for finished notifications, and the record store, in Postgres 14 or later.
 //!
 //! Every call is one transaction and leaves no session state, so PgBouncer in transaction mode works. The tables are
-//! described in `migrations/`, and the design in `docs/decisions/0053-postgres-history-store.md`.
+//! described in `migrations/`, and the design in `docs/decisions/history.md#history-is-partitioned-by-expiry`.
 
 mod attachments;
 mod changes;

@@ -1,5 +1,5 @@
-//! Postgres's side of the mirror of permanent data (`docs/decisions/0089-mirror.md`). Every method fails if the database
-//! is unavailable, and is safe to retry.
+//! Postgres's side of the mirror of permanent data (`docs/decisions/recovery.md#postgres-mirrors-permanent-data`).
+//! Every method fails if the database is unavailable, and is safe to retry.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! Copies a stopped installation to another store, or its records to the history database. The design is in
-//! `docs/decisions/0065-store-copy.md`.
+//! `docs/decisions/formats.md#a-store-is-copied-offline`.
 
 mod abandon;
 mod checks;

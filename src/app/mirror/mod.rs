@@ -1,6 +1,6 @@
 //! Keeps the latest value of everything permanent in Redis in the history database. Each store records how far the
 //! mirror has come, so whichever goes back is brought up to date from the other. The design is in
-//! `docs/decisions/0089-mirror.md`.
+//! `docs/decisions/recovery.md#postgres-mirrors-permanent-data`.
 
 mod fill;
 mod idle;

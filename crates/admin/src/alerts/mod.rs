@@ -1,6 +1,6 @@
 //! Alerts operators once when an incident starts and once when it ends, however many nodes detect it. Does not
-//! depend on the accept path or the engine, since those may be what is failing. See `docs/decisions/0029` for the
-//! rationale.
+//! depend on the accept path or the engine, since those may be what is failing. See
+//! `docs/decisions/operations.md#alerts-bypass-the-engine` for the rationale.
 
 pub mod ledger;
 mod send;

@@ -1,5 +1,6 @@
 //! Crypto-shredding for actors. Other people's notifications hold an actor only as ciphertext under that actor's own
-//! key, so deleting the key erases every copy, wherever it has moved (see `docs/decisions/0066-people.md`).
+//! key, so deleting the key erases every copy, wherever it has moved (see
+//! `docs/decisions/people.md#actors-are-erased-by-deleting-a-key`).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -1,7 +1,7 @@
 //! The change log: the changes to consent and access that restoring a backup must not undo.
 //!
 //! The live store appends each entry in the same write as its change. Entries then move to the history store. The design
-//! is in `docs/decisions/0061-change-log.md`.
+//! is in `docs/decisions/recovery.md#a-change-log-outlives-a-restore`.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! Bulk export and import, for copying a store that no node is using. The design is in
-//! `docs/decisions/0065-store-copy.md`.
+//! `docs/decisions/formats.md#a-store-is-copied-offline`.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Asks a store what is due and what has changed, on behalf of all workers. The design is in
-//! `docs/decisions/0100-one-probe.md`.
+//! `docs/decisions/cost.md#one-probe-replaces-polling`.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Measures bounce classification against a collection of real bounces that is kept outside the repository.
-//! docs/decisions/0041-own-bounce-classifier.md has the commands and defines the figures.
+//! docs/decisions/email.md#accuracy has the commands and defines the figures.
 
 use std::collections::BTreeMap;
 use std::path::Path;

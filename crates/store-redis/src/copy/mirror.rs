@@ -1,4 +1,5 @@
-//! Redis's side of the mirror of permanent data (`docs/decisions/0089-mirror.md`). Each hash slot is a partition.
+//! Redis's side of the mirror of permanent data (`docs/decisions/recovery.md#postgres-mirrors-permanent-data`). Each
+//! hash slot is a partition.
 
 use std::time::Duration;
 

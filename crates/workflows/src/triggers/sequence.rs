@@ -2,7 +2,8 @@
 //!
 //! One record per workflow and cancel key holds the highest sequence. A trigger is stored first and reads that record
 //! second. A cancellation writes the record first and lists the triggers second. So whichever order they arrive in, one
-//! of the two sees the other. The design is in `docs/decisions/0095-reminders.md`.
+//! of the two sees the other. The design is in
+//! `docs/decisions/workflows.md#replacements-store-first-and-compare-second`.
 
 use std::time::Duration;
 
