@@ -12,6 +12,7 @@ use belfry_request::{closed_sets, rules};
 use belfry_templates::inputs::Destinations;
 
 use super::request::NewNotification;
+use super::stored_recipients::StoredRecipients;
 
 /// Whether the problem is that the recipient has no address on a channel.
 #[must_use]
@@ -47,6 +48,8 @@ pub fn missing_provider(pointer: impl Into<String>, channels: &[ChannelKind]) ->
 #[derive(Clone, Copy)]
 pub struct Addressing<'a> {
     pub to: &'a Destinations,
+    /// The stored recipients that the request names.
+    pub recipients: &'a StoredRecipients,
     pub policy: &'a Policy,
     pub environment: &'a str,
 }
@@ -169,7 +172,7 @@ fn select_named_channels(
             let reason = if lacks_address { ChannelSkipReason::NoAddress } else { ChannelSkipReason::NoProvider };
             skipped.insert(name.to_owned(), reason);
         } else if lacks_address && problems.permanent.iter().all(|problem| !problem.pointer.starts_with("/to")) {
-            report_missing_address(pointer(), requested_channels, to, hint(), problems);
+            report_missing_address(pointer(), requested_channels, addressing, hint(), problems);
             // Select the channel anyway, so that its content is still validated.
             channels.extend(requested_channels.first());
         } else if is_unusable && !lacks_address {
@@ -192,19 +195,22 @@ fn select_named_channels(
 fn report_missing_address(
     pointer: String,
     channels: &[ChannelKind],
-    to: &Destinations,
+    addressing: Addressing<'_>,
     hint: &str,
     problems: &mut Problems,
 ) {
+    let to = addressing.to;
     let hint = [crate::push::selection_hint(to, channels), hint].concat();
-    match to.recipient {
-        Some(_) => {
-            let missing = if channels.iter().any(|channel| channel.has_destinations()) {
-                "destination for it, or only ones for other brands"
+    match &to.recipient {
+        Some(id) => {
+            let cause = if addressing.recipients.person(id).is_none() {
+                "no recipient is stored with this id: it was never created, or it was deleted"
+            } else if channels.iter().any(|channel| channel.has_destinations()) {
+                "the stored recipient has no destination for it, or only ones for other brands"
             } else {
-                "usable address for it"
+                "the stored recipient has no usable address for it"
             };
-            let detail = format!("has no address in /to, and the stored recipient has no {missing}{hint}");
+            let detail = format!("has no address in /to, and {cause}{hint}");
             problems.add_transient(FieldProblem::new(pointer, detail).with_kind(ProblemKind::MissingAddress));
         }
         None => problems.add_permanent(

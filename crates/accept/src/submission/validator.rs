@@ -221,7 +221,8 @@ impl<'c, 'n, 'a> RequestValidator<'c, 'n, 'a> {
             return channels::ChannelSelection::default();
         }
         let environment = &self.context.request_context.caller.environment;
-        let addressing = channels::Addressing { to, policy: self.context.policy, environment };
+        let recipients = self.context.request_context.recipients;
+        let addressing = channels::Addressing { to, recipients, policy: self.context.policy, environment };
         let selection = channels::select_channels(&mut self.request, class, escalation, addressing, &mut self.problems);
         if class.is_some_and(|class| self.is_held(&class.name, &selection.channels)) {
             return channels::ChannelSelection::default();

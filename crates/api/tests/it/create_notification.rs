@@ -392,3 +392,17 @@ async fn partial_sends_on_the_channels_with_an_address_and_reports_the_others() 
     body["to"] = json!({"email": "ann@example.com"});
     assert_eq!(app.send("nothing-left", &body).await.error_pointers(), ["/channels/0", "/channels/1"]);
 }
+
+#[tokio::test]
+async fn a_missing_address_says_whether_the_recipient_is_stored() {
+    let app = TestApp::new().await;
+    let stored = app.request(Method::PUT, "/v1/recipients/ann").json(&json!({"name": "Ann"})).send().await;
+    assert!(stored.status.is_success(), "{}", stored.text);
+    for (id, cause) in [("ann", "the stored recipient has no usable address"), ("bob", "no recipient is stored")] {
+        let request =
+            json!({"class": "receipt", "to": {"recipient": id}, "channels": ["email"], "template": "welcome"});
+        let response = app.send(id, &request).await;
+        assert_eq!(response.error_pointers(), ["/channels/0"]);
+        assert!(response.text.contains(cause), "{}", response.text);
+    }
+}
