@@ -11,7 +11,7 @@ use belfry_core::text::suggestions::closest_match;
 use belfry_directory::categories::Catalog;
 use belfry_domain::ChannelKind;
 use belfry_domain::engagement::Tracked;
-use belfry_domain::workflow::{DefinitionError, SendStep, Step, StepKind, Workflow};
+use belfry_domain::workflow::{DefinitionError, Delay, SendStep, Step, StepKind, Workflow};
 use belfry_request::fields::{FieldProblem, ProblemKind};
 
 use crate::definitions::category_classes;
@@ -33,7 +33,7 @@ pub async fn step_warnings(
     let workflow = workflow.clone().with_classes(&classes);
     let mut warnings = provider_warnings(&catalog.policy, &workflow);
     warnings.extend(skipped_delay_warnings(&workflow));
-    warnings.extend(workflow.reminders_without_expiry().map(late_reminder_warning));
+    warnings.extend(workflow.reminders_without_expiry().filter_map(|step| late_reminder_warning(&workflow, step)));
     for step in &workflow.steps {
         warnings.extend(workflow.steps.iter().filter_map(|source| tracking_warning(catalog, step, source)));
         if let StepKind::Send(send) = &step.kind {
@@ -127,11 +127,16 @@ pub(crate) fn skipped_delay_warnings(workflow: &Workflow) -> Vec<FieldProblem> {
     workflow.delays_that_skip_a_delay().map(|step| warning(step, "delay/if_past", problem.to_owned())).collect()
 }
 
-/// `if_past` is checked when a run reaches the delay, so it does not stop a reminder whose worker wakes late.
-fn late_reminder_warning(step: &Step) -> FieldProblem {
+/// `if_past` is checked when a run reaches the delay, so it does not stop a reminder whose worker wakes late. A step
+/// whose delay has `after` gets no warning, because it is meant to follow its event.
+fn late_reminder_warning(workflow: &Workflow, step: &Step) -> Option<FieldProblem> {
+    let delay = workflow.steps.iter().take_while(|earlier| earlier.name != step.name).last()?;
+    if matches!(&delay.kind, StepKind::Delay(Delay::Until { after, .. }) if !after.is_zero()) {
+        return None;
+    }
     let problem = "is missing, so after an outage this reminder can be sent after its event; set it to the time of the \
                    event, such as the delay's `until`";
-    warning(step, "send/expires_at", problem.to_owned())
+    Some(warning(step, "send/expires_at", problem.to_owned()))
 }
 
 /// Returns the channels that a step names, else those of its class's escalation, else those of its class.

@@ -235,6 +235,8 @@ async fn a_reminder_without_an_expiry_gets_a_warning() {
         send("today", "email", "welcome"),
         json!({"name": "end", "delay": {"until": STARTS_AT, "after": "1h"}}),
         send("thanks", "email", "welcome"),
+        json!({"name": "week", "delay": {"until": STARTS_AT, "after": "7d", "if_past": "skip"}}),
+        send("survey", "email", "welcome"),
     ];
     let harness = Harness::new(&steps).await;
     let current = harness.service.definitions.get(&owner(), WORKFLOW).await.unwrap().unwrap();
