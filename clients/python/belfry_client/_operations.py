@@ -119,11 +119,15 @@ def withdraw(
     idempotency_key: str | None = None,
     workflow: str | None = None,
     cancel_key: str | None = None,
+    sequence: int | None = None,
     key: str | None = None,
 ) -> Call[models.Withdrawal]:
-    """Removes one request's messages from every inbox, and cancels its runs and unsent messages."""
+    """Removes one request's messages from every inbox, and cancels its runs and unsent messages.
+
+    With `cancel_key`, `sequence` selects the triggers with the same or a lower one, whenever they arrive.
+    """
     ids = {"notification": notification, "trigger": trigger, "idempotency_key": idempotency_key}
-    body = json_body({**ids, "workflow": workflow, "cancel_key": cancel_key})
+    body = json_body({**ids, "workflow": workflow, "cancel_key": cancel_key, "sequence": sequence})
     return Call("POST", "/v1/withdrawals", json_as(models.Withdrawal.from_dict), body, key=key)
 
 

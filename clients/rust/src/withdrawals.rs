@@ -18,6 +18,13 @@ pub enum WithdrawalTarget<'a> {
         workflow: &'a str,
         cancel_key: &'a str,
     },
+    /// The cancel key's triggers with the same or a lower `sequence`, even those that arrive later. Those with a higher
+    /// one are spared.
+    CancelKeyThrough {
+        workflow: &'a str,
+        cancel_key: &'a str,
+        sequence: i64,
+    },
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -48,6 +55,9 @@ impl Client {
             WithdrawalTarget::IdempotencyKey(key) => json!({ "idempotency_key": key }),
             WithdrawalTarget::CancelKey { workflow, cancel_key } => {
                 json!({ "workflow": workflow, "cancel_key": cancel_key })
+            }
+            WithdrawalTarget::CancelKeyThrough { workflow, cancel_key, sequence } => {
+                json!({ "workflow": workflow, "cancel_key": cancel_key, "sequence": sequence })
             }
         };
         self.call(&Request::new(Method::POST, &["withdrawals"]).repeatable().json(&body)).await?.json()

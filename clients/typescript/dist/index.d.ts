@@ -82,7 +82,10 @@ export declare class Belfry extends CatalogMethods {
         recipients?: string[];
         sequence?: number;
     }): Promise<Schemas["WorkflowCancellation"]>;
-    /** Removes one request's messages from every inbox, and cancels its runs and unsent messages. */
+    /**
+     * Removes one request's messages from every inbox, and cancels its runs and unsent messages. With `cancel_key`,
+     * `sequence` selects the triggers with the same or a lower one, whenever they arrive.
+     */
     withdraw(body: Schemas["NewWithdrawal"], options?: ActionOptions): Promise<Schemas["Withdrawal"]>;
     /** Also throws `not_found` if the trigger is in another region: see `at`. */
     readTrigger(id: string, { signal }?: CallOptions): Promise<Trigger>;

@@ -2308,8 +2308,8 @@ export interface paths {
         };
         /**
          * List settings
-         * @description Returns every provider, channel, sender, environment, class, cap and alert target, `http.public_url` and
-         *     `outbox.fallback`, wherever it is set.
+         * @description Returns every provider, channel, sender, environment, class, cap and alert target, `http.public_url`,
+         *     `http.cors_origins` and `outbox.fallback`, wherever it is set.
          *     Secrets are never returned. Requires an operator key.
          */
         get: operations["settings"];
@@ -2384,6 +2384,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/settings/senders/{name}/check": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Check a sender's DNS records
+         * @description Looks up the sender's `dns_records` from this node, which takes 9 seconds at most. The result is not stored, and does
+         *     not affect sending. Requires an operator key.
+         */
+        post: operations["check_sender"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/settings/{section}/{name}": {
         parameters: {
             query?: never;
@@ -2398,8 +2419,9 @@ export interface paths {
         get: operations["setting"];
         /**
          * Create or replace a setting
-         * @description Replaces the entry's stored keys; `http/public_url` and `outbox/fallback` take `{"value": …}`. A secret that is left out is kept, unless
-         *     a URL or certificate changes, and `null` removes it. A channel's first provider is used at once. The response is sent
+         * @description Replaces the entry's stored keys; `http/public_url`, `http/cors_origins` and `outbox/fallback` take `{"value": …}`.
+         *     A secret that is left out is kept, unless a URL or certificate changes, and `null` removes it. A new `web_push`
+         *     provider without a `vapid_key` gets a generated one. A channel's first provider is used at once. The response is sent
          *     when every node has the change, or after 5 seconds. Safe to repeat. Requires an operator key.
          */
         put: operations["put_setting"];
@@ -2913,6 +2935,9 @@ export interface paths {
          *     cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if the withdrawal
          *     covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a request that is
          *     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+         *
+         *     With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late or often it
+         *     arrives, it leaves the runs and messages of triggers with a higher one.
          */
         post: operations["withdraw_messages"];
         delete?: never;
@@ -4104,6 +4129,21 @@ export interface components {
             type: string;
             value: string;
         };
+        DnsRecordCheck: {
+            /** @description What was found and what to do, in full sentences. */
+            detail: string;
+            name: string;
+            /** @description The first four TXT records that are published at the name, each cut to 1,024 characters. */
+            published: string[];
+            /** @description `dkim` or `dmarc`. */
+            purpose: string;
+            status: components["schemas"]["DnsStatus"];
+        };
+        /**
+         * @description Whether a record is published. Any single DMARC policy counts as `found`, and `unknown` means that the lookup failed.
+         * @enum {string}
+         */
+        DnsStatus: "found" | "missing" | "different" | "unknown";
         /** @description The combined result of a recipient's preferences and the defaults, for one class or category. */
         EffectivePreference: {
             category: string;
@@ -5714,6 +5754,12 @@ export interface components {
             /** @description The `Idempotency-Key` of a trigger, or of a notification without `unique`, in this API key's namespace. */
             idempotency_key?: string;
             notification?: string;
+            /**
+             * Format: int64
+             * @description With `cancel_key`: selects the triggers with the same or a lower `sequence`, even those that arrive later,
+             *     and spares those with a higher one. Triggers without a `sequence` are still selected by their arrival.
+             */
+            sequence?: number;
             /** @description The id of a workflow's trigger or of a topic notification. */
             trigger?: string;
             workflow?: string;
@@ -6778,6 +6824,12 @@ export interface components {
             /** @description The token from the message payload. */
             token: string;
         };
+        SenderCheck: {
+            /** @description Whether every record was found. */
+            ok: boolean;
+            /** @description One for each of the sender's `dns_records`. */
+            records: components["schemas"]["DnsRecordCheck"][];
+        };
         /** @description The workflow step that created a notification. */
         SendingStep: {
             /** @description The workflow's name, or `@topic` for a topic notification. */
@@ -6832,7 +6884,7 @@ export interface components {
             /** @description For `If-Match`. Absent if nothing is stored. */
             etag?: string;
             name: string;
-            /** @description Why this node cannot apply the stored entry. Its messages wait, unless it is an alert target. */
+            /** @description Why this node cannot apply the stored entry. Its messages wait, unless it is an alert target or the CORS origins. */
             problem?: string;
             /** @description The file or environment variable that makes the whole entry read-only. */
             read_only?: string;
@@ -6850,6 +6902,8 @@ export interface components {
             stored: Record<string, unknown>;
             /** @description The values in effect, without secrets. */
             values: Record<string, unknown>;
+            /** @description A Web Push provider's public key, which a page passes to `pushManager.subscribe` as `applicationServerKey`. */
+            vapid_public_key?: string;
         };
         SettingWarning: {
             key: string;
@@ -14551,6 +14605,40 @@ export interface operations {
             503: components["responses"]["store_unavailable-busy.metered"];
         };
     };
+    check_sender: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The result, also if a lookup failed. */
+            200: {
+                headers: {
+                    RateLimit: components["headers"]["RateLimit"];
+                    "RateLimit-Policy": components["headers"]["RateLimit-Policy"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SenderCheck"];
+                };
+            };
+            400: components["responses"]["bad_parameter.metered"];
+            401: components["responses"]["unauthenticated"];
+            403: components["responses"]["forbidden.metered"];
+            404: components["responses"]["not_found.metered"];
+            405: components["responses"]["method_not_allowed"];
+            406: components["responses"]["not_acceptable"];
+            415: components["responses"]["unsupported_encoding.metered"];
+            429: components["responses"]["rate_limited.metered"];
+            500: components["responses"]["internal.metered"];
+            503: components["responses"]["store_unavailable.metered"];
+        };
+    };
     setting: {
         parameters: {
             query?: never;
@@ -14562,7 +14650,7 @@ export interface operations {
                  */
                 section: string;
                 /**
-                 * @description The entry's name. In `http`, it is `public_url`, and in `outbox`, `fallback`.
+                 * @description The entry's name. In `http`, it is `public_url` or `cors_origins`, and in `outbox`, `fallback`.
                  * @example main
                  */
                 name: string;
@@ -14614,7 +14702,7 @@ export interface operations {
                  */
                 section: string;
                 /**
-                 * @description The entry's name. In `http`, it is `public_url`, and in `outbox`, `fallback`.
+                 * @description The entry's name. In `http`, it is `public_url` or `cors_origins`, and in `outbox`, `fallback`.
                  * @example main
                  */
                 name: string;
@@ -14683,7 +14771,7 @@ export interface operations {
                  */
                 section: string;
                 /**
-                 * @description The entry's name. In `http`, it is `public_url`, and in `outbox`, `fallback`.
+                 * @description The entry's name. In `http`, it is `public_url` or `cors_origins`, and in `outbox`, `fallback`.
                  * @example main
                  */
                 name: string;

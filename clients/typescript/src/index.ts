@@ -233,7 +233,10 @@ export class Belfry extends CatalogMethods {
     return unwrap(await this.api.POST("/v1/workflows/{name}/cancel", { params: { path: { name: workflow } }, body, ...withKey(options) }));
   }
 
-  /** Removes one request's messages from every inbox, and cancels its runs and unsent messages. */
+  /**
+   * Removes one request's messages from every inbox, and cancels its runs and unsent messages. With `cancel_key`,
+   * `sequence` selects the triggers with the same or a lower one, whenever they arrive.
+   */
   async withdraw(body: Schemas["NewWithdrawal"], options: ActionOptions = {}): Promise<Schemas["Withdrawal"]> {
     return unwrap(await this.api.POST("/v1/withdrawals", { body, ...withKey(options) }));
   }

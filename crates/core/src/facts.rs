@@ -1,5 +1,6 @@
 //! The facts that the live store keeps in case the history database loses them. Each is stored before it is applied, and
-//! is safe to apply again at any time. The design is in `docs/decisions/0090-postgres-went-back.md`.
+//! is safe to apply again at any time. The design is in
+//! `docs/decisions/recovery.md#facts-are-replayed-when-postgres-loses-writes`.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -38,6 +39,9 @@ pub enum Fact {
     Withdrawal {
         key: Key,
         through: UnixMs,
+        /// If set, it decides instead of `through` for the triggers that have a sequence. Needs store format 0.5.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        sequence: Option<i64>,
     },
     MessagesWithdrawn {
         inbox: Key,

@@ -20,8 +20,7 @@ class Comment:
 def comment_changed(belfry: Belfry, comment: Comment) -> None:
     cancel_key = f"comment-{comment.id}"
     if comment.status == "deleted":
-        belfry.cancel_workflow("comment", cancel_key, sequence=comment.version)
-        belfry.withdraw(workflow="comment", cancel_key=cancel_key)
+        belfry.withdraw(workflow="comment", cancel_key=cancel_key, sequence=comment.version)
         return
     belfry.trigger(
         "comment",

@@ -15,8 +15,7 @@ export interface Comment {
 export async function commentChanged(belfry: Belfry, comment: Comment): Promise<void> {
   const cancelKey = `comment-${comment.id}`;
   if (comment.status === "deleted") {
-    await belfry.cancelWorkflow("comment", cancelKey, { sequence: comment.version });
-    await belfry.withdraw({ workflow: "comment", cancel_key: cancelKey });
+    await belfry.withdraw({ workflow: "comment", cancel_key: cancelKey, sequence: comment.version });
     return;
   }
   await belfry.trigger("comment", `${cancelKey}/${comment.version}`, {

@@ -146,6 +146,28 @@ fn sequence(api: &Api, round: usize) {
     }
 }
 
+/// Round 0 fills an inbox from the sequences 0 to 3, and each round withdraws one more of them. It is not in [`KINDS`],
+/// because its last trigger keeps the highest sequence for longer than the test of expiry waits.
+fn message_sequence(api: &Api, round: usize) {
+    if round == 0 {
+        let meta = "description = 'A bell'\nchannels = ['inbox']\nlocale = 'en'\n";
+        let files = json!({"meta.toml": meta, "push.json": r#"{"title": "Hello"}"#});
+        let saved = api.call("PUT /v1/templates/bell", json!({"files": files}));
+        api.call("POST /v1/templates/bell/publish", json!({"version": saved["version"]}));
+        let steps = json!([{"name": "bell", "send": {"template": "bell", "channels": ["inbox"]}}]);
+        api.call("PUT /v1/workflows/bell", json!({"class": "receipt", "steps": steps}));
+        for number in 0..4 {
+            let request =
+                json!({"to": {"recipients": ["yuri"]}, "cancel_key": "k", "replace": true, "sequence": number});
+            api.with_idempotency_key(&format!("bell-{number}")).call("POST /v1/workflows/bell/trigger", request);
+            api.wait_for_value("/v1/inbox/yuri", "/unread", number + 1);
+        }
+    }
+    let withdrawal = json!({"workflow": "bell", "cancel_key": "k", "sequence": round});
+    api.with_idempotency_key(&format!("withdrawal-{round}")).call("POST /v1/withdrawals", withdrawal);
+    assert_eq!(api.get("/v1/inbox/yuri")["unread"], 3 - round, "round {round}");
+}
+
 /// Round 0 prepares a broadcast for each round, and then gives its recipient's id to someone else.
 fn deletion_note(api: &Api, round: usize) {
     let request =
@@ -396,10 +418,14 @@ fn every_kind_survives_a_rotation_two_copies_and_a_restore() {
     let mut installation = open(Store::Sqlite);
     let api = start_with_workflow(&mut installation);
     check_every_kind(&api, 0);
+    message_sequence(&api, 0);
     let badge = send_badge(&api);
-    check_every_kind(&rotate_and_copy_to_redis(&mut installation, TODAY), 1);
+    let api = rotate_and_copy_to_redis(&mut installation, TODAY);
+    check_every_kind(&api, 1);
+    message_sequence(&api, 1);
     let api = reshard_and_restore(&mut installation, TODAY);
     check_every_kind(&api, 2);
+    message_sequence(&api, 2);
     let new_key = SealingKey::new(format!("vault{NEW_KEY}").as_bytes());
     let count = new_key.open_bytes(&read_document(&installation, badge).unwrap()).unwrap();
     assert!(String::from_utf8_lossy(&count).contains(BADGE));

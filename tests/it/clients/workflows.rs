@@ -39,6 +39,9 @@ fn the_client_subscribes_triggers_reads_and_cancels() {
         assert_eq!(client.cancel_workflow("reminder", "42", None).await.unwrap().runs_cancelled, 1);
         let target = belfry_client::WithdrawalTarget::CancelKey { workflow: "reminder", cancel_key: "42" };
         assert!(client.withdraw(target).await.unwrap().done);
+        let target =
+            belfry_client::WithdrawalTarget::CancelKeyThrough { workflow: "reminder", cancel_key: "42", sequence: 1 };
+        assert!(client.withdraw(target).await.unwrap().done);
         assert_eq!(client.read_run(&run.id).await.unwrap().state, "cancelled");
         let notification = json!({"class": "receipt", "template": "order_shipped", "data": {"order": 42}});
         assert_eq!(client.notify_topic("buyers", "news", &notification).await.unwrap().workflow, "@topic");

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::Owner;
+use belfry_core::store_format::StoreFormat;
 use belfry_domain::NotificationId;
 use belfry_domain::workflow::TriggerId;
 use belfry_inbox::{RecordInboxes, WithdrawalScope};
@@ -12,7 +13,7 @@ use belfry_request::fields::Problems;
 use belfry_request::object::request;
 use belfry_service::deliveries::cancel::StopCounts;
 use belfry_service::inbox::Withdrawn;
-use belfry_workflows::triggers::cancel_key_source;
+use belfry_workflows::triggers::{CancelRequest, cancel_key_source};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -36,6 +37,9 @@ request! {
         workflow: Option<String> = text(MAX_NAME_CHARS),
         /// Selects the workflow's triggers that were accepted with this key before the withdrawal.
         cancel_key: Option<String> = text(MAX_NAME_CHARS),
+        /// With `cancel_key`: selects the triggers with the same or a lower `sequence`, even those that arrive later,
+        /// and spares those with a higher one. Triggers without a `sequence` are still selected by their arrival.
+        sequence: Option<i64> = integer(),
     }
 }
 
@@ -83,6 +87,9 @@ impl NewWithdrawal {
         if problems.is_empty() && selectors.into_iter().filter(|is_set| *is_set).count() != 1 {
             problems.add("", "must have exactly one of notification, trigger, idempotency_key and cancel_key");
         }
+        if problems.is_empty() && self.sequence.is_some() && self.cancel_key.is_none() {
+            problems.add("/sequence", "needs `workflow` and `cancel_key`, because it orders that key's triggers");
+        }
         Some(self)
     }
 
@@ -110,18 +117,24 @@ async fn withdraw_by_cancel_key(
     attempt: &Attempt,
     owner: &Owner,
     workflow: &str,
-    cancel_key: String,
+    request: CancelRequest,
 ) -> Result<Withdrawn, Problem> {
     let inboxes = record_inboxes(api).await?;
     let cancellations = &api.deps.workflows.cancellations;
-    let triggers = api.call_store("inbox", cancellations.select(owner, workflow, &cancel_key)).await?;
-    // Messages outlast their triggers, so they are selected by the time at which those were accepted.
+    if request.sequence.is_some() {
+        api.require_format(StoreFormat::V0_5, "sequence").await?;
+        api.call_store("inbox", cancellations.store_sequence(owner, workflow, &request)).await?;
+    }
+    let triggers = api.call_store("inbox", cancellations.select(owner, workflow, &request.cancel_key)).await?;
+    // Messages outlast their triggers, so they are selected by the sequence or time of acceptance that they carry.
     let (triggers, until) = attempt.select(api, "triggers", (triggers, api.deps.clock.now())).await?;
-    let source = cancel_key_source(owner, workflow, &cancel_key);
-    let is_finished =
-        api.call_store("inbox", inboxes.withdraw(owner, source, WithdrawalScope::RequestsUntil(until))).await?;
+    // The triggers go first. After a crash between the two, one of them could otherwise still share a batch with a
+    // later trigger, whose message the inbox would then keep out.
     let messages =
-        api.call_store("inbox", cancellations.withdraw_selected(owner, workflow, cancel_key, triggers)).await?;
+        api.call_store("inbox", cancellations.withdraw_selected(owner, workflow, &request, triggers)).await?;
+    let source = cancel_key_source(owner, workflow, &request.cancel_key);
+    let scope = WithdrawalScope::RequestsUntil { until, sequence: request.sequence };
+    let is_finished = api.call_store("inbox", inboxes.withdraw(owner, source, scope)).await?;
     Ok(Withdrawn { is_finished, messages })
 }
 
@@ -131,6 +144,9 @@ async fn withdraw_by_cancel_key(
 /// cancels its runs, and its unsent messages on every channel. A batch's message is withdrawn only if the withdrawal
 /// covers all of its items. An unknown id is not an error, and also keeps out the inbox messages of a request that is
 /// accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers later triggers.
+///
+/// With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late or often it
+/// arrives, it leaves the runs and messages of triggers with a higher one.
 #[utoipa::path(
     post,
     path = "/v1/withdrawals",
@@ -147,8 +163,9 @@ pub(crate) async fn withdraw(
     request: Request,
 ) -> Result<Json<Withdrawal>, Problem> {
     let withdrawn = match api.parse_fields(request, NewWithdrawal::validate).await? {
-        NewWithdrawal { workflow: Some(workflow), cancel_key: Some(cancel_key), .. } => {
-            withdraw_by_cancel_key(&api, &attempt, &auth.caller.owner(), &workflow, cancel_key).await?
+        NewWithdrawal { workflow: Some(workflow), cancel_key: Some(cancel_key), sequence, .. } => {
+            let request = CancelRequest { cancel_key, recipients: None, sequence };
+            withdraw_by_cancel_key(&api, &attempt, &auth.caller.owner(), &workflow, request).await?
         }
         by_id => api.call_store("inbox", by_id.apply(&api, record_inboxes(&api).await?, &auth.caller)).await?,
     };

@@ -73,6 +73,7 @@ mod test_dashboard;
 mod test_tracker;
 mod topic_audiences;
 mod topics;
+mod withdrawal_order;
 mod wording;
 mod workflow_authoring;
 mod workflow_definitions;

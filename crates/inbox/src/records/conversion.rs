@@ -81,8 +81,11 @@ fn merge(
         } else if let (None, Some(message)) =
             (transaction.get(key), messages.iter().find(|message| message.id == entry.id))
         {
-            let sources =
-                MessageSources { keys: vec![withdrawal_key(owner, message.notification.0)], at: message.created_at };
+            let sources = MessageSources {
+                keys: vec![withdrawal_key(owner, message.notification.0)],
+                at: message.created_at,
+                sequence: None,
+            };
             withdrawn.extend(transaction.is_withdrawn(&sources).then_some(key));
             transaction.push(NewMessage {
                 message: message.clone(),

@@ -15,10 +15,12 @@ impl Inboxes {
     pub async fn replay(&self, fact: &Fact) -> Result<()> {
         let inboxes = &self.records;
         match fact {
-            Fact::Withdrawal { key, through } => inboxes.store_withdrawal(*key, *through).await.map(drop),
+            Fact::Withdrawal { key, through, sequence } => {
+                inboxes.store_withdrawal(*key, *through, *sequence).await.map(drop)
+            }
             Fact::MessagesWithdrawn { inbox, ids } => inboxes.remove_and_block(*inbox, ids).await,
             Fact::PersonErased(person) => {
-                inboxes.store_withdrawal(withdrawal_key(&person.owner, person.actor), person.at).await.map(drop)
+                inboxes.store_withdrawal(withdrawal_key(&person.owner, person.actor), person.at, None).await.map(drop)
             }
             Fact::InboxCleared { inbox, at } => inboxes.clear_until(*inbox, *at).await,
             Fact::Event(_)

@@ -47,6 +47,9 @@ pub(super) struct StoredItem {
     source_keys: Vec<Key>,
     #[serde(rename = "q", default, skip_serializing_if = "is_default")]
     requested_at: Offset,
+    /// Needs store format 0.5.
+    #[serde(rename = "y", skip_serializing_if = "Option::is_none")]
+    sequence: Option<i64>,
     #[serde(rename = "p")]
     position: u32,
     #[serde(rename = "a", default, skip_serializing_if = "is_default")]
@@ -89,6 +92,7 @@ impl From<Item> for StoredItem {
             retry_until: offset(retry_until),
             source_keys: sources.keys,
             requested_at: offset(sources.at),
+            sequence: sources.sequence,
             position,
             added: offset(UnixMs(added.cast_signed())),
             version: offset(UnixMs(message.version.cast_signed())),
@@ -122,7 +126,11 @@ impl From<StoredItem> for Item {
         Self {
             inbox: stored.inbox,
             message,
-            sources: MessageSources { keys: stored.source_keys, at: time(stored.requested_at) },
+            sources: MessageSources {
+                keys: stored.source_keys,
+                at: time(stored.requested_at),
+                sequence: stored.sequence,
+            },
             retry_until: time(stored.retry_until),
             position: stored.position,
             added: time(stored.added).0.cast_unsigned(),

@@ -34,15 +34,37 @@ pub enum WithdrawalScope {
     OneRequest,
     /// The source is a key that later requests may use again.
     EarlierRequests,
-    /// Like `EarlierRequests`, for a withdrawal that began at this time.
-    RequestsUntil(UnixMs),
+    /// Like `EarlierRequests`, for a withdrawal that began at `until`. With `sequence`, the requests that have one are
+    /// selected by it instead of by their time.
+    RequestsUntil { until: UnixMs, sequence: Option<i64> },
+}
+
+/// What the withdrawals with a `sequence` cover. Needs store format 0.5.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+struct SequenceLimit {
+    /// Requests with a higher sequence are not affected.
+    sequence: i64,
+    /// Requests without a sequence are not affected if they are accepted later.
+    through: UnixMs,
+}
+
+impl SequenceLimit {
+    fn covers(self, sources: &MessageSources) -> bool {
+        sources.sequence.map_or(sources.at <= self.through, |sequence| sequence <= self.sequence)
+    }
+
+    fn merge(self, other: Self) -> Self {
+        Self { sequence: self.sequence.max(other.sequence), through: self.through.max(other.through) }
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Withdrawal {
     at: UnixMs,
-    /// Requests that are accepted later are not affected.
+    /// The withdrawals without a `sequence` cover the requests that were accepted until this time. Zero if there is none.
     through: UnixMs,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    by_sequence: Option<SequenceLimit>,
     until: UnixMs,
     /// The last message of an unfinished pass.
     after: Option<Key>,
@@ -50,7 +72,7 @@ pub(super) struct Withdrawal {
 
 impl Withdrawal {
     pub fn covers(&self, sources: &MessageSources) -> bool {
-        sources.at <= self.through
+        sources.at <= self.through || self.by_sequence.is_some_and(|limit| limit.covers(sources))
     }
 
     pub fn due_at(&self, now: UnixMs) -> UnixMs {
@@ -64,23 +86,27 @@ impl RecordInboxes {
     pub async fn withdraw(&self, owner: &Owner, source: Key, scope: WithdrawalScope) -> Result<bool> {
         let key = withdrawal_key(owner, source);
         let at = self.now();
-        let through = match scope {
-            WithdrawalScope::OneRequest => at.plus(REORDERING_WINDOW),
-            WithdrawalScope::EarlierRequests => at,
-            WithdrawalScope::RequestsUntil(through) => through,
+        let (through, sequence) = match scope {
+            WithdrawalScope::OneRequest => (at.plus(REORDERING_WINDOW), None),
+            WithdrawalScope::EarlierRequests => (at, None),
+            WithdrawalScope::RequestsUntil { until, sequence } => (until, sequence),
         };
-        self.records.remember(|| Fact::Withdrawal { key, through }).await?;
-        self.store_withdrawal(key, through).await
+        self.records.remember(|| Fact::Withdrawal { key, through, sequence }).await?;
+        self.store_withdrawal(key, through, sequence).await
     }
 
-    pub(super) async fn store_withdrawal(&self, key: Key, through: UnixMs) -> Result<bool> {
+    pub(super) async fn store_withdrawal(&self, key: Key, through: UnixMs, sequence: Option<i64>) -> Result<bool> {
         let at = self.now();
         let until = at.plus(MIN_LIFETIME.max(Duration::from_secs(self.retention_secs.load(Ordering::Relaxed))));
-        let mut withdrawal = Withdrawal { at, through, until, after: None };
+        let by_sequence = sequence.map(|sequence| SequenceLimit { sequence, through });
+        let through = if by_sequence.is_some() { UnixMs(0) } else { through };
+        let mut withdrawal = Withdrawal { at, through, by_sequence, until, after: None };
         for _ in 0..MAX_WRITE_ATTEMPTS {
             let stored = self.records.get(key).await?;
             if let Some(Tracked { value: Entry::Withdrawal(other), .. }) = &stored {
                 withdrawal.through = withdrawal.through.max(other.through);
+                withdrawal.by_sequence =
+                    withdrawal.by_sequence.into_iter().chain(other.by_sequence).reduce(SequenceLimit::merge);
             }
             let value = Entry::Withdrawal(withdrawal.clone());
             let record = stored.unwrap_or_else(|| Tracked::new(key, value.clone()));

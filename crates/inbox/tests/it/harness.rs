@@ -121,7 +121,7 @@ impl Harness {
         };
         NewMessage {
             message,
-            sources: MessageSources { keys: vec![id(number)], at: now },
+            sources: MessageSources { keys: vec![id(number)], at: now, sequence: None },
             retry_until: now.plus(4 * HOUR),
             collapse: None,
         }

@@ -10,3 +10,4 @@ mod large;
 mod lifetimes;
 mod model;
 mod recovery;
+mod sequences;

@@ -99,8 +99,11 @@ impl InboxProvider {
             version: 0,
         };
         let trigger_sources = notification.workflow.as_ref().and_then(|origin| origin.sources.clone());
-        let sources = trigger_sources
-            .unwrap_or_else(|| MessageSources { keys: vec![notification.id.0], at: notification.created_at });
+        let sources = trigger_sources.unwrap_or_else(|| MessageSources {
+            keys: vec![notification.id.0],
+            at: notification.created_at,
+            sequence: None,
+        });
         // A redrive can repeat the delivery after its expiry.
         let retry_until = outgoing.expires_at.plus(notification.dedup_until.since(notification.created_at));
         let first_due_at = notification.send_at.into_iter().fold(notification.created_at, Ord::max);

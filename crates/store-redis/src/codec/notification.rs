@@ -101,6 +101,9 @@ struct StoredWorkflowOrigin<'a> {
     skipped_channels: Option<Vec<(&'a str, &'a str)>>,
     #[n(4)]
     sources: Option<(Vec<ByteArray<12>>, i64)>,
+    /// The sequence in `sources`. Needs store format 0.5.
+    #[n(5)]
+    sequence: Option<i64>,
 }
 
 #[derive(Encode, Decode)]
@@ -257,6 +260,7 @@ impl<'a> StoredWorkflowOrigin<'a> {
             step: &origin.step,
             skipped_channels,
             sources,
+            sequence: origin.sources.as_ref().and_then(|sources| sources.sequence),
         }
     }
 
@@ -266,6 +270,7 @@ impl<'a> StoredWorkflowOrigin<'a> {
         let sources = self.sources.map(|(keys, at)| MessageSources {
             keys: keys.into_iter().map(|key| Key::from_bytes(key.into())).collect(),
             at: UnixMs(at),
+            sequence: self.sequence,
         });
         Ok(Box::new(WorkflowOrigin {
             name: self.name.to_owned(),

@@ -45,7 +45,11 @@ fn a_notification_keeps_its_workflow_origin() {
         run,
         step: "mail".into(),
         skipped_channels,
-        sources: Some(belfry_domain::inbox::MessageSources { keys: vec![run.0], at: notification.created_at }),
+        sources: Some(belfry_domain::inbox::MessageSources {
+            keys: vec![run.0],
+            at: notification.created_at,
+            sequence: Some(7),
+        }),
     };
     notification.workflow = Some(Box::new(origin));
     let body = written(|out| super::notification::encode_notification_body(&notification, out));

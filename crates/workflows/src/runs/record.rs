@@ -243,13 +243,15 @@ impl ActiveRun {
         if self.items.is_empty() { std::slice::from_ref(&self.trigger) } else { &self.items }
     }
 
-    /// Returns what withdraws the run's inbox messages. For a batch, that is what all of its items have in common.
+    /// Returns what withdraws the run's inbox messages. For a batch, that is what all of its items have in common,
+    /// with their latest time and their highest sequence.
     pub fn message_sources(&self) -> MessageSources {
         let mut key_sets = self.sources().iter().map(|trigger| [Some(trigger.id.0), trigger.cancel_key_list()]);
         let mut keys: Vec<Key> = key_sets.next().into_iter().flatten().flatten().collect();
         key_sets.for_each(|others| keys.retain(|key| others.contains(&Some(*key))));
         let latest = self.sources().iter().map(|trigger| trigger.state.created_at).max();
-        MessageSources { keys, at: latest.unwrap_or(self.trigger.state.created_at) }
+        let sequence = self.sources().iter().filter_map(|trigger| trigger.state.sequence()).max();
+        MessageSources { keys, at: latest.unwrap_or(self.trigger.state.created_at), sequence }
     }
 
     /// Returns how the run is cancelled, if it is. A closed batch's items are frozen, so the run that continues it is

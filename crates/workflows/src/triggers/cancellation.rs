@@ -161,7 +161,8 @@ impl Cancellations {
         self.cancel_listed(list, page, request, Scope::AllRuns).await
     }
 
-    /// Like [`Self::cancel_selected`] for all recipients, and cancels the unsent messages of every workflow.
+    /// Like [`Self::cancel_selected`] for a request without `recipients`, and cancels the unsent messages of every
+    /// workflow.
     ///
     /// # Errors
     /// As [`Self::cancel`].
@@ -169,12 +170,11 @@ impl Cancellations {
         &self,
         owner: &Owner,
         workflow: &str,
-        cancel_key: String,
+        request: &CancelRequest,
         page: Page<Key>,
     ) -> Result<StopCounts> {
-        let list = List::triggers_with_cancel_key(owner, workflow, &cancel_key);
-        let request = CancelRequest { cancel_key, recipients: None, sequence: None };
-        Ok(match self.cancel_listed(list, page, &request, self.scope_with_messages().await?).await? {
+        let list = List::triggers_with_cancel_key(owner, workflow, &request.cancel_key);
+        Ok(match self.cancel_listed(list, page, request, self.scope_with_messages().await?).await? {
             CancelOutcome::Cancelled(counts) => counts.messages(),
             CancelOutcome::Refused(_) => StopCounts::default(),
         })

@@ -3,7 +3,8 @@
 //!
 //! Such triggers are ranked, each above all that it saw before it was stored. Each is stored first and compares ranks
 //! second, so of any two at least one sees the other, and both would cancel the same one. A higher
-//! [`sequence`](super::sequence) wins whatever the ranks. The design is in `docs/decisions/0095-reminders.md`.
+//! [`sequence`](super::sequence) wins whatever the ranks. The design is in
+//! `docs/decisions/workflows.md#replacements-store-first-and-compare-second`.
 
 use std::time::Duration;
 
@@ -100,7 +101,7 @@ impl TriggerState {
         Ok(())
     }
 
-    pub(super) fn sequence(&self) -> Option<i64> {
+    pub(crate) fn sequence(&self) -> Option<i64> {
         self.replacement?.sequence
     }
 

@@ -218,8 +218,12 @@ async fn an_actor_is_erased_from_an_inbox_message_for_as_long_as_it_is_retained(
         completed_actions: [].into(),
         version: 0,
     };
-    let new =
-        NewMessage { message, sources: MessageSources { keys: Vec::new(), at: now }, retry_until: now, collapse: None };
+    let new = NewMessage {
+        message,
+        sources: MessageSources { keys: Vec::new(), at: now, sequence: None },
+        retry_until: now,
+        collapse: None,
+    };
     let ann = RecipientRef { owner: owner(), recipient: "ann".into() };
     inboxes.add(&ann, &new, 9, &|| true).await.unwrap();
     for _ in 0..8 {

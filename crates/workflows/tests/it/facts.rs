@@ -15,7 +15,7 @@ use crate::harness::{Harness, MINUTE, send};
 async fn facts_age_with_the_mark_and_so_outlast_an_outage() {
     let harness = Harness::new(&[send("mail", "email", "welcome")]).await;
     let log = FactLog::new(harness.services.platform.vault.clone(), Arc::new(SystemRng), 2 * DAY);
-    log.append(Fact::Withdrawal { key: HistoryMark::key(), through: UnixMs(0) }).await.unwrap();
+    log.append(Fact::Withdrawal { key: HistoryMark::key(), through: UnixMs(0), sequence: None }).await.unwrap();
     log.append(Fact::NotificationsErased(Vec::new())).await.unwrap();
     for (elapsed, is_marked, expected) in [
         (59 * MINUTE, true, [true, true]),

@@ -17,6 +17,7 @@ from .support import (
 POSTED = Comment("9", 1, "posted", "7", "Budget", "bob", "Bob", text="Is travel included?", mentioned_ids=["ann"])
 EDITED = replace(POSTED, version=2, text="Are hotels included?")
 DELETED = replace(POSTED, version=3, status="deleted")
+RESTORED = replace(EDITED, version=4)
 
 
 def watch_and_change(client: Belfry, comment: Comment) -> None:
@@ -55,6 +56,10 @@ class Comments(NotificationTest):
     def test_a_deletion_leaves_nothing_in_every_order(self) -> None:
         for _ in in_every_order(watch_and_change, [POSTED, EDITED, DELETED]):
             self.assert_nothing_is_left()
+
+    def test_a_restored_comment_outlasts_its_deletion_in_every_order(self) -> None:
+        for _ in in_every_order(watch_and_change, [POSTED, DELETED, RESTORED]):
+            self.assert_notified_of(RESTORED)
 
     def test_a_deletion_reaches_someone_whose_mention_was_removed(self) -> None:
         comment_changed(belfry, POSTED)

@@ -18,6 +18,7 @@ const POSTED: Comment = {
 const WITHOUT_MENTION: Comment = { ...POSTED, mentionedIds: [] };
 const EDITED: Comment = { ...POSTED, version: 2, text: "Are hotels included?" };
 const DELETED: Comment = { ...POSTED, version: 3, status: "deleted" };
+const RESTORED: Comment = { ...EDITED, version: 4 };
 
 async function watchAndChange(client: Belfry, comment: Comment) {
   await belfry.subscribe("doc-7", ["ann", "bob", "cat"]);
@@ -58,6 +59,9 @@ describe("comments", () => {
 
   test("a deletion leaves nothing in every order", () =>
     inEveryOrder(watchAndChange, [POSTED, EDITED, DELETED], assertNothingIsLeft));
+
+  test("a restored comment outlasts its deletion in every order", () =>
+    inEveryOrder(watchAndChange, [POSTED, DELETED, RESTORED], () => assertNotifiedOf(RESTORED)));
 
   test("a deletion reaches someone whose mention was removed", async () => {
     await commentChanged(belfry, POSTED);

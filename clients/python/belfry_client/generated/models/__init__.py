@@ -73,6 +73,7 @@ from .destination_page import DestinationPage
 from .device import Device
 from .device_subscription import DeviceSubscription
 from .dns_record import DnsRecord
+from .dns_record_check import DnsRecordCheck
 from .effective_preference import EffectivePreference
 from .effective_preference_channels import EffectivePreferenceChannels
 from .effective_preference_receives import EffectivePreferenceReceives
@@ -301,6 +302,7 @@ from .scheduled_notification_metadata import ScheduledNotificationMetadata
 from .scheduled_summary import ScheduledSummary
 from .search import Search
 from .seen import Seen
+from .sender_check import SenderCheck
 from .sending_step import SendingStep
 from .sending_step_skipped_channels import SendingStepSkippedChannels
 from .sent_alternative import SentAlternative
@@ -477,6 +479,7 @@ __all__ = (
     "Device",
     "DeviceSubscription",
     "DnsRecord",
+    "DnsRecordCheck",
     "EffectivePreference",
     "EffectivePreferenceChannels",
     "EffectivePreferenceReceives",
@@ -705,6 +708,7 @@ __all__ = (
     "SchedulePage",
     "Search",
     "Seen",
+    "SenderCheck",
     "SendingStep",
     "SendingStepSkippedChannels",
     "SentAlternative",

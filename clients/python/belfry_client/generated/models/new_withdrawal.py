@@ -20,6 +20,9 @@ class NewWithdrawal:
         idempotency_key (str | Unset): The `Idempotency-Key` of a trigger, or of a notification without `unique`, in
             this API key's namespace.
         notification (str | Unset):
+        sequence (int | Unset): With `cancel_key`: selects the triggers with the same or a lower `sequence`, even those
+            that arrive later,
+            and spares those with a higher one. Triggers without a `sequence` are still selected by their arrival.
         trigger (str | Unset): The id of a workflow's trigger or of a topic notification.
         workflow (str | Unset):
     """
@@ -29,6 +32,7 @@ class NewWithdrawal:
     notification: str | Unset = UNSET
     trigger: str | Unset = UNSET
     workflow: str | Unset = UNSET
+    sequence: int | Unset = UNSET
 
     def to_dict(self) -> dict[str, Any]:
         cancel_key = self.cancel_key
@@ -36,6 +40,8 @@ class NewWithdrawal:
         idempotency_key = self.idempotency_key
 
         notification = self.notification
+
+        sequence = self.sequence
 
         trigger = self.trigger
 
@@ -50,6 +56,8 @@ class NewWithdrawal:
             field_dict["idempotency_key"] = idempotency_key
         if notification is not UNSET:
             field_dict["notification"] = notification
+        if sequence is not UNSET:
+            field_dict["sequence"] = sequence
         if trigger is not UNSET:
             field_dict["trigger"] = trigger
         if workflow is not UNSET:
@@ -66,6 +74,8 @@ class NewWithdrawal:
 
         notification = d.pop("notification", UNSET)
 
+        sequence = d.pop("sequence", UNSET)
+
         trigger = d.pop("trigger", UNSET)
 
         workflow = d.pop("workflow", UNSET)
@@ -74,6 +84,7 @@ class NewWithdrawal:
             cancel_key=cancel_key,
             idempotency_key=idempotency_key,
             notification=notification,
+            sequence=sequence,
             trigger=trigger,
             workflow=workflow,
         )

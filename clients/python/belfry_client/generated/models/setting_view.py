@@ -33,9 +33,11 @@ class SettingView:
         dns_records (list[DnsRecord] | Unset): What to publish for a sender's domain.
         etag (str | Unset): For `If-Match`. Absent if nothing is stored.
         problem (str | Unset): Why this node cannot apply the stored entry. Its messages wait, unless it is an alert
-            target.
+            target or the CORS origins.
         read_only (str | Unset): The file or environment variable that makes the whole entry read-only.
         receipt_url (str | Unset): Where an email, SMS or WhatsApp service posts its receipts. Needs `http.public_url`.
+        vapid_public_key (str | Unset): A Web Push provider's public key, which a page passes to `pushManager.subscribe`
+            as `applicationServerKey`.
     """
 
     name: str
@@ -50,6 +52,7 @@ class SettingView:
     problem: str | Unset = UNSET
     read_only: str | Unset = UNSET
     receipt_url: str | Unset = UNSET
+    vapid_public_key: str | Unset = UNSET
     additional_properties: dict[str, Any] = _attrs_field(init=False, factory=dict)
 
     def to_dict(self) -> dict[str, Any]:
@@ -82,6 +85,8 @@ class SettingView:
 
         receipt_url = self.receipt_url
 
+        vapid_public_key = self.vapid_public_key
+
         field_dict: dict[str, Any] = {}
         field_dict.update(self.additional_properties)
         field_dict.update(
@@ -106,6 +111,8 @@ class SettingView:
             field_dict["read_only"] = read_only
         if receipt_url is not UNSET:
             field_dict["receipt_url"] = receipt_url
+        if vapid_public_key is not UNSET:
+            field_dict["vapid_public_key"] = vapid_public_key
 
         return field_dict
 
@@ -148,6 +155,8 @@ class SettingView:
 
         receipt_url = d.pop("receipt_url", UNSET)
 
+        vapid_public_key = d.pop("vapid_public_key", UNSET)
+
         setting_view = cls(
             name=name,
             read_only_keys=read_only_keys,
@@ -161,6 +170,7 @@ class SettingView:
             problem=problem,
             read_only=read_only,
             receipt_url=receipt_url,
+            vapid_public_key=vapid_public_key,
         )
 
         setting_view.additional_properties = d

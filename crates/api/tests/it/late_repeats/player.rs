@@ -198,7 +198,7 @@ impl Player {
             completed_actions: [].into(),
             version: 0,
         };
-        let sources = MessageSources { keys: vec![cancel_key_source(&owner(), "w", "b2")], at: now };
+        let sources = MessageSources { keys: vec![cancel_key_source(&owner(), "w", "b2")], at: now, sequence: None };
         let new = NewMessage { message, sources, retry_until: now, collapse: None };
         let recipient = RecipientRef { owner: owner(), recipient: "zoë".into() };
         inboxes(&self.app.services.deps, &self.app.store).add(&recipient, &new, 9, &|| true).await.unwrap();

@@ -148,6 +148,10 @@ def sync_detailed(
     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
     later triggers.
 
+    With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late
+    or often it
+    arrives, it leaves the runs and messages of triggers with a higher one.
+
     Args:
         idempotency_key (str | Unset):
         body (NewWithdrawal): Needs exactly one of `notification`, `trigger`, `idempotency_key`,
@@ -190,6 +194,10 @@ def sync(
     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
     later triggers.
 
+    With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late
+    or often it
+    arrives, it leaves the runs and messages of triggers with a higher one.
+
     Args:
         idempotency_key (str | Unset):
         body (NewWithdrawal): Needs exactly one of `notification`, `trigger`, `idempotency_key`,
@@ -226,6 +234,10 @@ async def asyncio_detailed(
     request that is
     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
     later triggers.
+
+    With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late
+    or often it
+    arrives, it leaves the runs and messages of triggers with a higher one.
 
     Args:
         idempotency_key (str | Unset):
@@ -266,6 +278,10 @@ async def asyncio(
     request that is
     accepted within the next hour. Without an `Idempotency-Key`, a repeat with `cancel_key` also covers
     later triggers.
+
+    With `sequence`, it does all that a workflow's cancellation with that `sequence` does. However late
+    or often it
+    arrives, it leaves the runs and messages of triggers with a higher one.
 
     Args:
         idempotency_key (str | Unset):

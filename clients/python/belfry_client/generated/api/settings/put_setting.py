@@ -157,9 +157,11 @@ def sync_detailed(
 ) -> Response[Problem | SettingView]:
     """Create or replace a setting
 
-     Replaces the entry's stored keys; `http/public_url` and `outbox/fallback` take `{"value": …}`. A
-    secret that is left out is kept, unless
-    a URL or certificate changes, and `null` removes it. A channel's first provider is used at once. The
+     Replaces the entry's stored keys; `http/public_url`, `http/cors_origins` and `outbox/fallback` take
+    `{"value": …}`.
+    A secret that is left out is kept, unless a URL or certificate changes, and `null` removes it. A new
+    `web_push`
+    provider without a `vapid_key` gets a generated one. A channel's first provider is used at once. The
     response is sent
     when every node has the change, or after 5 seconds. Safe to repeat. Requires an operator key.
 
@@ -208,9 +210,11 @@ def sync(
 ) -> Problem | SettingView | None:
     """Create or replace a setting
 
-     Replaces the entry's stored keys; `http/public_url` and `outbox/fallback` take `{"value": …}`. A
-    secret that is left out is kept, unless
-    a URL or certificate changes, and `null` removes it. A channel's first provider is used at once. The
+     Replaces the entry's stored keys; `http/public_url`, `http/cors_origins` and `outbox/fallback` take
+    `{"value": …}`.
+    A secret that is left out is kept, unless a URL or certificate changes, and `null` removes it. A new
+    `web_push`
+    provider without a `vapid_key` gets a generated one. A channel's first provider is used at once. The
     response is sent
     when every node has the change, or after 5 seconds. Safe to repeat. Requires an operator key.
 
@@ -254,9 +258,11 @@ async def asyncio_detailed(
 ) -> Response[Problem | SettingView]:
     """Create or replace a setting
 
-     Replaces the entry's stored keys; `http/public_url` and `outbox/fallback` take `{"value": …}`. A
-    secret that is left out is kept, unless
-    a URL or certificate changes, and `null` removes it. A channel's first provider is used at once. The
+     Replaces the entry's stored keys; `http/public_url`, `http/cors_origins` and `outbox/fallback` take
+    `{"value": …}`.
+    A secret that is left out is kept, unless a URL or certificate changes, and `null` removes it. A new
+    `web_push`
+    provider without a `vapid_key` gets a generated one. A channel's first provider is used at once. The
     response is sent
     when every node has the change, or after 5 seconds. Safe to repeat. Requires an operator key.
 
@@ -303,9 +309,11 @@ async def asyncio(
 ) -> Problem | SettingView | None:
     """Create or replace a setting
 
-     Replaces the entry's stored keys; `http/public_url` and `outbox/fallback` take `{"value": …}`. A
-    secret that is left out is kept, unless
-    a URL or certificate changes, and `null` removes it. A channel's first provider is used at once. The
+     Replaces the entry's stored keys; `http/public_url`, `http/cors_origins` and `outbox/fallback` take
+    `{"value": …}`.
+    A secret that is left out is kept, unless a URL or certificate changes, and `null` removes it. A new
+    `web_push`
+    provider without a `vapid_key` gets a generated one. A channel's first provider is used at once. The
     response is sent
     when every node has the change, or after 5 seconds. Safe to repeat. Requires an operator key.
 

@@ -94,9 +94,9 @@ def sync_detailed(
 ) -> Response[Problem | SettingsView]:
     """List settings
 
-     Returns every provider, channel, sender, environment, class, cap and alert target, `http.public_url`
-    and
-    `outbox.fallback`, wherever it is set.
+     Returns every provider, channel, sender, environment, class, cap and alert target,
+    `http.public_url`,
+    `http.cors_origins` and `outbox.fallback`, wherever it is set.
     Secrets are never returned. Requires an operator key.
 
     Raises:
@@ -122,9 +122,9 @@ def sync(
 ) -> Problem | SettingsView | None:
     """List settings
 
-     Returns every provider, channel, sender, environment, class, cap and alert target, `http.public_url`
-    and
-    `outbox.fallback`, wherever it is set.
+     Returns every provider, channel, sender, environment, class, cap and alert target,
+    `http.public_url`,
+    `http.cors_origins` and `outbox.fallback`, wherever it is set.
     Secrets are never returned. Requires an operator key.
 
     Raises:
@@ -146,9 +146,9 @@ async def asyncio_detailed(
 ) -> Response[Problem | SettingsView]:
     """List settings
 
-     Returns every provider, channel, sender, environment, class, cap and alert target, `http.public_url`
-    and
-    `outbox.fallback`, wherever it is set.
+     Returns every provider, channel, sender, environment, class, cap and alert target,
+    `http.public_url`,
+    `http.cors_origins` and `outbox.fallback`, wherever it is set.
     Secrets are never returned. Requires an operator key.
 
     Raises:
@@ -172,9 +172,9 @@ async def asyncio(
 ) -> Problem | SettingsView | None:
     """List settings
 
-     Returns every provider, channel, sender, environment, class, cap and alert target, `http.public_url`
-    and
-    `outbox.fallback`, wherever it is set.
+     Returns every provider, channel, sender, environment, class, cap and alert target,
+    `http.public_url`,
+    `http.cors_origins` and `outbox.fallback`, wherever it is set.
     Secrets are never returned. Requires an operator key.
 
     Raises:
