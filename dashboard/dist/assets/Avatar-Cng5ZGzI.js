@@ -1,1 +1,0 @@
-import{Gn as e,Sn as t,_n as n,bn as r,cr as i,ir as a,jn as o,lr as s,zn as c}from"../app.js";var l=t(`<span aria-hidden="true" class="svelte-1xsx90x"> </span>`);function u(t,u){s(u,!0);let d=a(()=>(u.name.match(/(?<!\S)[\p{L}\p{N}]/gu)??[`?`]).slice(0,2).join(``));var f=l(),p=e(f,!0);c(()=>n(p,o(d))),r(t,f),i()}export{u as t};

@@ -1,1 +1,0 @@
-import{Kn as e,Sn as t,Wn as n,bn as r,h as i}from"../app.js";import"./Dialogs-TNgyPIYM.js";import{t as a}from"./Engagement-BKUlp_gJ.js";var o=t(`<!> <!>`,1);function s(t){var s=o(),c=n(s);i(c,{});var l=e(c,2);a(l,{}),r(t,s)}export{s as default};

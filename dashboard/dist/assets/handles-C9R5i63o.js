@@ -1,1 +1,0 @@
-import{$ as e,at as t,rt as n}from"../app.js";import{Ir as r}from"./Overview-2fg1X1Rc.js";var i=new Map;function a(r){let a=e();i.set(a,r),t(n(`recipient`,a))}var o=async e=>e.startsWith(`ntf_`)?(await r(e))?.recipient:i.get(e);export{o as n,a as t};

@@ -1,1 +1,0 @@
-import{U as e}from"./Overview-2fg1X1Rc.js";import{a as t}from"./ReadOnlyNotice-Y7rgbWXA.js";var n=`Refuse live messages for channels without a provider`,r=e=>e?`are refused`:`go to the outbox and reach nobody`,i=t=>r(!e(t)),a=(e,n)=>t(e,{value:!n},`Saved. Live messages for a channel without a provider ${r(n)}.`);export{a as n,i as r,n as t};
