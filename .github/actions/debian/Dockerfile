@@ -19,12 +19,8 @@ RUN node /opt/npm/bin/npm-cli.js install --global npm@11 \
     && apt-get install -y --no-install-recommends gh \
     && rm -rf /var/lib/apt/lists/*
 
-# scripts/test sets the last three itself, but scripts/check-upgrade does not.
 ENV CI=true \
     LANG=C.UTF-8 \
     CARGO_INCREMENTAL=0 \
-    CARGO_TARGET_DIR=/target \
-    AWS_EC2_METADATA_DISABLED=true \
-    BELFRY_TEST_PYTHON=/target/venv/bin/python \
-    BELFRY_TEST_NODE_MODULES=/target/npm/node_modules
+    CARGO_TARGET_DIR=/target
 WORKDIR /belfry
