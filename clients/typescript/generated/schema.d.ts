@@ -4390,8 +4390,8 @@ export interface components {
              */
             knew_no_address?: boolean;
             /**
-             * @description Items that remain because they belong, or may belong, to someone else: `ntf_…`, `evt_…`, `schedule NAME`,
-             *     `recipient NAME`.
+             * @description Items that remain because they belong, or may belong, to someone else: `ntf_…`, `run_…`, `evt_…`,
+             *     `schedule NAME`, `region NAME`, `recipient NAME`.
              */
             left: string[];
             /**
@@ -6452,7 +6452,7 @@ export interface components {
             /**
              * @description The number of matching dead letters per verdict: `safe`, `already` (done), `impossible`, or one or more of
              *     `may_repeat`, `expired`, `over_cap`, `suppressed`. The kind `expired` also has `at_most_once` (may have arrived),
-             *     `login_code`, `outdated`, `cancelled`, `replaced` and `other_channel`, which are never sent.
+             *     `login_code`, `outdated` and `other_channel`, and every kind has `cancelled` and `replaced`. These are never sent.
              */
             preview: {
                 [key: string]: number;

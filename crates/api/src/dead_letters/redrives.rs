@@ -101,7 +101,7 @@ pub(crate) struct RedriveView {
     found: u32,
     /// The number of matching dead letters per verdict: `safe`, `already` (done), `impossible`, or one or more of
     /// `may_repeat`, `expired`, `over_cap`, `suppressed`. The kind `expired` also has `at_most_once` (may have arrived),
-    /// `login_code`, `outdated`, `cancelled`, `replaced` and `other_channel`, which are never sent.
+    /// `login_code`, `outdated` and `other_channel`, and every kind has `cancelled` and `replaced`. These are never sent.
     preview: BTreeMap<String, u32>,
     /// The number of matching dead letters selected for the redrive. Each ends up counted in `redriven`, `already` or
     /// `left`.

@@ -97,8 +97,8 @@ pub struct Erasure {
     pub replies: u32,
     /// Suppressions that remain in effect but no longer show a masked address or a note.
     pub suppressions_kept: u32,
-    /// Items that remain because they belong, or may belong, to someone else: `ntf_…`, `evt_…`, `schedule NAME`,
-    /// `recipient NAME`.
+    /// Items that remain because they belong, or may belong, to someone else: `ntf_…`, `run_…`, `evt_…`,
+    /// `schedule NAME`, `region NAME`, `recipient NAME`.
     #[schema(max_items = 100)]
     pub left: Vec<String>,
     /// Human-readable list of the data that an erasure cannot reach. Filled once `done` is true.

@@ -21,9 +21,9 @@ class Erasure:
         devices (int):
         done (bool): Send the same request again until this is true.
         in_flight (int): Deliveries that are being sent. The erasure waits for them; leave a second between calls.
-        left (list[str]): Items that remain because they belong, or may belong, to someone else: `ntf_…`, `evt_…`,
-            `schedule NAME`,
-            `recipient NAME`.
+        left (list[str]): Items that remain because they belong, or may belong, to someone else: `ntf_…`, `run_…`,
+            `evt_…`,
+            `schedule NAME`, `region NAME`, `recipient NAME`.
         notifications (int): Notification records that were deleted, with their content.
         out_of_reach (list[str]): Human-readable list of the data that an erasure cannot reach. Filled once `done` is
             true.
