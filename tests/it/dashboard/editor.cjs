@@ -10,6 +10,7 @@ const {
   switchToNewUser,
   watchForInjection,
 } = require("./page-checks.cjs");
+const { createSmtpServer } = require("./smtp-server.cjs");
 const XSS_STRINGS = require("./xss-strings.cjs");
 
 const EDITOR = "eve@shop.test";
@@ -25,35 +26,9 @@ const PARCEL = {
   "de/text.txt": "Hallo {{ name }}",
 };
 
-/** `answer` gives the reply to each message. */
 const mailServer = { messages: [], answer: async () => "250 ok" };
 /** Stands for another host. Nothing that the dashboard shows may connect to it. */
 const otherHost = { address: "", connections: 0 };
-
-function serveSmtp(socket) {
-  let to, lines;
-  const say = (line) => socket.write(`${line}\r\n`);
-  say("220 here");
-  require("node:readline")
-    .createInterface({ input: socket, crlfDelay: Infinity })
-    .on("error", () => {})
-    .on("line", (line) => {
-      if (lines && line === ".") {
-        const raw = lines.join("\r\n");
-        const message = { to, raw, subject: raw.match(/^Subject: (.*)/m)?.[1] };
-        lines = undefined;
-        mailServer.answer(message).then((reply) => {
-          mailServer.messages.push({ ...message, reply });
-          say(reply);
-        });
-      } else if (lines) lines.push(line);
-      else {
-        if (line.startsWith("RCPT")) to = line.match(/<(.*)>/)[1];
-        if (line === "DATA") lines = [];
-        say(lines ? "354 go on" : "250 ok");
-      }
-    });
-}
 
 async function settings(listening, folder) {
   fs.mkdirSync(`${folder}/templates/parcel/de`, { recursive: true });
@@ -63,7 +38,7 @@ async function settings(listening, folder) {
     socket.destroy();
   });
   otherHost.address = `127.0.0.1:${await listening(counter)}`;
-  const smtp = `smtp://127.0.0.1:${await listening(net.createServer(serveSmtp))}`;
+  const smtp = `smtp://127.0.0.1:${await listening(createSmtpServer(mailServer))}`;
   return `channels.email.providers = ["mail"]
     channels.sms.providers = ["outbox"]
     providers.mail = { kind = "smtp", url = "${smtp}", from = "shop@example.com" }

@@ -1,5 +1,12 @@
 // Takes the screenshots that the README and the manual show. scripts/screenshots runs it.
+const { execFile } = require("node:child_process");
+const { once } = require("node:events");
+const { readFileSync } = require("node:fs");
 const { join } = require("node:path");
+const { promisify } = require("node:util");
+const { runInEmptyFolder } = require("./empty-folder.cjs");
+const { createSmtpServer } = require("./smtp-server.cjs");
+const { folder: serverFolder, until } = require("./stage.cjs");
 const { editorGestures } = require("./workflow-gestures.cjs");
 
 const folder = process.argv[3];
@@ -79,15 +86,51 @@ async function fillFunnel(route) {
   await route.fulfill({ json: { ...figures, steps } });
 }
 
-require("./stage.cjs")(async (stage) => {
-  const { page, confirm, twice, sees, open, find } = stage;
+/** Starts a mail server that never confirms Bob's first email, and refuses two other addresses. Returns its URL. */
+async function startMailServer() {
+  const messages = [];
+  const refusals = { "cy@example.com": "550 5.1.1 No such user", "di@example.com": "452 4.2.2 Mailbox full" };
+  async function answer({ to }) {
+    const isFirst = messages.every((message) => message.to !== to);
+    return to === "bob@example.com" && isFirst ? undefined : (refusals[to] ?? "250 ok");
+  }
+  const server = createSmtpServer({ messages, answer });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `smtp://127.0.0.1:${server.address().port}`;
+}
+
+/** Adds providers and sends a few emails. Returns the id of the notification that was sent twice. */
+async function setUpShop(url) {
+  const apiKey = readFileSync(join(serverFolder, ".belfry/api-key"), "utf8").trim();
+  async function belfry(command) {
+    const options = { cwd: serverFolder, env: { BELFRY_API_KEY: apiKey } };
+    return (await promisify(execFile)(process.argv[1], [...command.split(" "), "--server", url], options)).stdout;
+  }
+  await belfry(`settings set providers.smtp kind=smtp url=${await startMailServer()} from=shop@example.com`);
+  await belfry("settings set providers.bell kind=inbox");
+  await belfry("settings set http.public_url https://notify.example.com");
+  await belfry("settings set outbox.fallback false");
+  const message = '--class receipt --template order_shipped --data {"order":42} --reference order-42';
+  const send = (name) => belfry(`send --key order-42/shipped/${name} --to ${name}@example.com ${message}`);
+  const [id] = (await send("bob")).match(/ntf_\w+/);
+  for (const name of ["ann", "cy", "di", "eve"]) await send(name);
+  await until("the email is sent again", async () => (await belfry(`explain ${id}`)).includes("ended: accepted"));
+  return id;
+}
+
+void runInEmptyFolder({ admin: "ada@shop.test" }, async (stage) => {
+  const { page, confirm, sees, click, open, find } = stage;
+  await click("Dismiss the checklist");
+  const twice = await setUpShop(stage.url);
+  await page.reload();
+  await stage.loaded();
   const { create, press } = editorGestures(stage);
   async function save(name, colorScheme) {
     await page.emulateMedia({ colorScheme });
     await page.screenshot({ path: join(folder, `${name}.png`), animations: "disabled" });
   }
-  await page.setViewportSize({ width: 1280, height: 820 });
-  await find("order-1042");
+  await page.setViewportSize({ width: 1280, height: 660 });
+  await find("order-42");
   await sees("order_shipped");
   await save("find", "light");
   await open(`notification/${twice}`);
