@@ -22,6 +22,7 @@ const SUBSCRIPTIONS: &str = include_str!("lua/subscriptions.lua");
 const MIRROR_ENTRIES: &str = include_str!("lua/mirror_entries.lua");
 const CAP_LEDGERS: &str = include_str!("lua/cap_ledgers.lua");
 const PUT: &str = include_str!("lua/put.lua");
+const SINK_REGISTRY: &str = include_str!("lua/sink_registry.lua");
 const DERIVED_KEYS: &str = include_str!("lua/derived_keys.lua");
 const WORKFLOW_KEYS: &str = include_str!("lua/workflow_keys.lua");
 
@@ -91,7 +92,7 @@ scripts! {
     find_work allow_oom: ;
     shard_eras new: ;
     replay allow_oom: COMMON INDEX RECORD PUT;
-    enter_era allow_oom: COMMON;
+    enter_era allow_oom: COMMON SINK_REGISTRY;
     inspect_shard new: COMMON;
     raise_collapse_versions new: COMMON INDEX;
     newest_collapse_versions new: COMMON;
@@ -99,7 +100,7 @@ scripts! {
     active_hold new: EACH_SHARD;
     list_due_by new: COMMON;
     first_due new: COMMON;
-    journal allow_oom: COMMON;
+    journal allow_oom: COMMON SINK_REGISTRY;
     admin new: LOG_CHANGE TRACK_WRITES;
     change_log allow_oom: LOG_CHANGE;
     presence new: ;

@@ -92,6 +92,8 @@ pub struct RedisStore {
     pub(super) due_signal: DueSignal,
     /// The keys that existed at the last probe.
     pub(super) probed_keys: Mutex<HashSet<Vec<u8>>>,
+    /// The sinks that this node has registered, which a recovery registers again.
+    pub(super) sinks: Mutex<Vec<String>>,
     /// The shard at which the next claim starts polling.
     pub(super) next_claim_shard: AtomicUsize,
     /// The newest search index position that this node has allocated or seen.
@@ -195,6 +197,7 @@ impl RedisStore {
             store_clock,
             due_signal: DueSignal::default(),
             probed_keys: Mutex::default(),
+            sinks: Mutex::default(),
             next_claim_shard: AtomicUsize::new(0),
             newest_position: AtomicU64::new(0),
             recent_claim_requests: Mutex::default(),

@@ -6,6 +6,7 @@
 -- meantime, that one stays.
 -- ARGV[10]: the server's run id. ARGV[11]: how long claims are refused if a new era begins.
 -- ARGV[12]: 1 to refuse them in any case.
+-- ARGV[13..]: this node's sinks. The shard may have lost their registration, and would then journal no changes.
 local MAX_LOSS_REPORTS = 100
 if tonumber(ARGV[6]) > seq then call('SET', KEYS[1], ARGV[6]) end
 local is_new_era = era == ARGV[8] and ARGV[9] ~= ''
@@ -20,5 +21,6 @@ if ARGV[7] ~= '' then
     call('LPUSH', root .. 'losses', call('LPOP', root .. 'losses') .. '; earlier reports are only in the log')
   end
 end
+if ARGV[13] then register_sinks(clock(), 13, #ARGV) end
 call('SET', root .. 'run', ARGV[10])
 return { call('INCR', KEYS[1]), era }

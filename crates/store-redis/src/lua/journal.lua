@@ -1,30 +1,23 @@
 -- Changes that sinks have yet to publish, one list per sink. ARGV[6]: the operation.
-local now, registry, turns = clock(), root .. 'named', root .. 'turns'
+local now, turns = clock(), root .. 'turns'
 local BATCH_LAST_INDEX = 127
-
--- Registers the sinks in ARGV[from..to]. All names are also kept in one string, which every shard script reads anyway.
-local function register_sinks(from, to)
-  for at = from, to do call('ZADD', registry, int(now), ARGV[at]) end
-  local all = table.concat(call('ZRANGE', registry, 0, -1), ' ')
-  if all == '' then call('DEL', root .. 'sinks') else call('SET', root .. 'sinks', all) end
-end
 
 -- ARGV[7]: milliseconds after which a sink that nobody registers is removed; then the sinks.
 local function follow()
-  register_sinks(8, #ARGV)
+  register_sinks(now, 8, #ARGV)
   for _, sink in ipairs(call('ZRANGEBYSCORE', registry, '-inf', '(' .. int(now - tonumber(ARGV[7])))) do
     call('ZREM', registry, sink)
     call('HDEL', turns, sink)
     call('UNLINK', root .. 'j:' .. sink)
   end
-  register_sinks(1, 0)
+  register_sinks(now, 1, 0)
 end
 
 -- ARGV[7..9]: the sink, the node, the length of a turn in milliseconds. Returns the backlog's length and its oldest
 -- changes.
 local function changes()
   -- The shard was unavailable at startup, or has lost the registration.
-  if not call('ZSCORE', registry, ARGV[7]) then register_sinks(7, 7) end
+  if not call('ZSCORE', registry, ARGV[7]) then register_sinks(now, 7, 7) end
   local list, turn = root .. 'j:' .. ARGV[7], call('HGET', turns, ARGV[7])
   local lag = call('LLEN', list)
   local taken = turn and sub(turn, ${journal_turn.LEN} + 1) ~= ARGV[8]

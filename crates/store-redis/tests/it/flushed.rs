@@ -7,7 +7,9 @@ use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::deliveries::DeliveryStore;
+use belfry_core::ports::due::{DueIndex, ProbeRequest};
 use belfry_core::ports::installation::InstallationStore;
+use belfry_core::ports::journal::JournalStore;
 use belfry_core::system::SystemClock;
 use belfry_store_contract::samples::api_key;
 use belfry_store_redis::client::RedisClient;
@@ -74,6 +76,22 @@ async fn after_a_flush_the_installation_record_is_restored_and_lost_api_keys_are
     store.create(api_key(2)).await.unwrap();
     assert_eq!(store.find_key_by_hash(&api_key(1).hash).await.unwrap(), None);
     assert_eq!(store.find_key_by_hash(&api_key(2).hash).await.unwrap(), Some(api_key(2)));
+}
+
+/// An idle publisher does not read its journal, so nothing else would register its sink before the next change.
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_flush_each_shard_has_its_sinks_again_before_it_is_used() {
+    let server = RedisServer::start_default();
+    let store = start_node(&server).await;
+    store.register_sinks(vec!["audit".to_owned()], Duration::from_secs(3_600)).await.unwrap();
+    let request = ProbeRequest::default();
+    store.find_work(&request).await.unwrap();
+    let () = server.query(&["FLUSHALL"]);
+    retry_until_ok(DETECTION_TIMEOUT, async || store.find_work(&request).await).await;
+    for shard in 0..4 {
+        let sinks: Option<String> = server.query(&["GET", &format!("belfry:{{{shard}}}:sinks")]);
+        assert_eq!(sinks.as_deref(), Some("audit"), "shard {shard}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
