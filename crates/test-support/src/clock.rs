@@ -1,4 +1,4 @@
-//! A clock that tests can advance or freeze.
+//! Clocks that tests control.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -41,5 +41,29 @@ impl Clock for ShiftedClock {
     async fn sleep_until(&self, deadline: MonotonicTime) {
         let remaining = deadline.saturating_sub(self.monotonic());
         SystemClock.sleep_until(SystemClock.monotonic() + remaining).await;
+    }
+}
+
+/// A clock that follows Tokio's paused time, starting at a fixed date.
+pub struct VirtualClock(tokio::time::Instant);
+
+impl Default for VirtualClock {
+    fn default() -> Self {
+        Self(tokio::time::Instant::now())
+    }
+}
+
+#[async_trait]
+impl Clock for VirtualClock {
+    fn now(&self) -> UnixMs {
+        UnixMs(1_780_000_000_000).plus(self.monotonic())
+    }
+
+    fn monotonic(&self) -> MonotonicTime {
+        self.0.elapsed()
+    }
+
+    async fn sleep_until(&self, until: MonotonicTime) {
+        tokio::time::sleep_until(self.0 + until).await;
     }
 }

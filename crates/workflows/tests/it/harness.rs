@@ -13,7 +13,7 @@ use belfry_core::observe::{TelemetryEvent, TelemetrySink, WorkflowEvent};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::Policy;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::{DeliveryStore as _, Owner, WriteResult};
 use belfry_core::ports::recipients::{Profile, RecipientStore as _};
 use belfry_core::ports::records::{
@@ -33,6 +33,7 @@ use belfry_request::json::parse;
 use belfry_service::{ServiceDeps, ServiceOptions, Services};
 use belfry_store_sqlite::SqliteStore;
 use belfry_templates::TemplateCatalog;
+use belfry_test_support::clock::VirtualClock;
 use belfry_test_support::policy::policy;
 use belfry_workflows::definitions::{Definitions, WorkflowFolder, parse_workflow};
 use belfry_workflows::runs::RunView;
@@ -46,24 +47,6 @@ use tokio::sync::{Notify, watch};
 pub const MINUTE: Duration = Duration::from_secs(60);
 /// The name under which [`Harness::define`] stores its workflow.
 pub const WORKFLOW: &str = "comment";
-
-/// A clock that follows Tokio's paused time, starting at a fixed date.
-pub struct VirtualClock(tokio::time::Instant);
-
-#[async_trait]
-impl Clock for VirtualClock {
-    fn now(&self) -> UnixMs {
-        UnixMs(1_780_000_000_000).plus(self.monotonic())
-    }
-
-    fn monotonic(&self) -> MonotonicTime {
-        self.0.elapsed()
-    }
-
-    async fn sleep_until(&self, until: MonotonicTime) {
-        tokio::time::sleep_until(self.0 + until).await;
-    }
-}
 
 /// Records the telemetry that the tests check.
 #[derive(Default)]
@@ -259,8 +242,7 @@ impl Harness {
     }
 
     async fn build(steps: &[Value], templates: TemplateCatalog, previous: Option<&Self>) -> Self {
-        let clock =
-            Arc::new(VirtualClock(previous.map_or_else(tokio::time::Instant::now, |previous| previous.clock.0)));
+        let clock = previous.map_or_else(Arc::default, |previous| previous.clock.clone());
         let (store, telemetry_spy, policy) = (
             SqliteStore::in_memory(clock.clone()),
             Arc::new(TelemetrySpy::default()),
