@@ -12,16 +12,17 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::PolicySource;
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Rng;
+use belfry_core::ports::clock::{Clock, Rng};
 use belfry_core::ports::provider::Receipt;
 use belfry_core::store_format::FormatGate;
-use belfry_core::system::{SystemClock, SystemRng, SystemTasks};
+use belfry_core::system::{SystemRng, SystemTasks};
 use belfry_core::worker::Supervisor;
 use belfry_domain::Pace;
 use belfry_engine::{Engine, EngineRoles};
 use belfry_inbox::Inboxes;
 use belfry_service::broadcasts::{BroadcastService, fan_out};
 use belfry_service::digests::{self};
+use belfry_service::events::publisher::EventQueues;
 use belfry_service::pauses::PauseService;
 use belfry_service::receipts::mailbox_worker;
 use belfry_service::receipts::opt_outs::OptOutService;
@@ -48,7 +49,7 @@ pub(super) struct AppComponents {
     /// The name under which this node claims deliveries. It is regenerated at every start.
     pub(super) node_name: String,
     pub(super) roles: Roles,
-    pub(super) clock: Arc<SystemClock>,
+    pub(super) clock: Arc<dyn Clock>,
     pub(super) tasks: Arc<SystemTasks>,
     pub(super) supervisor: Supervisor,
     pub(super) recorder: Arc<Recorder>,
@@ -213,7 +214,8 @@ impl AppComponents {
             services.engagement_queue.clone().run(services.deliveries(), has_history, context)
         });
         let engine = self.start_engine(config, receipt_receiver, services).await?;
-        self.start_probes(config, &engine);
+        let publishers = if self.roles.has(Role::Worker) { self.publishers(config, services)? } else { Vec::new() };
+        self.start_probes(config, &engine, EventQueues::of(&publishers));
         if self.roles.has(Role::Worker) {
             services.intake.attach_worker(engine.local_worker());
             self.supervisor.spawn("recent renders", services.clone(), |services, context| {
@@ -238,7 +240,7 @@ impl AppComponents {
             self.supervisor.spawn("sender refusals", engine.clone(), move |engine, context| {
                 super::sender_refusals::poll_sender_refusals(vault.clone(), engine, clock.clone(), context)
             });
-            self.start_queue_workers(config, services)?;
+            self.start_queue_workers(config, services, publishers);
             self.start_digest_worker(services);
             self.start_schedule_worker(services.clone());
             self.start_fan_out(services);
@@ -366,7 +368,7 @@ impl AppComponents {
 
 pub(super) async fn open_vault(config: &Config, stores: &Stores) -> Result<Arc<Vault>, StoreError> {
     let installation_secret = stores.installation.get_or_init_secret(generate_secret()).await?;
-    Ok(Vault::new(stores.documents.clone(), Arc::new(SystemClock), config.encryption.keys(), &installation_secret))
+    Ok(Vault::new(stores.documents.clone(), stores.clock.clone(), config.encryption.keys(), &installation_secret))
 }
 
 pub(super) fn generate_secret() -> [u8; 32] {

@@ -7,7 +7,6 @@ use belfry_core::crypto::snapshots::EncryptedSnapshots;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::ports::StoreError;
-use belfry_core::system::SystemClock;
 
 use super::Stores;
 use super::components::open_vault;
@@ -33,7 +32,7 @@ impl Stores {
             vault: open_vault(config, self).await?,
             installation: self.installation.clone(),
             workflows: self.records.clone(),
-            clock: Arc::new(SystemClock),
+            clock: self.clock.clone(),
         })
     }
 }

@@ -105,7 +105,7 @@ impl AppComponents {
         });
     }
 
-    pub(super) fn start_queue_workers(&self, config: &Config, services: &Arc<Services>) -> Result<(), StoreError> {
+    pub(super) fn start_queue_workers(&self, config: &Config, services: &Arc<Services>, publishers: Vec<Publisher>) {
         let Self { stores: Stores { deliveries, caps, holds, .. }, node_name: node, clock, recorder, .. } = self;
         for (name, source) in &config.sources {
             let policy = self.policy_manager.effective.subscribe();
@@ -144,16 +144,20 @@ impl AppComponents {
             telemetry: recorder.clone(),
         };
         self.supervisor.spawn("redrives", Arc::new(redriver), RedriveWorker::run);
-        self.start_publishers(config, services)
+        for publisher in publishers {
+            self.supervisor.spawn("publisher", Arc::new(publisher), Publisher::run);
+        }
     }
 
-    fn start_publishers(&self, config: &Config, services: &Services) -> Result<(), StoreError> {
+    /// Builds one publisher for each sink.
+    pub(super) fn publishers(&self, config: &Config, services: &Services) -> Result<Vec<Publisher>, StoreError> {
         let Self { stores: Stores { deliveries, journal, .. }, node_name: node, .. } = self;
+        let mut publishers = Vec::new();
         for (name, SinkConfig { transport, to, tenant, environment, states, events }) in config.sinks.clone() {
             let sink_connector =
                 move |transport| SinkConnector { transport, destination: to.clone(), clock: Arc::new(SystemClock) };
             let sink = Box::new(self.queue_signals.reloading_connector(transport, sink_connector));
-            let publisher = Publisher {
+            publishers.push(Publisher {
                 sink_name: name,
                 node: node.clone(),
                 owner: Owner { tenant, environment },
@@ -166,10 +170,9 @@ impl AppComponents {
                 replies: services.replies(),
                 deliveries: deliveries.clone(),
                 platform: services.platform.clone(),
-            };
-            self.supervisor.spawn("publisher", Arc::new(publisher), Publisher::run);
+            });
         }
-        Ok(())
+        Ok(publishers)
     }
 }
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::TelemetrySink;
 use belfry_core::store_format::FormatGate;
-use belfry_core::system::SystemClock;
 use belfry_inbox::{InboxDeps, Inboxes};
 use belfry_service::Services;
 
@@ -19,13 +18,7 @@ impl Stores {
         vault: Arc<Vault>,
         telemetry: Arc<dyn TelemetrySink>,
     ) -> Arc<Inboxes> {
-        Inboxes::new(InboxDeps {
-            records: self.records.clone(),
-            format,
-            vault,
-            clock: Arc::new(SystemClock),
-            telemetry,
-        })
+        Inboxes::new(InboxDeps { records: self.records.clone(), format, vault, clock: self.clock.clone(), telemetry })
     }
 }
 

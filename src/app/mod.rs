@@ -141,22 +141,41 @@ pub async fn start(config: Config, options: StartOptions) -> anyhow::Result<Runn
 ///
 /// # Errors
 /// The same as [`start`].
-#[expect(clippy::too_many_lines, reason = "keeps the startup order in one place")]
 pub async fn start_with_callback(
     config: Config,
+    options: StartOptions,
+    on_listening: impl FnOnce(SocketAddr),
+) -> anyhow::Result<RunningApp> {
+    start_node(config, options, Arc::new(SystemClock), on_listening).await
+}
+
+/// Like [`start`] with `ephemeral`, but on another clock, so that a test can run a whole node in virtual time. Brokers
+/// and history still use the system's clock.
+///
+/// # Errors
+/// The same as [`start`].
+pub async fn start_in_memory(config: Config, clock: Arc<dyn Clock>) -> anyhow::Result<RunningApp> {
+    let options = StartOptions { ephemeral: true, port: Some(0), ..StartOptions::default() };
+    start_node(config, options, clock, |_| {}).await
+}
+
+#[expect(clippy::too_many_lines, reason = "keeps the startup order in one place")]
+async fn start_node(
+    config: Config,
     mut options: StartOptions,
+    clock: Arc<dyn Clock>,
     on_listening: impl FnOnce(SocketAddr),
 ) -> anyhow::Result<RunningApp> {
     let roles = roles::validate_roles(&config, options)?;
     let address = SocketAddr::new(config.http.listen.ip(), options.port.unwrap_or(config.http.listen.port()));
     // Bind first, so that an address already in use fails before the store is touched.
     let listener = listener::bind(&config, options, address).await?;
-    let (address, clock) = (listener.local_addr()?, Arc::new(SystemClock));
+    let address = listener.local_addr()?;
     let recorder = Arc::new(Recorder::new(label_names(&config), clock.clone()));
     let startup_monitor = Arc::new(StartupMonitor::new(recorder.clone(), clock.clone()));
     let mut frontend = Frontend::open(&config, listener, address, roles, &startup_monitor).await?;
     on_listening(address);
-    let monitoring = monitoring::Monitoring::start(&config, &recorder).await?;
+    let monitoring = monitoring::Monitoring::start(&config, &recorder, clock.clone()).await?;
     let store_options = StoreOptions {
         clock: clock.clone(),
         health_listener: startup_monitor.clone(),
@@ -336,6 +355,12 @@ impl RunningApp {
     #[must_use]
     pub const fn smtp_address(&self) -> Option<SocketAddr> {
         self.frontend.smtp_address
+    }
+
+    /// Returns how many operations the store has run, if it is in memory.
+    #[must_use]
+    pub fn store_operation_count(&self) -> Option<u64> {
+        self.stores.operation_count()
     }
 
     /// Reloads classes, providers, routes, secrets, templates and workflows, all or nothing, and resets open circuits.

@@ -30,7 +30,7 @@ pub(super) struct Monitoring {
 
 impl Monitoring {
     /// Starts traces and alerts, and generates the node's name.
-    pub async fn start(config: &Config, recorder: &Arc<Recorder>) -> anyhow::Result<Self> {
+    pub async fn start(config: &Config, recorder: &Arc<Recorder>, clock: Arc<dyn Clock>) -> anyhow::Result<Self> {
         let node_name = format!("node-{:08x}", SystemRng.next_u64() >> 32);
         if config.traces.endpoint.is_some() {
             let (recorder, traces_config, node_name) = (recorder.clone(), config.traces.clone(), node_name.clone());
@@ -42,7 +42,7 @@ impl Monitoring {
             plan: watch::Sender::new(Arc::new(build_alert_plan(config)?)),
             store: OnceLock::new(),
             local_incidents: Box::new(move || incident_source.local_incidents()),
-            clock: Arc::new(SystemClock),
+            clock,
             telemetry: recorder.clone(),
             unsaved_results: Default::default(),
         });
@@ -58,6 +58,7 @@ impl Monitoring {
     /// Gives the alert task access to the store, once that is open.
     pub fn attach_store(&self, config: &Config, components: &AppComponents) {
         let (policy, pauses) = (components.policy_manager.effective.subscribe(), components.pauses.clone());
+        let clock = components.clock.clone();
         self.alerts.store.get_or_init(|| AlertStores {
             deliveries: components.stores.deliveries.clone(),
             vault: components.vault.clone(),
@@ -65,7 +66,7 @@ impl Monitoring {
             is_paused: Box::new(move |lane| {
                 pauses
                     .snapshot()
-                    .is_some_and(|snapshot| is_lane_paused(&policy.borrow(), snapshot.rules(), lane, SystemClock.now()))
+                    .is_some_and(|snapshot| is_lane_paused(&policy.borrow(), snapshot.rules(), lane, clock.now()))
             }),
         });
     }

@@ -6,9 +6,7 @@ use belfry_admin::heartbeat::{oldest_node_format, running_nodes};
 use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::{NoopTelemetry, TelemetrySink};
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::Clock;
 use belfry_core::store_format::{FormatBlocker, FormatGate, StoreFormat};
-use belfry_core::system::SystemClock;
 
 use super::Stores;
 use super::components::open_vault;
@@ -24,7 +22,7 @@ impl Stores {
     ) -> Result<Arc<FormatGate>, StoreError> {
         if !config.store.keep_rollback
             && self.is_empty().await?
-            && running_nodes(vault, SystemClock.now()).await?.is_empty()
+            && running_nodes(vault, self.clock.now()).await?.is_empty()
         {
             StoreFormat::initialize(&*self.installation).await?;
         }
@@ -47,7 +45,7 @@ impl Stores {
         let format = FormatGate::new(self.installation.clone(), config.store.keep_rollback, Arc::new(NoopTelemetry));
         let vault = open_vault(config, self).await?;
         if !format.allows(StoreFormat::CURRENT).await?
-            && oldest_node_format(&vault, SystemClock.now()).await? < StoreFormat::CURRENT
+            && oldest_node_format(&vault, self.clock.now()).await? < StoreFormat::CURRENT
         {
             return Ok(Err(FormatBlocker::OlderNode));
         }

@@ -85,6 +85,8 @@ pub struct Stores {
     /// One sentence describing what a crash of the store can lose.
     pub durability: String,
     pub(super) backend: StoreBackend,
+    /// The clock that the store was opened with.
+    pub(super) clock: Arc<dyn Clock>,
 }
 
 /// Delay between attempts to reach unavailable servers.
@@ -92,7 +94,7 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub(super) enum StoreBackend {
-    Memory,
+    Memory(Arc<SqliteStore>),
     Sqlite(Arc<SqliteStore>),
     Redis(Arc<RedisStore>),
 }
@@ -131,9 +133,9 @@ impl Stores {
     /// ([`StoreUnreachableError`]) or uninitialized ([`StoreNotInitializedError`]).
     pub async fn open(config: &Config, ephemeral: bool, options: StoreOptions) -> anyhow::Result<Self> {
         if ephemeral {
-            let store = SqliteStore::in_memory(options.clock);
+            let store = SqliteStore::in_memory(options.clock.clone());
             let durability = "All data is in memory and is lost when this process exits.";
-            return Ok(Self::from_store(store, durability.into(), StoreBackend::Memory));
+            return Ok(Self::from_store(store.clone(), durability.into(), StoreBackend::Memory(store), options.clock));
         }
         match config.store.kind {
             StoreKind::Sqlite => Self::open_sqlite(&config.store.sqlite.path, options.clock),
@@ -141,7 +143,7 @@ impl Stores {
         }
     }
 
-    fn from_store<S>(store: Arc<S>, durability: String, backend: StoreBackend) -> Self
+    fn from_store<S>(store: Arc<S>, durability: String, backend: StoreBackend, clock: Arc<dyn Clock>) -> Self
     where
         S: DeliveryStore
             + RetentionStore
@@ -197,13 +199,15 @@ impl Stores {
             broadcasts: store,
             durability,
             backend,
+            clock,
         }
     }
 
     fn open_sqlite(path: &Path, clock: Arc<dyn Clock>) -> anyhow::Result<Self> {
-        let store = SqliteStore::open(path, clock).with_context(|| format!("store.sqlite.path: {}", path.display()))?;
+        let store =
+            SqliteStore::open(path, clock.clone()).with_context(|| format!("store.sqlite.path: {}", path.display()))?;
         let durability = "Every response waits for the disk (fsync): a crash loses no acknowledged writes.";
-        Ok(Self::from_store(store.clone(), durability.into(), StoreBackend::Sqlite(store)))
+        Ok(Self::from_store(store.clone(), durability.into(), StoreBackend::Sqlite(store), clock))
     }
 
     async fn open_redis(config: &RedisConfig, options: StoreOptions) -> anyhow::Result<Self> {
@@ -232,7 +236,7 @@ impl Stores {
                             durability = format!("{durability} {limitation}.");
                         }
                     }
-                    return Ok(Self::from_store(store.clone(), durability, StoreBackend::Redis(store)));
+                    return Ok(Self::from_store(store.clone(), durability, StoreBackend::Redis(store), options.clock));
                 }
                 Ok(false) => {
                     let (location, prefix) = (redis_location(config), config.prefix.clone());
@@ -257,7 +261,13 @@ impl Stores {
 
     #[must_use]
     pub const fn is_in_memory(&self) -> bool {
-        matches!(self.backend, StoreBackend::Memory)
+        matches!(self.backend, StoreBackend::Memory(_))
+    }
+
+    /// Returns how many operations the store has run, if it is in memory.
+    pub(super) fn operation_count(&self) -> Option<u64> {
+        let StoreBackend::Memory(store) = &self.backend else { return None };
+        store.operation_count()
     }
 
     /// Validates `[store.redis]`.
@@ -329,7 +339,7 @@ impl Stores {
     pub async fn findings(&self) -> Result<Vec<String>, StoreError> {
         match &self.backend {
             StoreBackend::Redis(store) => store.findings().await,
-            StoreBackend::Memory | StoreBackend::Sqlite(_) => Ok(Vec::new()),
+            StoreBackend::Memory(_) | StoreBackend::Sqlite(_) => Ok(Vec::new()),
         }
     }
 
@@ -344,7 +354,7 @@ impl Stores {
                     Box::pin(async move { Ok(Some(store.list_nodes().await?.len())) })
                 })
             }
-            StoreBackend::Memory | StoreBackend::Sqlite(_) => Arc::new(|| Box::pin(async { Ok(None) })),
+            StoreBackend::Memory(_) | StoreBackend::Sqlite(_) => Arc::new(|| Box::pin(async { Ok(None) })),
         }
     }
 
@@ -377,7 +387,7 @@ impl Stores {
         match &self.backend {
             StoreBackend::Sqlite(store) => store.close().await,
             StoreBackend::Redis(store) => store.stop_installation_monitor(),
-            StoreBackend::Memory => {}
+            StoreBackend::Memory(_) => {}
         }
     }
 }

@@ -36,34 +36,25 @@ type WatchedClaims = HashMap<(DeliveryId, ClaimToken), (UnixMs, MonotonicTime)>;
 
 /// Tells whether a sweep or a measurement may find something new.
 struct Changes {
-    writes: Wake,
-    /// Receipts and deliveries become overdue without a write.
-    deadlines: [Wake; 2],
+    wake: Wake,
     /// A reload may leave a lane without its provider.
     policy: Arc<Policy>,
 }
 
 impl Changes {
     fn new(engine: &EngineState, context: &WorkerContext) -> Self {
-        Self {
-            writes: context.wake_on(Work::Writes),
-            deadlines: [context.wake_on(Work::Receipts), context.wake_on(Work::Deliveries)],
-            policy: engine.policy(),
-        }
+        // Receipts and deliveries become overdue without a write.
+        let wake = context.wake_on_any([Work::Writes, Work::Receipts, Work::Deliveries]);
+        Self { wake, policy: engine.policy() }
     }
 
     fn should_poll(&mut self, engine: &EngineState) -> bool {
         let previous_policy = std::mem::replace(&mut self.policy, engine.policy());
-        let mut should_poll = !Arc::ptr_eq(&previous_policy, &self.policy);
-        // Every `Wake` is asked, so that all of them count this poll.
-        for wake in self.deadlines.iter_mut().chain([&mut self.writes]) {
-            should_poll |= wake.should_poll();
-        }
-        should_poll
+        self.wake.should_poll() || !Arc::ptr_eq(&previous_policy, &self.policy)
     }
 
     fn poll_again(&mut self) {
-        self.writes.poll_again();
+        self.wake.poll_again();
     }
 }
 

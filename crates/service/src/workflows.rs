@@ -131,6 +131,9 @@ pub trait Workflows: Send + Sync + 'static {
     /// Returns the sink's oldest unpublished run events, or none while another node is publishing them.
     async fn fetch_run_events(&self, sink: &str, node: &str) -> Result<RunEventBatch, StoreError>;
 
+    /// Returns the key of the list of records that [`Self::fetch_run_events`] reads.
+    fn run_events_list(&self, sink: &str) -> Key;
+
     async fn remove_run_events(&self, keys: Vec<Key>) -> Result<(), StoreError>;
 }
 

@@ -191,6 +191,9 @@ impl RedisStore {
         watch(0..schedules, "changes", Meaning::Present(Work::Changes));
         watch(installation..schedules, "pauses", Meaning::Present(Work::Pauses));
         watch(schedules..schedules + 1, "due", head(Work::Schedules));
+        for journal in &request.journals {
+            watch(shards(), &format!("j:{journal}"), Meaning::Present(Work::Journals));
+        }
         if request.has_records {
             for queue in WorkQueue::SHARED {
                 watch(shards(), &format!("wf:q{}", queue.number()), head(Work::of_queue(queue)));

@@ -1,6 +1,7 @@
 //! The in-memory store, run inline on the calling task. Used by `serve --ephemeral` and by the simulation, which opens
 //! thousands of stores and must control every await point.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use belfry_core::ports::clock::Clock;
@@ -16,25 +17,29 @@ pub struct InlineExecutor {
     db: Mutex<SqliteCore>,
     pub clock: Arc<dyn Clock>,
     pub due_signal: DueSignal,
+    pub operation_count: AtomicU64,
 }
 
 impl InlineExecutor {
     pub fn new(clock: Arc<dyn Clock>) -> Self {
         match SqliteCore::in_memory(clock.now()) {
-            Ok(db) => Self { db: Mutex::new(db), clock, due_signal: DueSignal::default() },
+            Ok(db) => {
+                Self { db: Mutex::new(db), clock, due_signal: DueSignal::default(), operation_count: AtomicU64::new(0) }
+            }
             // Not expected to happen: the tables are created from a constant schema.
             Err(error) => panic!("cannot create the in-memory store: {error}"),
         }
     }
 
     /// Ignores poisoning: at worst a panic left a transaction open, which the next one rolls back.
-    fn lock_database(&self) -> MutexGuard<'_, SqliteCore> {
+    fn begin_operation(&self) -> MutexGuard<'_, SqliteCore> {
+        self.operation_count.fetch_add(1, Ordering::Relaxed);
         self.db.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn write<T>(&self, operation: impl FnOnce(&mut SqliteCore, UnixMs) -> Result<T>) -> StoreResult<T> {
         let now = self.clock.now();
-        let mut db = self.lock_database();
+        let mut db = self.begin_operation();
         db.begin()?;
         let result = operation(&mut db, now);
         if result.is_err() {
@@ -51,6 +56,6 @@ impl InlineExecutor {
 
     pub fn read<T>(&self, operation: impl FnOnce(ReadQueries<'_>, UnixMs) -> Result<T>) -> StoreResult<T> {
         let now = self.clock.now();
-        Ok(operation(self.lock_database().reads(), now)?)
+        Ok(operation(self.begin_operation().reads(), now)?)
     }
 }

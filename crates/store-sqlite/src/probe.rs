@@ -25,6 +25,9 @@ impl ReadQueries<'_> {
         report.add_present(Work::Broadcasts, self.has_rows(sql::ACTIVE_BROADCASTS, [0, 1])?);
         report.add_present(Work::Pauses, self.has_rows(sql::PAUSES, [])?);
         report.add_present(Work::Changes, self.has_rows(sql::LOG_ENTRIES, [1])?);
+        for journal in &request.journals {
+            report.add_present(Work::Journals, self.has_rows(sql::CHANGES, [journal])?);
+        }
         if let Some(move_after) = request.move_after {
             let changed_at = self.first_time(sql::FIRST_MOVE_CHANGE, [START_OF_TIME])?;
             report.add_due(Work::Moves, changed_at.map(|changed_at| changed_at.plus(move_after)));

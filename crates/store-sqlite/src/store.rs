@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
@@ -82,6 +82,13 @@ impl SqliteStore {
 
     fn new(executor: Executor) -> Arc<Self> {
         Arc::new(Self { executor, logs_changes: AtomicBool::new(false), shares: Mutex::default() })
+    }
+
+    /// Returns how many reads and writes a store in memory has run. A store in a file does not count them.
+    #[must_use]
+    pub fn operation_count(&self) -> Option<u64> {
+        let Executor::Inline(executor) = &self.executor else { return None };
+        Some(executor.operation_count.load(Ordering::Relaxed))
     }
 
     /// Finishes queued operations, checkpoints the WAL and releases the file's lock. Later calls fail as unavailable.

@@ -15,6 +15,7 @@ use belfry_service::workflows::{
 
 use crate::WorkflowService;
 use crate::definitions::Definitions;
+use crate::lists::List;
 use crate::runs::record::Run;
 use crate::triggers::record::{TriggerContent, content_key};
 
@@ -48,6 +49,10 @@ impl Workflows for WorkflowService {
 
     async fn fetch_run_events(&self, sink: &str, node: &str) -> Result<RunEventBatch> {
         self.run_events.oldest_run_events(sink, node).await
+    }
+
+    fn run_events_list(&self, sink: &str) -> Key {
+        List::run_events(sink).key
     }
 
     async fn remove_run_events(&self, keys: Vec<Key>) -> Result<()> {

@@ -36,7 +36,7 @@ fn count_redis_calls(statistics: &str, command_prefix: &str) -> u64 {
     lines.map(|line| line.split(['=', ',']).nth(1).unwrap().parse::<u64>().unwrap()).sum()
 }
 
-/// The node uses the system's clock, so this watches it in real time. That takes almost no CPU time.
+/// Redis and Postgres have their own clocks, so this watches the node in real time. That takes almost no CPU time.
 fn count_calls_per_minute(redis: &RedisServer, postgres: &PostgresServer) -> StoreCalls {
     postgres.sql("SELECT pg_stat_statements_reset()");
     redis.query::<()>(&["CONFIG", "RESETSTAT"]);

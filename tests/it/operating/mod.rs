@@ -8,6 +8,7 @@ mod incidents;
 mod index_page;
 mod missing_key;
 mod rollout;
+mod store_calls;
 mod traces;
 mod workers;
 

@@ -40,8 +40,10 @@ pub enum Work {
     Pauses,
     /// Changes with the document.
     Document(Key),
-    /// Due while the list has any document.
+    /// Due while the list has any document or record.
     List(Key),
+    /// Due while any of the requested journals has changes for its sink.
+    Journals,
     /// Due when a record can move to the history store.
     Moves,
     /// Due while the change log has entries.
@@ -62,7 +64,9 @@ impl Work {
 pub struct ProbeRequest {
     pub lanes: Vec<Lane>,
     pub documents: Vec<Key>,
+    /// Lists of documents.
     pub lists: Vec<Key>,
+    pub journals: Vec<String>,
     /// Whether to look at the queues of workflows and inboxes.
     pub has_records: bool,
     /// How long a record must be unchanged before it moves. `None` if this node moves none.

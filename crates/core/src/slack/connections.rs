@@ -140,7 +140,9 @@ impl Connections {
     }
 }
 
-fn event_list_key(owner: &Owner, sink: &str) -> Key {
+/// Returns the key of the list of events that `sink` has yet to receive.
+#[must_use]
+pub fn event_list_key(owner: &Owner, sink: &str) -> Key {
     owner.definition_key("connection events", &[sink])
 }
 

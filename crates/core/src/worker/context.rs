@@ -44,7 +44,13 @@ impl WorkerContext {
     /// Returns what a worker waits on between its polls of a store.
     #[must_use]
     pub fn wake_on(&self, work: Work) -> Wake {
-        Wake::new(self.clone(), work)
+        self.wake_on_any([work])
+    }
+
+    /// Like [`Self::wake_on`], for a worker whose poll covers several kinds of work.
+    #[must_use]
+    pub fn wake_on_any(&self, works: impl IntoIterator<Item = Work>) -> Wake {
+        Wake::new(self.clone(), works.into_iter().collect())
     }
 
     #[must_use]

@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
-use belfry_domain::UnixMs;
+use belfry_domain::{Key, UnixMs};
+use futures::future::try_join_all;
 
 use super::WorkerContext;
 use crate::ports::StoreError;
 use crate::ports::due::{ProbeReport, Work};
-use crate::ports::records::{RecordStore, TakeDueRequest, WorkQueue};
+use crate::ports::records::{ListOrder, ListQuery, RecordStore, TakeDueRequest, WorkQueue};
 use crate::timeout::with_store_timeout;
 
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
@@ -51,4 +52,23 @@ pub async fn find_queued_work(records: &dyn RecordStore, now: UnixMs) -> Result<
         report.add_due(Work::of_queue(queue), heads.get(&queue).copied());
     }
     Ok(report)
+}
+
+/// Adds to `report` whether each of these lists has a record in any partition.
+///
+/// # Errors
+/// The store is unavailable.
+pub async fn find_listed_records(
+    records: &dyn RecordStore,
+    lists: &[Key],
+    report: &mut ProbeReport,
+) -> Result<(), StoreError> {
+    let first_entry = |list: &Key| {
+        let order = ListOrder::Ascending;
+        records.list_records(ListQuery { list: *list, is_in_one_partition: false, order, after: None, limit: 1 })
+    };
+    for (list, entries) in lists.iter().zip(try_join_all(lists.iter().map(first_entry)).await?) {
+        report.add_present(Work::List(*list), !entries.is_empty());
+    }
+    Ok(())
 }

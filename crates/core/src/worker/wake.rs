@@ -52,17 +52,17 @@ impl Findings {
     }
 }
 
-/// Tells one worker when to poll for one kind of work.
+/// Tells one worker when to poll.
 pub struct Wake {
     context: WorkerContext,
-    work: Work,
+    works: Vec<Work>,
     /// When the worker was last told to poll. `None` if its next poll must not be skipped.
     polled_at: Option<MonotonicTime>,
 }
 
 impl Wake {
-    pub(super) const fn new(context: WorkerContext, work: Work) -> Self {
-        Self { context, work, polled_at: None }
+    pub(super) const fn new(context: WorkerContext, works: Vec<Work>) -> Self {
+        Self { context, works, polled_at: None }
     }
 
     /// Keeps the next poll from being skipped. Call it after a failed poll, or one that has left work to do.
@@ -110,9 +110,14 @@ impl Wake {
     fn next_poll_at(&self, now: MonotonicTime) -> Option<MonotonicTime> {
         let polled_at = self.polled_at?;
         let by_work = self.context.findings.lock();
-        let finding = by_work.get(&self.work).filter(|finding| finding.changed_at < polled_at)?;
-        let limit = finding.expires_at.min(polled_at + MAX_IDLE_TIME);
-        let time_until_due = finding.state.due_at.map(|due_at| due_at.since(self.context.clock.now()));
-        Some(time_until_due.map_or(limit, |time_until_due| limit.min(now + time_until_due)))
+        let mut poll_at = polled_at + MAX_IDLE_TIME;
+        for work in &self.works {
+            let finding = by_work.get(work).filter(|finding| finding.changed_at < polled_at)?;
+            poll_at = poll_at.min(finding.expires_at);
+            if let Some(due_at) = finding.state.due_at {
+                poll_at = poll_at.min(now + due_at.since(self.context.clock.now()));
+            }
+        }
+        Some(poll_at)
     }
 }

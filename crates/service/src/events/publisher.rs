@@ -10,9 +10,10 @@ use belfry_core::observe::flows::{FlowEvent, FlowSide};
 use belfry_core::platform::Platform;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{DeliveryStore, MAX_BATCH_ITEMS, Owner};
+use belfry_core::ports::due::Work;
 use belfry_core::ports::events::{BrokerStats, Connector, EventSink, OutboundEvent, TransportError};
 use belfry_core::ports::journal::{JOURNAL_LEASE, JournalBatch, JournalEntry, JournalStore, SinkEventKind};
-use belfry_core::slack::connections::Connections;
+use belfry_core::slack::connections::{Connections, event_list_key};
 use belfry_core::timeout::with_broker_timeout;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Key;
@@ -20,9 +21,10 @@ use belfry_domain::delivery::StateName;
 
 use super::outbound;
 use crate::background::{RETRY_DELAY, catch_panic};
-use crate::replies::{QueuedReply, ReplyService};
+use crate::replies::{QueuedReply, ReplyService, queue_key};
 use crate::workflows::Workflows;
 
+/// The time between polls while events keep coming. An idle publisher waits for the probe.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of a journal's events in one call to a sink, regardless of the number of shards.
 const MAX_PUBLISH_BATCH: usize = 16 * MAX_BATCH_ITEMS;
@@ -42,6 +44,39 @@ pub struct Publisher {
     pub connections: Connections,
     pub replies: ReplyService,
     pub platform: Arc<Platform>,
+}
+
+/// Where sinks' events wait, for the probe to watch.
+#[derive(Default)]
+pub struct EventQueues {
+    pub journals: Vec<String>,
+    pub document_lists: Vec<Key>,
+    pub record_lists: Vec<Key>,
+}
+
+impl EventQueues {
+    #[must_use]
+    pub fn of<'a>(publishers: impl IntoIterator<Item = &'a Publisher>) -> Self {
+        let mut queues = Self::default();
+        for Publisher { sink_name, owner, kinds, workflows, .. } in publishers {
+            for kind in kinds {
+                match kind {
+                    SinkEventKind::Run => queues.record_lists.push(workflows.run_events_list(sink_name)),
+                    SinkEventKind::Connection => queues.document_lists.push(event_list_key(owner, sink_name)),
+                    SinkEventKind::Reply => queues.document_lists.push(queue_key(owner, sink_name)),
+                    SinkEventKind::Delivery | SinkEventKind::Seen | SinkEventKind::Opened | SinkEventKind::Clicked => {
+                        queues.journals.extend(kind.journal_name(sink_name));
+                    }
+                }
+            }
+        }
+        queues
+    }
+
+    fn into_works(self) -> impl Iterator<Item = Work> {
+        let lists = self.document_lists.into_iter().chain(self.record_lists).map(Work::List);
+        lists.chain((!self.journals.is_empty()).then_some(Work::Journals))
+    }
 }
 
 /// Where an event is stored until it is published.
@@ -68,6 +103,7 @@ struct Batch {
 impl Publisher {
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
         let (mut sink, mut delay) = (None, RETRY_DELAY);
+        let mut wake = context.wake_on_any(EventQueues::of([&*self]).into_works());
         loop {
             let mut removed_count = 0;
             let error = catch_panic(&*self.platform.telemetry, self.publish_batch(&mut sink, &mut removed_count))
@@ -81,8 +117,11 @@ impl Publisher {
                 _ if removed_count < MAX_BATCH_ITEMS / 2 => POLL_INTERVAL,
                 _ => Duration::ZERO,
             };
+            if error.is_some() || removed_count > 0 {
+                wake.poll_again();
+            }
             self.emit(FlowEvent::Connection { connection_number: 0, error });
-            context.sleep(delay).await;
+            wake.sleep(delay).await;
         }
     }
 

@@ -20,6 +20,7 @@ use belfry_core::ports::api_keys::ApiKeyStore;
 use belfry_core::ports::callback::InboundMessage;
 use belfry_core::ports::deliveries::{MAX_BATCH_ITEMS, Owner, SmsSummary};
 use belfry_core::ports::documents::DocumentKey;
+use belfry_core::ports::due::Work;
 use belfry_core::ports::suppressions::{Addressee, SuppressionLookupResult, shared_stop_owner};
 use belfry_core::worker::WorkerContext;
 use belfry_domain::key::{KeyKind, derive_key};
@@ -116,7 +117,9 @@ fn document_key(name: &str) -> Key {
     derive_key(KeyKind::Document, &["receipts", "sms replies", name, ""].map(str::as_bytes))
 }
 
-fn pending_list_key() -> Key {
+/// Returns the key of the list of replies that are not applied yet.
+#[must_use]
+pub fn pending_list_key() -> Key {
     document_key("")
 }
 
@@ -265,26 +268,31 @@ impl OptOutService {
 
     /// Runs the worker.
     pub async fn run(self: Arc<Self>, context: WorkerContext) {
+        // Only a write can leave a record out of the phone number index.
+        let mut wake = context.wake_on_any([Work::List(pending_list_key()), Work::Writes]);
         loop {
-            context.sleep(POLL_INTERVAL).await;
+            wake.sleep(POLL_INTERVAL).await;
             let apply_result = self.apply_abandoned(|| context.report_progress()).await;
-            let index_result = self.update_phone_index().await;
-            self.report_store_error(apply_result.and(index_result));
+            let result = apply_result.and(self.update_phone_index().await);
+            if result != Ok(true) {
+                wake.poll_again();
+            }
+            self.report_store_error(result.map(drop));
         }
     }
 
     /// Backfills the phone number index with records that an earlier release stored, so that a STOP need not wait for
-    /// the backfill.
-    async fn update_phone_index(&self) -> Result<()> {
+    /// the backfill. Returns `false` if it ran out of time.
+    async fn update_phone_index(&self) -> Result<bool> {
         let policy = (self.receipts.platform.policy)();
         let is_unused = |channel| policy.channel_providers(channel).all(|route| route.provider == OUTBOX_PROVIDER);
         if ChannelKind::matching(ChannelKind::uses_phone).all(is_unused) {
-            return Ok(());
+            return Ok(true);
         }
         tokio::select! {
             biased;
-            result = self.receipts.deliveries.update_phone_index() => result,
-            () = sleep(&*self.receipts.platform.clock, WORKER_TIMEOUT) => Ok(()),
+            result = self.receipts.deliveries.update_phone_index() => result.map(|()| true),
+            () = sleep(&*self.receipts.platform.clock, WORKER_TIMEOUT) => Ok(false),
         }
     }
 

@@ -25,7 +25,7 @@ use belfry_domain::notification::NotificationRecord;
 use belfry_domain::{ChannelKind, DeliveryId, Key, KeyKind, NotificationId, UnixMs, derive_key};
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::queue::QueuedReply;
+pub(crate) use self::queue::{QueuedReply, queue_key};
 use crate::workflows::{RunTrigger, WorkflowHandle};
 
 type Result<T> = std::result::Result<T, StoreError>;

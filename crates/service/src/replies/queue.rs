@@ -42,7 +42,7 @@ impl QueuedReply {
     }
 }
 
-fn queue_key(owner: &Owner, sink: &str) -> Key {
+pub(crate) fn queue_key(owner: &Owner, sink: &str) -> Key {
     owner.in_generation(0).document_key("reply queue", &[sink])
 }
 

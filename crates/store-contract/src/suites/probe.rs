@@ -22,6 +22,7 @@ on_every_store!(
     the_earliest_delivery_is_found_until_it_is_claimed,
     digests_schedules_and_queued_records_are_found_with_their_due_times,
     pauses_broadcasts_changes_and_lists_are_due_while_they_exist,
+    a_journal_is_due_until_its_changes_are_published,
     a_document_has_a_new_version_after_every_write,
     a_finished_record_is_due_when_it_can_move_and_when_its_lease_ends,
 );
@@ -29,6 +30,7 @@ on_every_store!(
 const MOVE_AFTER: Duration = Duration::from_secs(60);
 const DOCUMENT: Key = workflow_key(1, 1);
 const LIST: Key = workflow_key(2, 2);
+const SINK: &str = "audit";
 
 fn after_start(offset_ms: i64) -> UnixMs {
     UnixMs(START.0 + offset_ms)
@@ -40,6 +42,7 @@ async fn probe(h: &Harness) -> ProbeReport {
         lanes: vec![main_lane()],
         documents: vec![DOCUMENT],
         lists: vec![LIST],
+        journals: vec![SINK.to_owned()],
         has_records: true,
         move_after: Some(MOVE_AFTER),
         mirror_versions: Vec::new(),
@@ -52,7 +55,7 @@ async fn probe(h: &Harness) -> ProbeReport {
 async fn an_empty_store_has_no_work_and_a_probe_changes_no_version(h: Harness) {
     let report = probe(&h).await;
     let mut works = vec![Work::Deliveries, Work::Digests, Work::Schedules, Work::Broadcasts, Work::Inbox, Work::Pauses];
-    works.extend([Work::Document(DOCUMENT), Work::List(LIST), Work::Moves, Work::Changes]);
+    works.extend([Work::Document(DOCUMENT), Work::List(LIST), Work::Journals, Work::Moves, Work::Changes]);
     works.extend(Tier::ALL.map(Work::Workflows));
     for work in works {
         assert_eq!(report.states.get(&work).map(|state| state.due_at), Some(None), "{work:?}");
@@ -108,6 +111,15 @@ async fn pauses_broadcasts_changes_and_lists_are_due_while_they_exist(h: Harness
     }
     h.store.remove_pause(pause.id()).await.unwrap();
     assert_eq!(probe(&h).await.due_at(Work::Pauses), None);
+}
+
+async fn a_journal_is_due_until_its_changes_are_published(h: Harness) {
+    h.store.register_sinks(vec![SINK.to_owned(), "other".to_owned()], Duration::from_secs(3_600)).await.unwrap();
+    h.create(intent(&h, "journalled")).await;
+    assert_eq!(probe(&h).await.due_at(Work::Journals), Some(UnixMs(0)));
+    let entries = h.store.fetch_changes(SINK, "node").await.unwrap().entries;
+    h.store.mark_published(SINK, entries.into_iter().map(|(change, _)| change).collect()).await.unwrap();
+    assert_eq!(probe(&h).await.due_at(Work::Journals), None, "only the other sink's journal has a change");
 }
 
 async fn a_document_has_a_new_version_after_every_write(h: Harness) {
