@@ -12,10 +12,16 @@ local function write()
   return 1
 end
 
--- KEYS: recipients. Returns each one's value, or WRONG_TYPE.
+-- KEYS: recipients. Returns each one's value, or WRONG_TYPE. MGET reports a key of another type as missing, so the keys
+-- are read one by one if more of them exist than it found.
 local function find()
-  local found = {}
-  for at, key in ipairs(KEYS) do found[at] = or_wrong_type(redis.pcall('GET', key)) or '' end
+  local found, unread_count = call('MGET', unpack(KEYS)), call('EXISTS', unpack(KEYS))
+  for at = 1, #KEYS do
+    if found[at] then unread_count = unread_count - 1 else found[at] = '' end
+  end
+  if unread_count > 0 then
+    for at, key in ipairs(KEYS) do found[at] = or_wrong_type(redis.pcall('GET', key)) or '' end
+  end
   return found
 end
 

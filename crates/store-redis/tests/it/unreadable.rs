@@ -6,7 +6,8 @@ use std::time::Duration;
 use belfry_core::observe::store_health::{StoreHealthEvent, StoreHealthListener};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{AcceptResult, PurgeRequest, SettleRequest, WriteResult};
-use belfry_core::ports::preferences::RecipientRef;
+use belfry_core::ports::preferences::{PreferenceRecord, RecipientRef};
+use belfry_domain::preferences::Preferences;
 use belfry_domain::{DeliveryId, State, UnixMs};
 use belfry_store_contract::fixture::{LEASE_MS, acme, claim_request, ended, intent, intent_for, notification_id};
 use belfry_store_contract::harness::{Harness, ManualClock, START};
@@ -272,8 +273,11 @@ async fn a_preference_key_of_the_wrong_type_fails_only_its_own_recipient() {
     let recipients = ["ann", "broken", "bob"].map(|name| RecipientRef { owner: acme(), recipient: name.into() });
     let key = fixture.names.preferences(&recipients[1].preferences_key());
     let _: usize = fixture.server.query_bytes(&[&b"RPUSH"[..], &key, b"item"]);
+    let record = PreferenceRecord { preferences: Preferences::default(), changed_at: START, set_by: "key_1".into() };
+    assert!(fixture.harness.store.swap_preferences(&recipients[0], None, Some(&record)).await.unwrap());
     let results = fixture.harness.store.get_preferences(recipients.into()).await;
-    assert!(matches!(&results[..], [Ok(None), Err(StoreError::Corrupt(_)), Ok(None)]), "{results:?}");
+    assert_eq!(results[0], Ok(Some(record)));
+    assert!(matches!(&results[1..], [Err(StoreError::Corrupt(_)), Ok(None)]), "{results:?}");
 }
 
 #[tokio::test]
