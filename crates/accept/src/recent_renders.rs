@@ -14,8 +14,8 @@ use belfry_domain::{Delivery, DeliveryId, Notification};
 use super::packed_render::{Dictionary, PackedRender, encode};
 
 const MAX_TOTAL_BYTES: usize = 8 * 1024 * 1024;
-/// Messages are compressed once the cache has this much, which takes a queue.
-const PACKING_THRESHOLD: usize = 512 * 1024;
+/// Messages are compressed once the cache has this much. The few hundred emails that a fan-out keeps queued take less.
+const PACKING_THRESHOLD: usize = 3 * 1024 * 1024;
 /// Limit for the messages of one notification, so that a few large ones cannot fill the cache.
 pub(super) const MAX_NOTIFICATION_BYTES: usize = 256 * 1024;
 /// Allowance for an entry's structs, hash and short fields.
@@ -250,6 +250,18 @@ mod tests {
     }
 
     #[test]
+    fn a_short_queue_is_not_compressed() {
+        let cache = RecentRenders::default();
+        let receipt = receipts();
+        for number in 0..300 {
+            let (inputs, rendered) = receipt(number);
+            cache.insert(id(number), TEMPLATED, &inputs, rendered, Duration::ZERO);
+        }
+        let state = cache.lock();
+        assert_eq!(state.entries.values().filter(|entry| matches!(entry.content, Content::Plain { .. })).count(), 300);
+    }
+
+    #[test]
     fn no_email_of_a_burst_needs_a_second_render() {
         const COUNT: u32 = 6_000;
         let cache = RecentRenders::default();
@@ -263,7 +275,7 @@ mod tests {
         let burst: Vec<_> = (0..=COUNT).map(insert).collect();
         assert!(estimated_bytes(&receipt(0).1.message) * burst.len() > 4 * MAX_TOTAL_BYTES);
         let total_bytes = cache.lock().total_bytes;
-        assert!(total_bytes < MAX_TOTAL_BYTES / 2, "{total_bytes}");
+        assert!(total_bytes < MAX_TOTAL_BYTES * 3 / 4, "{total_bytes}");
         assert!(cache.take(id(COUNT), "conflicting").is_none());
         let second_renders = (0..COUNT).zip(burst).filter(|(number, (inputs, expected))| {
             cache.take(id(*number), inputs).map(|kept| (kept.message, kept.hash)).as_ref() != Some(expected)
