@@ -246,18 +246,22 @@ impl StepRunner {
 
     /// Consecutive sends share one write of their run, so no conflict reveals a cancellation between them. This checks for
     /// one before each further send, and ends those runs instead.
-    async fn send_unless_cancelled(&self, sends: Vec<PendingSend>, lanes: &mut Vec<Lane>) -> Result<Vec<ActiveRun>> {
+    async fn send_unless_cancelled(
+        &self,
+        mut sends: Vec<PendingSend>,
+        lanes: &mut Vec<Lane>,
+    ) -> Result<Vec<ActiveRun>> {
         let sending_again = sends.iter().map(|send| &send.run).filter(|run| run.has_unsaved_send());
         let ids = BTreeSet::from_iter(sending_again.flat_map(ActiveRun::sources).map(|trigger| trigger.id.0));
         let states = self.records.get_all::<TriggerState>(ids.into_iter().collect()).await?;
         let states = BTreeMap::from_iter(states.into_iter().map(|state| (TriggerId(state.key), state.value)));
-        let (cancelled, sends): (Vec<_>, Vec<_>) = sends.into_iter().partition(|PendingSend { run, .. }| {
+        let is_cancelled = |PendingSend { run, .. }: &mut PendingSend| {
             let mut ids = run.sources().iter().map(|trigger| trigger.id);
             ids.all(|id| states.get(&id).is_some_and(|state| state.is_cancelled_for(id, run.recipient())))
-        });
+        };
+        let cancelled = sends.extract_if(.., is_cancelled).map(|send| send.run.record).collect();
         let mut runs = Vec::new();
-        for run in self.run_records.attach_triggers(cancelled.into_iter().map(|send| send.run.record).collect()).await?
-        {
+        for run in self.run_records.attach_triggers(cancelled).await? {
             runs.push(self.prepare_run(run, None).boxed().await?);
         }
         runs.extend(self.sends.accept_sends(sends, lanes).await);

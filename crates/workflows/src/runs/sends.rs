@@ -220,7 +220,9 @@ impl Sends {
             }
             inputs => inputs?,
         };
-        let (mut candidates, mut valid_sends, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
+        let mut candidates = Vec::with_capacity(sends.len());
+        let mut valid_sends = Vec::with_capacity(sends.len());
+        let mut refusals = Vec::new();
         let preparer = SendPreparer {
             intake: &*self.intake,
             format: &self.format,
@@ -249,7 +251,8 @@ impl Sends {
                 refusals.push((send, candidate.problems().to_vec()));
             }
         }
-        let (mut runs, mut lanes) = (Vec::new(), Vec::new());
+        let mut runs = Vec::with_capacity(valid_sends.len() + refusals.len());
+        let mut lanes = Vec::new();
         for ((send, send_lanes), outcome) in valid_sends.into_iter().zip(self.intake.accept(&caller, candidates).await?)
         {
             match outcome {
