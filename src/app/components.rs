@@ -26,6 +26,7 @@ use belfry_service::events::publisher::EventQueues;
 use belfry_service::pauses::PauseService;
 use belfry_service::receipts::mailbox_worker;
 use belfry_service::receipts::opt_outs::OptOutService;
+use belfry_service::render::Templates;
 use belfry_service::schedules::{self};
 use belfry_service::{ServiceDeps, ServiceOptions, Services};
 use belfry_telemetry::Recorder;
@@ -40,7 +41,6 @@ use super::monitoring::Monitoring;
 use super::policy::PolicyManager;
 use super::providers::ProviderFactory;
 use super::reload::{LiveConfig, LoadedConfig};
-use super::render::Templates;
 use super::{Role, Roles, Stores, keys};
 use crate::config::{Config, ConfigWarning};
 

@@ -20,12 +20,12 @@ use belfry_core::store_format::{FormatBlocker, StoreFormat};
 use belfry_core::system::SystemRng;
 use belfry_domain::Delivery;
 use belfry_engine::{MessageRenderError, MessageRenderer};
+use belfry_service::render::Templates;
 use belfry_telemetry::Recorder;
 use belfry_templates::TemplateCatalog;
 use tokio::sync::watch;
 
 use super::components::AppComponents;
-use super::render::Templates;
 use super::stores::{self, Stores};
 use crate::config::{Config, OidcConfig, StoreKind};
 

@@ -21,6 +21,7 @@ use belfry_service::dead_letters::worker::RedriveWorker;
 use belfry_service::events::consumer::Consumer;
 use belfry_service::events::publisher::Publisher;
 pub use belfry_service::events::{EventOutcome, RoutedEvent, route_event};
+use belfry_service::render::Templates;
 use belfry_service::{ServiceDeps, ServiceOptions, Services};
 use belfry_telemetry::Recorder;
 use belfry_templates::conditions::check_event_condition;
@@ -32,7 +33,6 @@ use tokio::sync::{mpsc, watch};
 
 use super::components::{self, AppComponents};
 use super::providers::ProviderFactory;
-use super::render::Templates;
 use super::workflow_folder::load_workflows;
 use super::{StoreOptions, Stores, label_names, load_templates};
 use crate::config::{Config, ConfigProblem, SinkConfig};

@@ -17,6 +17,7 @@ use belfry_core::ports::installation::InstallationStore;
 use belfry_core::worker::WorkerContext;
 use belfry_domain::Pace;
 use belfry_engine::Engine;
+use belfry_service::render;
 use belfry_telemetry::Recorder;
 use belfry_templates::TemplateCatalog;
 use belfry_workflows::definitions::{Definitions, WorkflowFolder};
@@ -29,7 +30,7 @@ use super::policy::PolicyManager;
 use super::providers::{ProviderFactory, report_certificates};
 use super::templates::{load_templates, template_warnings};
 use super::workflow_folder::{load_workflows, workflow_warnings};
-use super::{fingerprint, label_names, monitoring, render, run_detached};
+use super::{fingerprint, label_names, monitoring, run_detached};
 use crate::config::{Config, ConfigErrors, ConfigProblem, ConfigWarning};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

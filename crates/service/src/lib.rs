@@ -14,6 +14,7 @@ pub mod otp;
 pub mod pauses;
 pub mod privacy;
 pub mod receipts;
+pub mod render;
 pub mod replies;
 pub mod restore;
 pub mod schedules;

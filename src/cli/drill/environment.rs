@@ -11,11 +11,11 @@ use belfry_core::crypto::vault::Vault;
 use belfry_core::observe::store_health::NoopHealthListener;
 use belfry_core::system::SystemClock;
 use belfry_drill::{DrillBackend, DrillDeps};
+use belfry_service::render::Templates;
 use belfry_templates::TemplateCatalog;
 use tokio::sync::{Mutex, watch};
 
 use super::temp_redis::TempRedisServer;
-use crate::app::render::Templates;
 use crate::app::{StoreOptions, Stores};
 use crate::config::{Config, StoreKind};
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use belfry::app::render::Templates;
 use belfry_core::message::RenderedContent;
 use belfry_core::message::attachments::AttachmentBlob;
 use belfry_core::ports::deliveries::Owner;
 use belfry_domain::ChannelKind;
 use belfry_engine::{MessageRenderError, MessageRenderer as _};
+use belfry_service::render::Templates;
 use belfry_store_contract::failing::FailingStore;
 use belfry_store_contract::fixture::intent;
 use belfry_store_contract::harness::{Harness, ManualClock};

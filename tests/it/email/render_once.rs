@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use belfry::app::render::Templates;
 use belfry_accept::plan::{Arrival, derive_notification_id};
 use belfry_accept::stored_recipients::RequestContext;
 use belfry_core::crypto::vault::Vault;
@@ -14,6 +13,7 @@ use belfry_domain::timeline::EntryPoint;
 use belfry_engine::{MessageRenderError, MessageRenderer as _};
 use belfry_request::caller::Caller;
 use belfry_request::json;
+use belfry_service::render::Templates;
 use belfry_service::{ServiceDeps, Services};
 use belfry_store_contract::harness::ManualClock;
 use belfry_store_sqlite::SqliteStore;

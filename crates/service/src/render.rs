@@ -23,13 +23,14 @@ use belfry_engine::{MessageRenderError, MessageRenderer, RenderedMessage};
 use belfry_request::fields::FieldProblem;
 use belfry_request::phone;
 use belfry_sandbox::{Purpose, Requester};
-use belfry_service::Services;
-use belfry_service::deliveries::badge::UnreadBadges;
 use belfry_templates::inputs::{ContentSource, DEVICE_SLOT_PREFIX, DeviceSummary, RenderInputs};
 use belfry_templates::people::PeopleUsed;
 use belfry_templates::stored::StoredTemplates;
 use belfry_templates::{RenderError, RenderErrorKind, TemplateCatalog, TemplateImportError, hash, plain, push};
 use tokio::sync::watch;
+
+use crate::Services;
+use crate::deliveries::badge::UnreadBadges;
 
 /// How soon a push checks again whether its notification's inbox message is stored.
 const INBOX_RECHECK_DELAY: Duration = Duration::from_millis(200);
