@@ -14,6 +14,9 @@ from pathlib import Path
 
 import yaml
 
+if not __debug__:
+    sys.exit("these checks are assert statements, which PYTHONOPTIMIZE disables: unset it")
+
 PROGRAM = str(Path(sys.argv[1]).resolve())
 KEY = "a-bootstrap-key-of-0123456789-abcdef"
 CHART = "deploy/helm/belfry"
@@ -123,7 +126,9 @@ def exposure(_):
     """The manual lists every route, and both it and the Ingress expose those that are called without an API key."""
     operations = json.loads(Path("docs/openapi.json").read_text())["paths"]
     table = Path("crates/api/src/routes/table.rs").read_text() + Path("crates/dashboard/src/routes.rs").read_text()
-    routes = {*operations, *re.findall(r'Route::\w+\("([^"]+)"', table)}
+    table_paths = re.findall(r'Route::\w+\("([^"]+)"', table)
+    assert table_paths, "found no paths in the route tables"
+    routes = {*operations, *table_paths}
     public = {path for path, methods in operations.items() if any(one.get("security") == [{}] for one in methods.values())}
     # The routes that accept a recipient's token are those with CORS.
     for source in ("api/src/server/cors.rs", "api/src/inbox/mod.rs", "directory/src/slack/mod.rs"):
@@ -156,9 +161,13 @@ def image(folder):
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, folder / path)
     run("cargo", "metadata", "--no-deps", "--offline", "--format-version=1", "--manifest-path", folder / "Cargo.toml")
+    embedded_count = 0
     for source in [*folder.glob("src/**/*.rs"), *folder.glob("crates/*/src/**/*.rs")]:
+        is_test = "tests" in str(source.relative_to(folder))
         for name in re.findall(r'include_(?:str|bytes)!\("([^"]+)"\)', source.read_text().split("#[cfg(test)]\nmod tests {")[0]):
-            assert (source.parent / name).exists() or "tests" in str(source), f".dockerignore keeps {name} from {source}"
+            assert (source.parent / name).exists() or is_test, f".dockerignore keeps {name} from {source}"
+            embedded_count += not is_test
+    assert embedded_count, "found no embedded files to check"
     text = Path("Dockerfile").read_text()
     features = tomllib.loads(Path("Cargo.toml").read_text())["features"]
     image_features = re.search(r"--features (\S+)", text)[1]
@@ -176,7 +185,9 @@ def prometheus(_):
     run("promtool", "check", "config", "deploy/prometheus/prometheus.yml")
     run("promtool", "test", "rules", "deploy/prometheus/rules.test.yml")
     tested = Path("deploy/prometheus/rules.test.yml").read_text()
-    for rule in yaml.safe_load(Path(RULES).read_text())["groups"][0]["rules"]:
+    rules = [rule for group in yaml.safe_load(Path(RULES).read_text())["groups"] for rule in group["rules"]]
+    assert rules, f"{RULES} has no rules"
+    for rule in rules:
         assert (rule.get("alert") or rule["record"]) in tested, f"no test of {rule}"
 
 
@@ -276,7 +287,9 @@ def helm(folder):
         # There is no schema of the Prometheus Operator's kinds.
         own = [one for one in made.values() if "coreos" not in one["apiVersion"]]
         (folder / "all.yaml").write_text(yaml.safe_dump_all(own))
-        run("kubernetes-validate", "--strict", folder / "all.yaml")
+        # It only warns about a resource for which it has no schema.
+        validated = run("kubernetes-validate", "--strict", folder / "all.yaml").stdout
+        assert validated.count(" passed for resource ") == len(own), validated
         pod = made["Deployment"]["spec"]["template"]["spec"]
 
         def here(text):
@@ -308,7 +321,7 @@ def helm(folder):
 CHECKS = [(check, None) for check in (recipes, exposure, image, docker, paas, prometheus, grafana, systemd)]
 for check, tool in [*CHECKS, (compose, "docker-compose"), (helm, "helm")]:
     if tool and not shutil.which(tool):
-        print(f"{tool} is not installed (conda-forge has it): deploy/{check.__name__} NOT checked")
+        print(f"skipped: deploy/{check.__name__}, because {tool} is not installed (conda-forge has it)")
         continue
     with tempfile.TemporaryDirectory() as name:
         check(Path(name))
