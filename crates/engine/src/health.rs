@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::breaker::{CircuitBreaker, CircuitChange, CircuitOpenReason};
 use belfry_domain::budget::RetryBudget;
-use belfry_domain::{Lane, Outcome};
+use belfry_domain::{Lane, Outcome, ReasonCode};
+
+use crate::EngineState;
 
 /// Maximum number of failing services tracked per provider, since addresses can contain arbitrary hosts.
 /// Beyond this, the service whose trial has been due the longest is evicted.
@@ -209,6 +212,35 @@ impl ProviderHealthTracker {
             Some(budget) => action(budget),
             None => action(budgets.entry(lane.clone()).or_insert_with(|| RetryBudget::new(now))),
         }
+    }
+}
+
+impl EngineState {
+    /// Handles a circuit's state change after an outcome. `cause` is the outcome's code.
+    pub(super) fn on_circuit_change(
+        &self,
+        provider: &str,
+        service: Option<&UpstreamService>,
+        (change, cause): (CircuitChange, ReasonCode),
+    ) {
+        match change {
+            CircuitChange::None => return,
+            CircuitChange::Opened(reason) => {
+                let (provider, service) = (provider.to_owned(), service.cloned());
+                self.deps.telemetry.record(&TelemetryEvent::CircuitOpened { provider, service, reason, cause });
+            }
+            CircuitChange::Closed => {
+                if service.is_none() {
+                    self.tokens.reset_spike_detection(provider);
+                }
+                self.emit_circuit_closed(provider, service.cloned());
+            }
+        }
+        self.wake_claimer.notify_one();
+    }
+
+    pub(super) fn emit_circuit_closed(&self, provider: &str, service: Option<UpstreamService>) {
+        self.deps.telemetry.record(&TelemetryEvent::CircuitClosed { provider: provider.to_owned(), service });
     }
 }
 

@@ -3,7 +3,6 @@
 //! and domain crates, but not on any store, provider or HTTP code.
 
 mod accept_offers;
-mod admission;
 mod attempt;
 mod batcher;
 mod calls;
@@ -12,6 +11,7 @@ mod claim_durability;
 mod claimer;
 mod collapse;
 mod consent;
+mod deferrals;
 mod destinations;
 mod devices;
 mod digests;
@@ -22,10 +22,8 @@ mod health;
 mod leases;
 mod pauses;
 mod permits;
-mod pre_send_check;
 mod provider_lookup;
 mod rate_limiter;
-mod readdress;
 mod receipt_polling;
 mod receipts;
 mod refusals;

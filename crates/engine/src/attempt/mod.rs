@@ -3,20 +3,21 @@
 //! Hundreds of attempts wait at once, and each future is as large as its largest step. The provider call and rarely
 //! used steps are boxed so that the futures do not evict each other from the CPU caches.
 
-mod call;
-mod checks;
-mod deferrals;
+mod admitted;
+mod called;
+mod context;
+mod pre_send_check;
 mod task;
 
 use std::sync::Arc;
 
+pub(super) use admitted::OPEN_CIRCUIT_RETRY_DELAY;
 use belfry_core::message::OutgoingMessage;
 use belfry_core::policy::routing::capable_substitute;
 use belfry_core::policy::{ConfiguredProvider, Route};
 use belfry_core::ports::deliveries::{Claim, MarkAttemptedRequest, WriteResult};
 use belfry_domain::caps::Cap;
 use belfry_domain::{Class, DeliveryEvent, Lane};
-pub(super) use checks::OPEN_CIRCUIT_RETRY_DELAY;
 pub(super) use task::{class_for_provider, spawn};
 
 use crate::EngineState;

@@ -8,7 +8,7 @@ use belfry_domain::subject::CallSubject;
 use crate::attempt::Attempt;
 
 impl Attempt<'_> {
-    pub(super) fn admission_verdict(&self, delivery: &Delivery, consent: &Consent) -> AdmissionVerdict {
+    pub(crate) fn admission_verdict(&self, delivery: &Delivery, consent: &Consent) -> AdmissionVerdict {
         let policy = self.engine.policy();
         let rules = policy.admission_rules(&delivery.class);
         let subject = CallSubject::from_delivery(delivery, &self.claim.notification, self.class);
