@@ -182,8 +182,9 @@ pub(super) async fn start_attempts(engine: SharedState, context: WorkerContext) 
             let claims = granted_claims[..count].iter().map(|granted| &*granted.claim);
             let consent_lookup = consent::load_for_claims(&engine, claims, consent::Claimed::AtAccept);
             for GrantedClaim { claim, lease_guard, reservation } in granted_claims.drain(..count) {
-                let permits = (reservation.permit, reservation.rate_permit);
-                attempt::spawn(&engine, (claim, consent_lookup.clone()), lease_guard, permits, None);
+                let Reservation { permit, rate_permit, .. } = reservation;
+                let task = attempt::Task { claim, consent: consent_lookup.clone(), lease_guard, permit, rate_permit };
+                attempt::spawn(&engine, task, None);
             }
         }
     }

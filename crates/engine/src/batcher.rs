@@ -7,12 +7,15 @@ use std::future::Future;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::clock::Clock;
 use belfry_core::ports::deliveries::MAX_BATCH_ITEMS;
 use belfry_core::worker::WorkerContext;
 use futures::future::BoxFuture;
 use tokio::sync::{Mutex, Notify, mpsc, oneshot};
+
+use crate::EngineDeps;
 
 /// Maximum number of queued writes. Further writers wait.
 const QUEUE_CAPACITY: usize = 4 * MAX_BATCH_ITEMS;
@@ -42,7 +45,8 @@ pub(super) struct BatchLoop<T, R> {
     retry_queue: std::sync::Mutex<VecDeque<PendingWrite<T, R>>>,
     retry_needed: Notify,
     write: WriteFn<T, R>,
-    on_error: Box<dyn Fn(StoreError) + Send + Sync>,
+    operation: &'static str,
+    telemetry: Arc<dyn TelemetrySink>,
     clock: Arc<dyn Clock>,
 }
 
@@ -53,12 +57,8 @@ where
 {
     /// Creates a batcher and its loop. `write` receives up to [`MAX_BATCH_ITEMS`] items and returns one result for
     /// each, in order. Writes are retried until the store accepts them, because a known outcome must not be lost.
-    /// `on_error` is called after each failure.
-    pub(super) fn new<W, F>(
-        clock: Arc<dyn Clock>,
-        write: W,
-        on_error: impl Fn(StoreError) + Send + Sync + 'static,
-    ) -> (Self, Arc<BatchLoop<T, R>>)
+    /// Each failure is reported as one of `operation`.
+    pub(super) fn new<W, F>(deps: &EngineDeps, operation: &'static str, write: W) -> (Self, Arc<BatchLoop<T, R>>)
     where
         W: Fn(Vec<T>) -> F + Send + Sync + 'static,
         F: Future<Output = Result<Vec<R>, StoreError>> + Send + 'static,
@@ -70,8 +70,9 @@ where
             retry_queue: std::sync::Mutex::default(),
             retry_needed: Notify::new(),
             write,
-            on_error: Box::new(on_error),
-            clock,
+            operation,
+            telemetry: deps.telemetry.clone(),
+            clock: deps.clock.clone(),
         };
         (Self { queue }, Arc::new(batch_loop))
     }
@@ -160,7 +161,7 @@ impl<T: Clone, R: BatchItemResult> BatchLoop<T, R> {
         }
         let any_failed = !failed_writes.is_empty();
         if any_failed {
-            (self.on_error)(error);
+            self.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: self.operation, error });
             self.lock_retry_queue().extend(failed_writes);
             self.retry_needed.notify_one();
         }

@@ -4,20 +4,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use belfry_core::message::{Address, OutgoingMessage};
+use belfry_core::message::Address;
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::caps::{CapLimit, EndReservationRequest, EndReservationResult, ReserveRequest, ReserveResult};
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::provider::CallContext;
 use belfry_domain::admission::{AdmissionVerdict, full_cap_verdict};
-use belfry_domain::caps::{CapFull, ReservationOutcome, orphaned_reservations, required_reservations, reservation_key};
+use belfry_domain::caps::{
+    Cap, CapFull, ReservationOutcome, orphaned_reservations, required_reservations, reservation_key,
+};
 use belfry_domain::subject::CallSubject;
-use belfry_domain::{Delivery, DeliveryEvent, Key, Outcome, Reason, ReasonCode};
+use belfry_domain::{Delivery, DeliveryEvent, Key, Notification, Outcome, Reason, ReasonCode};
 
-use crate::attempt::Attempt;
 use crate::batcher::{BatchItemResult, BatchLoop, Batcher};
 use crate::permits::SettleGuard;
-use crate::settle::SharedState;
+use crate::settle::{ClaimedDelivery, NoCall, SharedState};
 use crate::{EngineDeps, EngineState};
 
 /// Maximum time from taking the reservations to the end of the call, after which the call is aborted. Long, because RFC
@@ -59,22 +60,16 @@ pub(super) struct CapLoops {
 
 impl CapWriter {
     pub(super) fn new(deps: &EngineDeps) -> (Self, CapLoops) {
-        let on_error = |operation| {
-            let telemetry = deps.telemetry.clone();
-            move |error| telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error })
-        };
         let store = deps.caps.clone();
-        let write_reservations = move |batch| {
+        let (reserve, reserve_loop) = Batcher::new(deps, "take", move |batch| {
             let store = store.clone();
             async move { store.reserve_caps(batch).await }
-        };
+        });
         let store = deps.caps.clone();
-        let finalize_reservations = move |batch: Vec<PendingReservationEnd>| {
+        let (finalize, finalize_loop) = Batcher::new(deps, "end_takes", move |batch: Vec<PendingReservationEnd>| {
             let store = store.clone();
             async move { store.end_reservations(batch.into_iter().map(|pending| pending.request).collect()).await }
-        };
-        let (reserve, reserve_loop) = Batcher::new(deps.clock.clone(), write_reservations, on_error("take"));
-        let (finalize, finalize_loop) = Batcher::new(deps.clock.clone(), finalize_reservations, on_error("end_takes"));
+        });
         (Self { reserve, finalize }, CapLoops { reserve: reserve_loop, finalize: finalize_loop })
     }
 }
@@ -111,10 +106,76 @@ impl Drop for CapReservations<'_> {
     }
 }
 
-impl CapReservations<'_> {
-    /// Whether the reservations, if any, leave enough time for a call.
-    pub(super) fn has_time_for_call(reservations: &Option<Self>, now: MonotonicTime) -> bool {
-        reservations.as_ref().is_none_or(|reservations| now < reservations.requested_at + MAX_START_DELAY)
+impl<'a> CapReservations<'a> {
+    /// Takes a reservation under every cap that applies to the call. Returns `None` if none applies.
+    pub(super) async fn take(
+        engine: &'a EngineState,
+        caps: &[Cap],
+        notification: &Notification,
+        claimed: &ClaimedDelivery<'_>,
+        address: &Address,
+    ) -> Result<Option<Self>, NoCall> {
+        let delivery = &*claimed.delivery;
+        let phone_number = delivery.channel.uses_phone().then_some(address.0.as_str());
+        let subject = CallSubject { phone_number, ..CallSubject::from_delivery(delivery, notification, claimed.class) };
+        let applicable_caps = required_reservations(caps, &subject);
+        if applicable_caps.is_empty() {
+            return Ok(None);
+        }
+        let calls = applicable_caps.iter().map(|required| required.for_call(delivery, notification));
+        let limits: Vec<CapLimit> = calls.map(|call| CapLimit::from_reservation(&call)).collect();
+        release_abandoned_reservations(engine, delivery, &limits).await;
+        let reservations = Self {
+            engine,
+            limits: limits.clone(),
+            reservation_key: reservation_key(delivery, claimed.token.fence),
+            requested_at: engine.deps.clock.monotonic(),
+            outcome: Some(ReservationOutcome::Released),
+        };
+        let request = ReserveRequest {
+            limits,
+            reservation_key: reservations.reservation_key,
+            max_duration: MAX_RESERVATION_DURATION,
+        };
+        // Urgent, because the provider is waiting for this call.
+        let result = engine.cap_writer.reserve.write(request, true).await.ok_or(NoCall::NothingToSettle)?;
+        let (index, cap_full, store_now) = match result {
+            ReserveResult::Reserved => return Ok(Some(reservations)),
+            ReserveResult::Full { index, full: cap_full, now } => (index, cap_full, now),
+            // The batcher retries until the store answers, so this does not occur.
+            ReserveResult::Unavailable => return Err(NoCall::NothingToSettle),
+        };
+        // Convert to this node's clock. Otherwise a skewed store clock could make the delivery retry in a tight loop.
+        let now = engine.deps.clock.now();
+        let to_local_time = |time: belfry_domain::UnixMs| now.plus(time.since(store_now));
+        let cap_full = CapFull {
+            available_at: to_local_time(cap_full.available_at),
+            in_flight_until: cap_full.in_flight_until.map(to_local_time),
+        };
+        let required = applicable_caps.get(index).ok_or(NoCall::NothingToSettle)?;
+        let verdict = full_cap_verdict(delivery, required.cap, cap_full, now);
+        let suppressed = matches!(verdict, AdmissionVerdict::SuppressForCap { .. });
+        engine.deps.telemetry.record(&TelemetryEvent::Capped { cap: required.cap.name.clone(), suppressed });
+        Err(NoCall::Settle(DeliveryEvent::Admitted(verdict)))
+    }
+
+    pub(super) fn has_time_for_call(&self, now: MonotonicTime) -> bool {
+        now < self.requested_at + MAX_START_DELAY
+    }
+
+    /// Runs the provider call, aborting it when the reservations expire.
+    pub(super) async fn abort_at_expiry(&self, call: impl Future<Output = Outcome>, context: &CallContext) -> Outcome {
+        tokio::select! {
+            biased;
+            outcome = call => outcome,
+            () = self.engine.deps.clock.sleep_until(self.requested_at + MAX_RESERVATION_DURATION) => {
+                if context.is_committed() {
+                    Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::TimedOutAfter) }
+                } else {
+                    Outcome::NotAccepted { retry_after: None, reason: Reason::new(ReasonCode::TimedOutBefore) }
+                }
+            }
+        }
     }
 
     pub(super) const fn mark_call_started(&mut self) {
@@ -130,103 +191,18 @@ impl CapReservations<'_> {
     }
 }
 
-impl<'a> Attempt<'a> {
-    /// Takes a reservation under every cap that applies to the call. Returns `None` if none applies.
-    ///
-    /// # Errors
-    /// The event to settle the claim with instead of calling the provider, or `None` if the node is shutting down.
-    pub(super) async fn reserve_caps(
-        &self,
-        delivery: &Delivery,
-        address: &Address,
-    ) -> Result<Option<CapReservations<'a>>, Option<DeliveryEvent>> {
-        let Some(caps) = self.caps else { return Ok(None) };
-        let phone_number = delivery.channel.uses_phone().then_some(address.0.as_str());
-        let subject =
-            CallSubject { phone_number, ..CallSubject::from_delivery(delivery, &self.claim.notification, self.class) };
-        let applicable_caps = required_reservations(caps, &subject);
-        if applicable_caps.is_empty() {
-            return Ok(None);
-        }
-        let engine = self.engine;
-        let calls = applicable_caps.iter().map(|required| required.for_call(delivery, &self.claim.notification));
-        let limits: Vec<CapLimit> = calls.map(|call| CapLimit::from_reservation(&call)).collect();
-        self.release_abandoned_reservations(delivery, &limits).await;
-        let reservations = CapReservations {
-            engine,
-            limits: limits.clone(),
-            reservation_key: reservation_key(delivery, self.claim.token.fence),
-            requested_at: engine.deps.clock.monotonic(),
-            outcome: Some(ReservationOutcome::Released),
+/// Releases the reservations of earlier claims that expired before their call. Runs before reserving, because those
+/// reservations may be what fills the cap.
+async fn release_abandoned_reservations(engine: &EngineState, delivery: &Delivery, limits: &[CapLimit]) {
+    for reservation in orphaned_reservations(delivery) {
+        // Version 0.3.0 reserves without a group.
+        let ungrouped = limits.iter().filter_map(|limit| limit.group.map(|_| CapLimit { group: None, ..*limit }));
+        let request = EndReservationRequest {
+            limits: limits.iter().copied().chain(ungrouped).collect(),
+            reservation_key: reservation,
+            outcome: ReservationOutcome::Released,
         };
-        let request = ReserveRequest {
-            limits,
-            reservation_key: reservations.reservation_key,
-            max_duration: MAX_RESERVATION_DURATION,
-        };
-        // Urgent, because the provider is waiting for this call.
-        let (index, cap_full, store_now) = match engine.cap_writer.reserve.write(request, true).await.ok_or(None)? {
-            ReserveResult::Reserved => return Ok(Some(reservations)),
-            ReserveResult::Full { index, full: cap_full, now } => (index, cap_full, now),
-            // The batcher retries until the store answers, so this does not occur.
-            ReserveResult::Unavailable => return Err(None),
-        };
-        // Convert to this node's clock. Otherwise a skewed store clock could make the delivery retry in a tight loop.
-        let now = engine.deps.clock.now();
-        let to_local_time = |time: belfry_domain::UnixMs| now.plus(time.since(store_now));
-        let cap_full = CapFull {
-            available_at: to_local_time(cap_full.available_at),
-            in_flight_until: cap_full.in_flight_until.map(to_local_time),
-        };
-        let Some(required) = applicable_caps.get(index) else { return Err(None) };
-        let verdict = full_cap_verdict(delivery, required.cap, cap_full, now);
-        let is_suppressed = matches!(verdict, AdmissionVerdict::SuppressForCap { .. });
-        engine
-            .deps
-            .telemetry
-            .record(&TelemetryEvent::Capped { cap: required.cap.name.clone(), suppressed: is_suppressed });
-        Err(Some(DeliveryEvent::Admitted(verdict)))
-    }
-
-    /// Releases the reservations of earlier claims that expired before their call. Runs before reserving, because those
-    /// reservations may be what fills the cap.
-    async fn release_abandoned_reservations(&self, delivery: &Delivery, limits: &[CapLimit]) {
-        for reservation in orphaned_reservations(delivery) {
-            // Version 0.3.0 reserves without a group.
-            let ungrouped = limits.iter().filter_map(|limit| limit.group.map(|_| CapLimit { group: None, ..*limit }));
-            let request = EndReservationRequest {
-                limits: limits.iter().copied().chain(ungrouped).collect(),
-                reservation_key: reservation,
-                outcome: ReservationOutcome::Released,
-            };
-            let settle_guard = Arc::new(self.engine.permits.begin_settle());
-            self.engine
-                .cap_writer
-                .finalize
-                .write(PendingReservationEnd { request, _settle_guard: settle_guard }, true)
-                .await;
-        }
-    }
-
-    /// Makes the provider call, aborting it when its reservations expire.
-    pub(super) async fn send_with_deadline(
-        &self,
-        outgoing: &OutgoingMessage,
-        call: &CallContext,
-        reservations: Option<&CapReservations<'_>>,
-    ) -> Outcome {
-        let send_future = self.provider.adapter.send(outgoing, call);
-        let Some(reservations) = reservations else { return send_future.await };
-        tokio::select! {
-            biased;
-            outcome = send_future => outcome,
-            () = self.engine.deps.clock.sleep_until(reservations.requested_at + MAX_RESERVATION_DURATION) => {
-                if call.is_committed() {
-                    Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::TimedOutAfter) }
-                } else {
-                    Outcome::NotAccepted { retry_after: None, reason: Reason::new(ReasonCode::TimedOutBefore) }
-                }
-            }
-        }
+        let settle_guard = Arc::new(engine.permits.begin_settle());
+        engine.cap_writer.finalize.write(PendingReservationEnd { request, _settle_guard: settle_guard }, true).await;
     }
 }

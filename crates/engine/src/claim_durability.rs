@@ -8,50 +8,48 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::provider::LeaseGate;
 
-use crate::attempt::Attempt;
+use crate::EngineState;
+use crate::leases::HeldLease;
 
 /// Delay between checks of whether a claim is durable.
 const RECHECK_DELAY: Duration = Duration::from_millis(200);
 /// Minimum duration of a store failover. Within this time of the claim request, the primary cannot have changed.
 const MIN_FAILOVER_TIME: Duration = Duration::from_millis(250);
 
-impl Attempt<'_> {
-    /// Waits until the claim is durable. Returns whether the call may be made; if not, the claim must be released.
-    pub(super) async fn wait_until_claim_durable(&self) -> bool {
-        let (engine, clock) = (self.engine, &self.engine.deps.clock);
-        let mut abort_calls = engine.abort_calls.subscribe();
-        // A later response may come from a new primary, which confirms only the data it has and may lack this claim.
-        let mut may_have_failed_over = clock.monotonic() >= self.lease.requested_at + MIN_FAILOVER_TIME;
-        loop {
-            let durability_result = tokio::select! {
-                biased;
-                durability_result = engine.deps.deliveries.wait_until_durable() => durability_result,
-                _ = abort_calls.wait_for(|aborted| *aborted) => return false,
-            };
-            let still_held = match durability_result {
-                Ok(()) if may_have_failed_over => self.is_claim_still_held().await,
-                result => result.map(|()| true),
-            };
-            match still_held {
-                Ok(still_held) => return still_held,
-                Err(error) => {
-                    engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "confirm", error })
-                }
+/// Waits until the claim is durable. Returns whether the call may be made; if not, the claim must be released.
+pub(super) async fn wait_until_durable(engine: &EngineState, lease: &HeldLease) -> bool {
+    let mut abort_calls = engine.abort_calls.subscribe();
+    // A later response may come from a new primary, which confirms only the data it has and may lack this claim.
+    let mut may_have_failed_over = engine.deps.clock.monotonic() >= lease.requested_at + MIN_FAILOVER_TIME;
+    loop {
+        let durability_result = tokio::select! {
+            biased;
+            durability_result = engine.deps.deliveries.wait_until_durable() => durability_result,
+            _ = abort_calls.wait_for(|aborted| *aborted) => return false,
+        };
+        let still_held = match durability_result {
+            Ok(()) if may_have_failed_over => is_claim_still_held(engine, lease).await,
+            result => result.map(|()| true),
+        };
+        match still_held {
+            Ok(still_held) => return still_held,
+            Err(error) => {
+                engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "confirm", error })
             }
-            may_have_failed_over = true;
-            if !self.lease.allows_call() {
-                return false;
-            }
-            engine.sleep(RECHECK_DELAY).await;
         }
+        may_have_failed_over = true;
+        if !lease.allows_call() {
+            return false;
+        }
+        engine.sleep(RECHECK_DELAY).await;
     }
+}
 
-    async fn is_claim_still_held(&self) -> Result<bool, StoreError> {
-        let renewals = self.engine.deps.deliveries.renew(vec![(self.lease.id, self.lease.token)]).await?;
-        // The store returns no entry for a claim in an unavailable shard.
-        let renewal = renewals
-            .first()
-            .ok_or_else(|| StoreError::Unavailable("the shard that holds the claim did not respond".into()))?;
-        Ok(renewal.is_held)
-    }
+async fn is_claim_still_held(engine: &EngineState, lease: &HeldLease) -> Result<bool, StoreError> {
+    let renewals = engine.deps.deliveries.renew(vec![(lease.id, lease.token)]).await?;
+    // The store returns no entry for a claim in an unavailable shard.
+    let renewal = renewals
+        .first()
+        .ok_or_else(|| StoreError::Unavailable("the shard that holds the claim did not respond".into()))?;
+    Ok(renewal.is_held)
 }

@@ -223,13 +223,9 @@ async fn claim_and_start(
             engine.is_isolated_running.store(true, Ordering::SeqCst);
             IsolatedAttemptGuard(engine.clone())
         });
-        attempt::spawn(
-            engine,
-            (Box::new(claim), consent_lookup.clone()),
-            lease_guard,
-            (permit, rate_permit),
-            isolated_guard,
-        );
+        let consent = consent_lookup.clone();
+        let task = attempt::Task { claim: Box::new(claim), consent, lease_guard, permit, rate_permit };
+        attempt::spawn(engine, task, isolated_guard);
     }
     let now = engine.deps.clock.now();
     Ok((started_count, next_due.map(|due_at| engine.deps.clock.monotonic() + due_at.since(now))))

@@ -6,17 +6,16 @@ use std::time::Duration;
 
 use belfry_core::message::{Address, OutgoingMessage, webhook_headers};
 use belfry_core::observe::TelemetryEvent;
-use belfry_core::ports::StoreError;
+use belfry_core::policy::ConfiguredProvider;
 use belfry_core::ports::clock::MonotonicTime;
+use belfry_core::ports::deliveries::{Claim, Owner};
 use belfry_core::ports::endpoints::EndpointCallResult;
 use belfry_core::ports::provider::{CallContext, UpstreamService};
-use belfry_domain::delivery::DeferReason;
 use belfry_domain::endpoint::Endpoint;
 use belfry_domain::{Delivery, DeliveryEvent, Outcome};
 
-use crate::attempt::Attempt;
+use crate::EngineState;
 
-const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// An endpoint read longer ago than this is read again before the call, e.g. after a wait for a slot or the store.
 const MAX_ENDPOINT_AGE: Duration = Duration::from_millis(2);
 
@@ -41,32 +40,38 @@ impl ResolvedEndpoint {
     }
 }
 
-impl Attempt<'_> {
+/// Reads and updates the registered endpoint of one delivery.
+pub(super) struct EndpointLookup<'a> {
+    pub engine: &'a EngineState,
+    pub claim: &'a Claim,
+    pub provider: &'a ConfiguredProvider,
+    pub delivery: &'a Delivery,
+}
+
+impl EndpointLookup<'_> {
     /// Sets the address and signing keys of `outgoing` from the delivery's registered endpoint, if it has one.
-    ///
-    /// # Errors
-    /// The event to settle the claim with instead of calling the provider.
-    pub(super) async fn resolve_endpoint(
+    pub(super) async fn resolve(
         &self,
-        delivery: &Delivery,
         outgoing: &mut OutgoingMessage,
     ) -> Result<Option<ResolvedEndpoint>, DeliveryEvent> {
         let deps = &self.engine.deps;
-        let (Some(name), Some(endpoints)) = (delivery.endpoint_name(), &deps.endpoints) else { return Ok(None) };
-        let owner = self.owner();
-        let defer = |error| self.defer_for_unreadable("endpoint", error);
+        let (Some(name), Some(endpoints)) = (self.delivery.endpoint_name(), &deps.endpoints) else { return Ok(None) };
+        let owner = Owner::from_notification(&self.claim.notification);
+        let defer = |error| self.engine.defer_for_unreadable(self.claim, "endpoint", error);
         let mut stored_endpoint = endpoints.get_cached_endpoint(&owner, name).await.map_err(defer)?;
-        if stored_endpoint.as_ref().is_some_and(|cached| cached.blocking_event(delivery, deps.clock.now()).is_some()) {
+        if let Some(cached) = &stored_endpoint
+            && cached.blocking_event(self.delivery, deps.clock.now()).is_some()
+        {
             // Another node may have bound the delivery to a newer URL than the cached one.
             stored_endpoint = endpoints.get_endpoint(&owner, name).await.map_err(defer)?.map(Arc::new);
         }
         let endpoint = stored_endpoint.ok_or(Endpoint::removed_event())?;
         let now = deps.clock.now();
-        match endpoint.blocking_event(delivery, now) {
+        match endpoint.blocking_event(self.delivery, now) {
             // Add backoff. Otherwise a receiver that always requests a one-second delay would have its whole backlog
             // rewritten every second.
             Some(DeliveryEvent::Deferred { until, reason }) => {
-                return Err(self.defer_with_backoff(delivery, until.since(now), reason));
+                return Err(self.engine.defer_with_backoff(self.delivery, until.since(now), reason));
             }
             Some(event) => return Err(event),
             None => {}
@@ -79,37 +84,25 @@ impl Attempt<'_> {
         Ok(Some(ResolvedEndpoint { endpoint, read_at: deps.clock.monotonic() }))
     }
 
-    /// Reports that an endpoint or destination cannot be read, and returns the event that retries the delivery.
-    pub(super) fn defer_for_unreadable(&self, operation: &'static str, error: StoreError) -> DeliveryEvent {
-        let delay = self.engine.yield_if_newer(self.claim, &error).unwrap_or(STORE_RETRY_DELAY);
-        self.engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error });
-        self.engine.defer_for(delay, DeferReason::Retry)
-    }
-
     /// Checks right before the call that the endpoint still exists and still accepts calls.
-    ///
-    /// # Errors
-    /// As [`Self::resolve_endpoint`].
-    pub(super) async fn refresh_endpoint(
+    pub(super) async fn refresh(
         &self,
-        delivery: &Delivery,
         outgoing: &mut OutgoingMessage,
         endpoint: &mut Option<ResolvedEndpoint>,
     ) -> Result<(), DeliveryEvent> {
         let now = self.engine.deps.clock.monotonic();
         if endpoint.as_ref().is_some_and(|resolved| now.saturating_sub(resolved.read_at) > MAX_ENDPOINT_AGE) {
             // Release the claim, which also clears the at-most-once mark. The next claim records the reason.
-            *endpoint = self.resolve_endpoint(delivery, outgoing).await.map_err(|_| DeliveryEvent::Released)?;
+            *endpoint = self.resolve(outgoing).await.map_err(|_| DeliveryEvent::Released)?;
         }
-        self.retry_after_deferral(delivery).map_or(Ok(()), Err)
+        Ok(())
     }
 
     /// Records the outcome in the endpoint's health and returns it with the delay from the retry schedule. Not retried:
     /// if the store is unavailable, the next call gets the same response.
-    pub(super) async fn record_endpoint_outcome(
+    pub(super) async fn record_outcome(
         &self,
         outcome: Outcome,
-        delivery: &Delivery,
         resolved_endpoint: Option<&ResolvedEndpoint>,
         call: &CallContext,
     ) -> Outcome {
@@ -118,11 +111,12 @@ impl Attempt<'_> {
         let response = call.response_body.get().map(String::as_str);
         let call_result =
             EndpointCallResult { outcome: &outcome, response_body: response, disable_after: rules.disable_after };
+        let owner = || Owner::from_notification(&self.claim.notification);
         if let (Some(resolved_endpoint), Some(endpoints)) = (resolved_endpoint, &deps.endpoints)
-            && let Err(error) = endpoints.record_call(&self.owner(), &resolved_endpoint.endpoint, call_result).await
+            && let Err(error) = endpoints.record_call(&owner(), &resolved_endpoint.endpoint, call_result).await
         {
             deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "endpoint", error });
         }
-        rules.with_retry_delay(outcome, delivery.attempts, deps.rng.jitter())
+        rules.with_retry_delay(outcome, self.delivery.attempts, deps.rng.jitter())
     }
 }

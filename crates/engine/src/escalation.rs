@@ -1,8 +1,6 @@
 //! Decides whether a later escalation stage may be sent. The earlier stages are checked at every claim, until a call
 //! for the later stage may have reached the provider.
 
-use std::time::Duration;
-
 use belfry_core::observe::TelemetryEvent;
 use belfry_core::ports::deliveries::{Claim, Owner};
 use belfry_domain::DeliveryEvent;
@@ -10,8 +8,7 @@ use belfry_domain::delivery::DeferReason;
 use belfry_domain::escalation::decide_escalation;
 
 use crate::EngineState;
-
-const STORE_RETRY_DELAY: Duration = Duration::from_secs(1);
+use crate::deferrals::STORE_RETRY_DELAY;
 
 impl EngineState {
     /// Returns the event to settle instead of calling, if the escalation does not allow this stage to be sent now.

@@ -5,20 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use belfry_core::observe::{ProviderEvent, TelemetryEvent};
+use belfry_core::observe::ProviderEvent;
+use belfry_core::policy::consent::Consent;
 use belfry_core::policy::{Policy, Route};
 use belfry_core::ports::deliveries::Claim;
-use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::failover::{FailoverCause, FailoverTarget, SlownessTracker, choose_weighted, is_provider_failure};
 use belfry_domain::subject::CallSubject;
 use belfry_domain::{Delivery, DeliveryEvent, pause};
 
 use crate::EngineState;
-use crate::attempt::{Attempt, OPEN_CIRCUIT_RETRY_DELAY};
 use crate::calls::{CallLimiter, CallSlot};
-use crate::consent::BatchConsent;
-use crate::health::CallAllowance;
+use crate::health::{CallAllowance, OPEN_CIRCUIT_RETRY_DELAY};
 
 /// Failover state of the providers that have peers (other providers in the same route).
 #[derive(Default)]
@@ -98,39 +96,33 @@ impl EngineState {
             .get_mut(provider)
             .is_some_and(|status| std::mem::replace(&mut status.is_deprioritized, deprioritized));
         if deprioritized != was_deprioritized {
-            let event = ProviderEvent::Deprioritized { is_deprioritized: deprioritized };
-            self.deps.telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
+            self.emit_provider_event(provider, ProviderEvent::Deprioritized { is_deprioritized: deprioritized });
         }
         deprioritized
     }
 }
 
-impl Attempt<'_> {
+/// Chooses between the providers that can send one delivery.
+pub(super) struct Failover<'a> {
+    pub engine: &'a EngineState,
+    pub peers: &'a [Route],
+    pub delivery: &'a Delivery,
+    pub subject: CallSubject<'a>,
+    /// `None` if it could not be read.
+    pub consent: Option<&'a Consent>,
+}
+
+impl Failover<'_> {
     /// Decides whether the delivery stays with its provider. If it stays although the circuit is open, returns the slot
     /// for the trial call.
-    ///
-    /// # Errors
-    /// The event to settle the claim with instead of calling the provider.
-    pub(super) fn check_failover(
-        &self,
-        delivery: &Delivery,
-        consents: &BatchConsent,
-    ) -> Result<Option<CallSlot>, DeliveryEvent> {
-        let (engine, provider) = (self.engine, &delivery.lane.provider);
-        let is_admitted = || {
-            consents
-                .get(delivery.id)
-                .is_some_and(|consent| self.admission_verdict(delivery, consent) == AdmissionVerdict::Call)
-        };
-        if !self.lane_has_peers || delivery.pending_digest().is_some() || !is_admitted() {
-            return Ok(None);
-        }
-        if let Some(target) = self.operator_failover_target(delivery, consents) {
+    pub(super) fn check_before_call(&self) -> Result<Option<CallSlot>, DeliveryEvent> {
+        let &Self { engine, peers, delivery, .. } = self;
+        let provider = &delivery.lane.provider;
+        if let Some(target) = self.operator_failover_target() {
             return Err(DeliveryEvent::FailedOver { preceding_event: Box::new(DeliveryEvent::Released), target });
         }
         let deferral = engine.defer_for(OPEN_CIRCUIT_RETRY_DELAY, DeferReason::Breaker);
-        let fail_over_or_defer =
-            || self.with_failover(deferral.clone(), FailoverCause::CircuitOpen, delivery, consents);
+        let fail_over_or_defer = || self.with_failover(deferral.clone(), FailoverCause::CircuitOpen);
         match engine.health.allowance(provider, engine.deps.clock.monotonic()) {
             CallAllowance::Blocked { .. } => Err(fail_over_or_defer()),
             CallAllowance::Trial => engine
@@ -140,9 +132,9 @@ impl Attempt<'_> {
                 .map(Some)
                 .ok_or_else(fail_over_or_defer),
             CallAllowance::Unlimited | CallAllowance::AtMost(_)
-                if !self.peers.is_empty() && engine.is_deprioritized(provider, self.peers) && !delivery.maybe_sent =>
+                if !peers.is_empty() && engine.is_deprioritized(provider, peers) && !delivery.maybe_sent =>
             {
-                let target = self.failover_target(FailoverCause::Slow, delivery, consents);
+                let target = self.choose_peer(None, FailoverCause::Slow);
                 target.map_or(Ok(None), |target| {
                     Err(DeliveryEvent::FailedOver { preceding_event: Box::new(DeliveryEvent::Released), target })
                 })
@@ -154,14 +146,14 @@ impl Attempt<'_> {
     /// Returns the provider that an operator's trial request or diversion selects. Returns only moves that the state
     /// machine will allow, because after a rejected move the delivery would be claimed again immediately, in an endless
     /// loop.
-    fn operator_failover_target(&self, delivery: &Delivery, consents: &BatchConsent) -> Option<FailoverTarget> {
-        let current_provider = &delivery.lane.provider;
-        if delivery.maybe_sent || delivery.is_reported_accepted() {
+    fn operator_failover_target(&self) -> Option<FailoverTarget> {
+        let current_provider = &self.delivery.lane.provider;
+        if self.delivery.maybe_sent || self.delivery.is_reported_accepted() {
             return None;
         }
         let choose_untried_peer = |cause, only_provider| {
-            self.choose_peer(only_provider, cause, delivery, consents)
-                .filter(|target| !delivery.has_failed_over_from(&target.provider))
+            self.choose_peer(only_provider, cause)
+                .filter(|target| !self.delivery.has_failed_over_from(&target.provider))
         };
         let mut requested_trials = self.engine.requested_trials();
         requested_trials.retain(|provider| !self.engine.is_healthy(provider));
@@ -183,19 +175,10 @@ impl Attempt<'_> {
     }
 
     /// Adds a failover target to a call's result if the failure was the provider's.
-    pub(super) fn failover_after_call(
-        &self,
-        event: DeliveryEvent,
-        delivery: &Delivery,
-        consents: &BatchConsent,
-    ) -> DeliveryEvent {
+    pub(super) fn after_call(&self, event: DeliveryEvent) -> DeliveryEvent {
         let DeliveryEvent::Called { outcome, duration, .. } = &event else { return event };
-        self.record_latency(&delivery.lane.provider, *duration);
-        if is_provider_failure(outcome) {
-            self.with_failover(event, FailoverCause::NotAccepted, delivery, consents)
-        } else {
-            event
-        }
+        self.record_latency(&self.delivery.lane.provider, *duration);
+        if is_provider_failure(outcome) { self.with_failover(event, FailoverCause::NotAccepted) } else { event }
     }
 
     fn record_latency(&self, provider: &str, duration: Duration) {
@@ -213,57 +196,33 @@ impl Attempt<'_> {
     }
 
     /// Wraps `event` in a failover if a peer can take the delivery. Otherwise returns it unchanged.
-    pub(super) fn with_failover(
-        &self,
-        event: DeliveryEvent,
-        cause: FailoverCause,
-        delivery: &Delivery,
-        consents: &BatchConsent,
-    ) -> DeliveryEvent {
-        match self.failover_target(cause, delivery, consents) {
+    pub(super) fn with_failover(&self, event: DeliveryEvent, cause: FailoverCause) -> DeliveryEvent {
+        match self.choose_peer(None, cause) {
             Some(target) => DeliveryEvent::FailedOver { preceding_event: Box::new(event), target },
             None => event,
         }
     }
 
-    fn failover_target(
-        &self,
-        cause: FailoverCause,
-        delivery: &Delivery,
-        consents: &BatchConsent,
-    ) -> Option<FailoverTarget> {
-        self.choose_peer(None, cause, delivery, consents)
-    }
-
     /// Chooses a peer: the one named by `only_provider`, or else any that an operator has not diverted traffic from.
-    fn choose_peer(
-        &self,
-        only_provider: Option<&str>,
-        cause: FailoverCause,
-        delivery: &Delivery,
-        consents: &BatchConsent,
-    ) -> Option<FailoverTarget> {
+    fn choose_peer(&self, only_provider: Option<&str>, cause: FailoverCause) -> Option<FailoverTarget> {
         // A recipient who sent STOP to one sender number must not get the message from another number just because
         // the first provider is failing.
-        if self.peers.is_empty()
-            || consents.get(delivery.id)?.suppressions.iter().any(|suppression| suppression.sender.is_some())
-        {
+        if self.peers.is_empty() || self.consent?.suppressions.iter().any(|suppression| suppression.sender.is_some()) {
             return None;
         }
         let (engine, policy, pauses) = (self.engine, self.engine.policy(), self.engine.current_pauses());
-        let rules = policy.admission_rules(&delivery.class);
+        let rules = policy.admission_rules(&self.delivery.class);
         let is_paused = |provider: &str| {
-            let subject =
-                CallSubject { provider, ..CallSubject::from_delivery(delivery, &self.claim.notification, self.class) };
+            let subject = CallSubject { provider, ..self.subject };
             pause::paused_until(pauses.rules(), &subject, rules.pause_exempt, engine.deps.clock.now()).is_some()
         };
         let is_candidate =
             |peer: &Route| only_provider.map_or(!peer.diverted, |only_provider| peer.provider == only_provider);
         let other_peers =
-            self.peers.iter().filter(|peer| peer.provider != delivery.lane.provider && is_candidate(peer));
+            self.peers.iter().filter(|peer| peer.provider != self.delivery.lane.provider && is_candidate(peer));
         let usable_peers = other_peers.filter(|peer| engine.is_callable(&peer.provider) && !is_paused(&peer.provider));
         let penalties =
-            |name: &str| [delivery.has_failed_over_from(name), !engine.is_healthy(name), engine.is_slow(name)];
+            |name: &str| [self.delivery.has_failed_over_from(name), !engine.is_healthy(name), engine.is_slow(name)];
         let peers_with_penalties: Vec<_> = usable_peers.map(|peer| (peer, penalties(&peer.provider))).collect();
         // Fail over from a slow provider only to a peer that is untried, healthy and not slow.
         let lowest_penalties = if cause == FailoverCause::Slow {
@@ -275,7 +234,7 @@ impl Attempt<'_> {
             .iter()
             .filter(|(_, penalties)| *penalties == lowest_penalties)
             .map(|(peer, _)| (&peer.provider, peer.weight));
-        let provider = choose_weighted(best_peers, delivery.notification)?.clone();
+        let provider = choose_weighted(best_peers, self.delivery.notification)?.clone();
         Some(FailoverTarget { provider, cause, allowed_after_unknown: rules.failover_after_unknown })
     }
 }

@@ -13,6 +13,7 @@ use belfry_domain::{Lane, Outcome, ReasonCode};
 
 use crate::EngineState;
 
+pub(super) const OPEN_CIRCUIT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Maximum number of failing services tracked per provider, since addresses can contain arbitrary hosts.
 /// Beyond this, the service whose trial has been due the longest is evicted.
 const MAX_TRACKED_SERVICES: usize = 256;
@@ -221,7 +222,8 @@ impl EngineState {
         &self,
         provider: &str,
         service: Option<&UpstreamService>,
-        (change, cause): (CircuitChange, ReasonCode),
+        change: CircuitChange,
+        cause: ReasonCode,
     ) {
         match change {
             CircuitChange::None => return,

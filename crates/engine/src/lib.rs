@@ -50,7 +50,7 @@ use async_trait::async_trait;
 use belfry_core::crypto::secret::Secret;
 use belfry_core::crypto::vault::Vault;
 use belfry_core::message::{Address, RenderedContent};
-use belfry_core::observe::TelemetrySink;
+use belfry_core::observe::{ProviderEvent, TelemetryEvent, TelemetrySink};
 use belfry_core::pause_cache::PauseCache;
 use belfry_core::policy::defaults::DefaultsSource;
 use belfry_core::policy::holders::HolderSource;
@@ -266,7 +266,7 @@ impl Engine {
         receipts: mpsc::Receiver<Receipt>,
         findings: Arc<Findings>,
     ) -> Self {
-        let (settler, settle_loops) = settle::Settler::new(deps.clone());
+        let (settler, settle_loops) = settle::Settler::new(&deps);
         let (cap_writer, cap_loops) = caps::CapWriter::new(&deps);
         let worker_name = roles.work.then_some(settings.worker_name.as_str());
         let accept_offers = accept_offers::AcceptOffers::new(worker_name, deps.rng.next_u64());
@@ -437,6 +437,16 @@ impl EngineState {
 
     fn policy(&self) -> Arc<Policy> {
         self.deps.policy.borrow().clone()
+    }
+
+    /// Whether `provider` is still the configured instance. The result of a call that began before a reload says nothing
+    /// about the new instance.
+    fn is_current_provider(&self, name: &str, provider: &ConfiguredProvider) -> bool {
+        self.policy().providers.get(name).is_some_and(|current| Arc::ptr_eq(&current.adapter, &provider.adapter))
+    }
+
+    fn emit_provider_event(&self, provider: &str, event: ProviderEvent) {
+        self.deps.telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
     }
 
     fn is_draining(&self) -> bool {

@@ -14,10 +14,9 @@ use belfry_core::worker::WorkerContext;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::pause::{self, Pause};
 use belfry_domain::subject::CallSubject;
-use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Lane, UnixMs};
+use belfry_domain::{ChannelKind, DeliveryEvent, Lane, UnixMs};
 
 use crate::EngineState;
-use crate::attempt::Attempt;
 use crate::settle::SharedState;
 
 /// How often the pause list is read.
@@ -135,21 +134,17 @@ impl EngineState {
     pub(super) fn current_pauses(&self) -> Arc<PauseSnapshot> {
         self.deps.pauses.snapshot().unwrap_or_default()
     }
-}
 
-impl Attempt<'_> {
     /// Checks pauses again right before the call, since one may have been set while the message was rendered and
     /// recorded.
-    pub(super) fn check_pause(&self, delivery: &Delivery) -> Option<DeliveryEvent> {
-        let snapshot = self.engine.current_pauses();
+    pub(super) fn check_pause(&self, subject: &CallSubject<'_>) -> Result<(), DeliveryEvent> {
+        let snapshot = self.current_pauses();
         if snapshot.rules().is_empty() {
-            return None;
+            return Ok(());
         }
-        let policy = self.engine.policy();
-        let is_exempt = policy.admission_rules(&delivery.class).pause_exempt;
-        let subject = CallSubject::from_delivery(delivery, &self.claim.notification, self.class);
-        let until = pause::paused_until(snapshot.rules(), &subject, is_exempt, self.engine.deps.clock.now())?;
-        Some(DeliveryEvent::Deferred { until, reason: DeferReason::Paused })
+        let is_exempt = self.policy().admission_rules(subject.class).pause_exempt;
+        let until = pause::paused_until(snapshot.rules(), subject, is_exempt, self.deps.clock.now());
+        until.map_or(Ok(()), |until| Err(DeliveryEvent::Deferred { until, reason: DeferReason::Paused }))
     }
 }
 

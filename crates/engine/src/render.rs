@@ -1,18 +1,17 @@
 //! Renders the message for a call from the inputs frozen at accept time.
 
 use belfry_core::message::{OutgoingMessage, RenderedContent, hash_with_settings};
+use belfry_core::policy::{ConfiguredProvider, Policy};
 use belfry_core::ports::StoreError;
+use belfry_core::ports::deliveries::Claim;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::key::{Key, KeyKind, derive_key};
 use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Reason, ReasonCode};
 
-use crate::MessageRenderError;
-use crate::attempt::Attempt;
-use crate::settle::ClaimedDelivery;
-
-/// Retry delay when a frozen template or an attachment cannot be read from the store.
-const TEMPLATE_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
+use crate::deferrals::STORE_RETRY_DELAY;
+use crate::settle::DeliverySnapshot;
+use crate::{EngineState, MessageRenderError};
 
 /// Returns the key by which a provider deduplicates calls. An email gets a new one when it is redriven after the
 /// provider reported dropping it, because the provider would answer the old key with the dropped email's id and send
@@ -33,77 +32,73 @@ fn send_key(delivery: &Delivery) -> Key {
     dropped_ref.map_or(key, |dropped_ref| derive_key(KeyKind::Send, &[key.as_bytes(), dropped_ref.as_bytes()]))
 }
 
-impl<'a> Attempt<'a> {
-    /// Renders the message. If an earlier call may have arrived, the content must be identical to that call's.
-    pub(super) async fn render_message(
-        &self,
-        claimed: &mut ClaimedDelivery<'a>,
-    ) -> Result<OutgoingMessage, DeliveryEvent> {
-        let delivery = &claimed.delivery;
-        let Some(inputs) = &self.claim.inputs else {
-            return Err(DeliveryEvent::BuildFailed(Reason::with_detail(
-                ReasonCode::RenderFailed,
-                "the content has been purged",
-            )));
-        };
-        let renderer = &self.engine.deps.renderer;
-        let mut rendered = renderer.render(delivery, inputs).await.map_err(|error| self.render_failure(error))?;
-        if let RenderedContent::Push { payload, settings } = &mut rendered.message
-            && settings.has_unread_badge
-        {
-            let filled = renderer.fill_badge(&self.claim.notification, delivery, payload).await;
-            *payload = filled.map_err(|error| self.render_failure(error))?;
+/// Renders the message. If an earlier call may have arrived, the content must be identical to that call's.
+pub(super) async fn render_message(
+    engine: &EngineState,
+    claim: &Claim,
+    provider: &ConfiguredProvider,
+    delivery: &mut DeliverySnapshot<'_>,
+) -> Result<OutgoingMessage, DeliveryEvent> {
+    let notification = &claim.notification;
+    let Some(inputs) = &claim.inputs else {
+        return Err(DeliveryEvent::BuildFailed(Reason::with_detail(
+            ReasonCode::RenderFailed,
+            "the content has been purged",
+        )));
+    };
+    let renderer = &engine.deps.renderer;
+    let mut rendered = renderer.render(delivery, inputs).await.map_err(|error| render_failure(engine, claim, error))?;
+    if let RenderedContent::Push { payload, settings } = &mut rendered.message
+        && settings.has_unread_badge
+    {
+        let filled = renderer.fill_badge(notification, delivery, payload).await;
+        *payload = filled.map_err(|error| render_failure(engine, claim, error))?;
+    }
+    let content_hash = hash_with_settings(&rendered.hash, provider.adapter.settings_fingerprint());
+    if content_hash != delivery.content_hash {
+        if delivery.this_send_may_have_arrived() && !matches_earlier_hash(&engine.policy(), &rendered.hash, delivery) {
+            return Err(DeliveryEvent::ContentChanged);
         }
-        let content_hash = hash_with_settings(&rendered.hash, self.provider.adapter.settings_fingerprint());
-        if content_hash != delivery.content_hash {
-            if delivery.this_send_may_have_arrived() && !self.matches_earlier_hash(&rendered.hash, delivery) {
-                return Err(DeliveryEvent::ContentChanged);
-            }
-            claimed.delivery.update(|updated| updated.content_hash = content_hash);
+        delivery.update(|updated| updated.content_hash = content_hash);
+    }
+    Ok(OutgoingMessage {
+        channel: delivery.channel,
+        class: delivery.class.clone(),
+        tenant: notification.tenant.clone(),
+        environment: notification.environment.clone(),
+        notification: notification.id,
+        delivery: delivery.id,
+        send: delivery.send,
+        send_key: send_key(delivery),
+        signing_keys: Vec::new(),
+        message_key: notification.message_key(delivery.send),
+        created_at: notification.created_at,
+        expires_at: delivery.expires_at,
+        address: rendered.address,
+        seen_token: matches!(rendered.message, RenderedContent::Push { .. })
+            .then(|| (engine.deps.create_seen_token)(delivery.id)),
+        message: rendered.message,
+        collapse_key: notification.collapse.as_ref().map(|collapse| collapse.key.clone()),
+    })
+}
+
+pub(super) fn render_failure(engine: &EngineState, claim: &Claim, error: MessageRenderError) -> DeliveryEvent {
+    match error {
+        MessageRenderError::Permanent(location) => {
+            DeliveryEvent::BuildFailed(Reason::with_detail(ReasonCode::RenderFailed, location))
         }
-        let (delivery, notification) = (&claimed.delivery, &self.claim.notification);
-        Ok(OutgoingMessage {
-            channel: delivery.channel,
-            class: delivery.class.clone(),
-            tenant: notification.tenant.clone(),
-            environment: notification.environment.clone(),
-            notification: notification.id,
-            delivery: delivery.id,
-            send: delivery.send,
-            send_key: send_key(delivery),
-            signing_keys: Vec::new(),
-            message_key: notification.message_key(delivery.send),
-            created_at: notification.created_at,
-            expires_at: delivery.expires_at,
-            address: rendered.address,
-            seen_token: matches!(rendered.message, RenderedContent::Push { .. })
-                .then(|| (self.engine.deps.create_seen_token)(delivery.id)),
-            message: rendered.message,
-            collapse_key: notification.collapse.as_ref().map(|collapse| collapse.key.clone()),
+        MessageRenderError::Store(error @ StoreError::Newer(_)) => engine.defer_for_newer_version(claim, error),
+        MessageRenderError::Busy { retry_after } => engine.defer_for(retry_after, DeferReason::Retry),
+        MessageRenderError::Store(_) => engine.defer_for(STORE_RETRY_DELAY, DeferReason::Retry),
+    }
+}
+
+/// Whether the stored content hash matches `hash`, either combined with an earlier provider's settings fingerprint
+/// (after a failover) or alone (stored before fingerprints were introduced).
+fn matches_earlier_hash(policy: &Policy, hash: &str, delivery: &Delivery) -> bool {
+    let mut previous_providers = policy.providers.iter().filter(|(name, _)| delivery.has_failed_over_from(name));
+    hash == delivery.content_hash
+        || previous_providers.any(|(_, provider)| {
+            hash_with_settings(hash, provider.adapter.settings_fingerprint()) == delivery.content_hash
         })
-    }
-
-    pub(super) fn render_failure(&self, error: MessageRenderError) -> DeliveryEvent {
-        match error {
-            MessageRenderError::Permanent(location) => {
-                DeliveryEvent::BuildFailed(Reason::with_detail(ReasonCode::RenderFailed, location))
-            }
-            MessageRenderError::Store(error @ StoreError::Newer(_)) => {
-                self.engine.defer_for_newer_version(self.claim, error)
-            }
-            MessageRenderError::Busy { retry_after } => self.engine.defer_for(retry_after, DeferReason::Retry),
-            MessageRenderError::Store(_) => self.engine.defer_for(TEMPLATE_RETRY_DELAY, DeferReason::Retry),
-        }
-    }
-
-    /// Whether the stored content hash matches `hash`, either combined with an earlier provider's settings fingerprint
-    /// (after a failover) or alone (stored before fingerprints were introduced).
-    fn matches_earlier_hash(&self, hash: &str, delivery: &Delivery) -> bool {
-        let policy = self.engine.policy();
-        let mut previous_providers = policy.providers.iter().filter(|(name, _)| delivery.has_failed_over_from(name));
-        hash == delivery.content_hash
-            || previous_providers.any(|(_, provider)| {
-                hash_with_settings(hash, provider.adapter.settings_fingerprint()) == delivery.content_hash
-            })
-    }
 }

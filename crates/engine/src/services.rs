@@ -8,15 +8,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
+use belfry_core::message::Address;
+use belfry_core::policy::ConfiguredProvider;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::outcome::OutcomeKind;
-use belfry_domain::timeline::TimelineEvent;
 use belfry_domain::{Delivery, DeliveryEvent, Lane, Outcome, ReasonCode};
 
-use crate::attempt::Attempt;
+use crate::EngineState;
 use crate::calls::{CallLimiter, CallSlot, SlotLimit};
+use crate::endpoints::ResolvedEndpoint;
 use crate::health::CallAllowance;
 
 mod addresses;
@@ -24,9 +26,6 @@ mod receivers;
 
 /// A service is unresponsive if all its slots are in use and it has not responded for this long.
 const UNRESPONSIVE_TIMEOUT: Duration = Duration::from_secs(1);
-const MIN_BACKOFF: Duration = Duration::from_secs(1);
-/// Maximum backoff for a delivery whose service is failing.
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
 /// Maximum number of services remembered as having responded.
 const MAX_PROVEN_SERVICES: usize = 1024;
 
@@ -144,28 +143,40 @@ impl ServiceLimiter {
     }
 }
 
-impl Attempt<'_> {
-    /// Acquires a call slot for `service`.
+/// One delivery's call to an upstream service.
+pub(super) struct ServiceCall<'e, 'd> {
+    pub engine: &'e EngineState,
+    pub provider: &'d ConfiguredProvider,
+    pub delivery: &'d Delivery,
+}
+
+impl<'e> ServiceCall<'e, '_> {
+    /// Acquires a call slot for the service behind the address, if it has one.
     ///
     /// # Errors
     /// The event to settle instead: the service's circuit is open, or it is unresponsive or congested and already has
     /// its share of the calls.
-    pub(super) async fn acquire_service_slot(
+    pub(super) async fn acquire(
         &self,
-        delivery: &Delivery,
-        service: UpstreamService,
-    ) -> Result<ServiceSlotGuard<'_>, DeliveryEvent> {
+        address: &Address,
+        endpoint: Option<&ResolvedEndpoint>,
+    ) -> Result<Option<ServiceSlotGuard<'e>>, DeliveryEvent> {
+        let service = match (self.provider.adapter.service(address), endpoint) {
+            (Some(service), Some(endpoint)) => endpoint.to_service(service),
+            (Some(service), None) => service,
+            (None, _) => return Ok(None),
+        };
         let services = &self.engine.services;
-        let (provider, priority) = (&delivery.lane.provider, delivery.lane.priority);
+        let (provider, priority) = (&self.delivery.lane.provider, self.delivery.lane.priority);
         let concurrency = self.provider.concurrency;
         let lane = Lane::new(service_key(provider, &service), priority);
         let endpoint_rules = self.provider.adapter.endpoint_rules();
         let call_limit = endpoint_rules
             .map_or((concurrency / 2).max(1), |endpoint_rules| self.receiver_call_limit(&lane, endpoint_rules));
-        let defer = |min_delay| self.defer_with_backoff(delivery, min_delay, DeferReason::Breaker);
+        let defer = |min_delay| self.engine.defer_with_backoff(self.delivery, min_delay, DeferReason::Breaker);
         // Acquired first, so that a message that waits for its address holds none of the service's slots.
         let address = if self.provider.adapter.addresses_fail_separately() {
-            Some(Box::new(Box::pin(self.acquire_address_slots(delivery, &lane, call_limit)).await?))
+            Some(Box::new(Box::pin(self.acquire_address_slots(&lane, call_limit)).await?))
         } else {
             None
         };
@@ -176,41 +187,34 @@ impl Attempt<'_> {
                 services.last_response_at(&lane.provider, now);
                 services.slots.try_acquire_exclusive(&lane).ok_or_else(|| defer(Duration::ZERO))?
             }
-            CallAllowance::AtMost(ramp_limit) => {
-                self.wait_for_slot(delivery, &lane, ramp_limit.min(call_limit)).await?
-            }
-            CallAllowance::Unlimited => self.wait_for_slot(delivery, &lane, call_limit).await?,
+            CallAllowance::AtMost(ramp_limit) => self.wait_for_slot(&lane, ramp_limit.min(call_limit)).await?,
+            CallAllowance::Unlimited => self.wait_for_slot(&lane, call_limit).await?,
         };
         let mut guard = ServiceSlotGuard { limiter: services, slots: Vec::with_capacity(2), service, address };
         guard.slots.push(slot);
         if endpoint_rules.is_some() {
-            return self.acquire_shared_receiver_slots(delivery, guard);
+            return self.acquire_shared_receiver_slots(guard).map(Some);
         }
         // Acquired after the service's own slot, so that waiting for one service does not block all other unproven
         // ones.
         if services.is_unproven(&guard) {
             let lane = Lane::new(unproven_key(provider), priority);
             let limit = SlotLimit::Shared((concurrency / 4).max(1));
-            guard.slots.push(self.wait_for_service_slot(delivery, &lane, limit).await?);
+            guard.slots.push(self.wait_for_service_slot(&lane, limit).await?);
         }
-        Ok(guard)
+        Ok(Some(guard))
     }
 
-    async fn wait_for_slot(&self, delivery: &Delivery, lane: &Lane, limit: u16) -> Result<CallSlot, DeliveryEvent> {
+    async fn wait_for_slot(&self, lane: &Lane, limit: u16) -> Result<CallSlot, DeliveryEvent> {
         match self.provider.adapter.endpoint_rules() {
-            Some(_) => self.wait_for_slot_unless_congested(delivery, lane, SlotLimit::Shared(limit)).await,
-            None => self.wait_for_service_slot(delivery, lane, SlotLimit::Shared(limit)).await,
+            Some(_) => self.wait_for_slot_unless_congested(lane, SlotLimit::Shared(limit)).await,
+            None => self.wait_for_service_slot(lane, SlotLimit::Shared(limit)).await,
         }
     }
 
     /// Waits for a slot as long as the service keeps responding to other calls, and then returns a deferral.
-    async fn wait_for_service_slot(
-        &self,
-        delivery: &Delivery,
-        lane: &Lane,
-        limit: SlotLimit,
-    ) -> Result<CallSlot, DeliveryEvent> {
-        let defer = || self.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Breaker);
+    async fn wait_for_service_slot(&self, lane: &Lane, limit: SlotLimit) -> Result<CallSlot, DeliveryEvent> {
+        let defer = || self.engine.defer_with_backoff(self.delivery, Duration::ZERO, DeferReason::Breaker);
         let (services, clock) = (&self.engine.services, &self.engine.deps.clock);
         let mut last_response_at = services.last_response_at(&lane.provider, clock.monotonic());
         if services.slots.in_flight(&lane.provider) >= limit.count()
@@ -236,29 +240,5 @@ impl Attempt<'_> {
             }
             last_response_at = latest_response_at;
         }
-    }
-
-    /// Defers the delivery by at least `min_delay`, with jitter, doubling the delay on each consecutive deferral. Each
-    /// retry costs a claim and a write, and one delivery is enough to detect that the service has recovered.
-    pub(super) fn defer_with_backoff(
-        &self,
-        delivery: &Delivery,
-        min_delay: Duration,
-        reason: DeferReason,
-    ) -> DeliveryEvent {
-        let deferral_count = match delivery.timeline.entries.last().map(|entry| &entry.event) {
-            Some(TimelineEvent::Deferred { reason: previous_reason, count, .. }) if *previous_reason == reason => {
-                (*count).min(6)
-            }
-            _ => 0,
-        };
-        let delay = MIN_BACKOFF.saturating_mul(1 << deferral_count).min(MAX_BACKOFF).max(min_delay);
-        let jitter_range = if reason == DeferReason::Pace { delay.min(MAX_BACKOFF) } else { delay };
-        let range_ms = u64::try_from(jitter_range.as_millis()).unwrap_or(u64::MAX).max(1);
-        let jitter = Duration::from_millis(self.engine.deps.rng.jitter() % range_ms / 2);
-        // For a busy but working service, spread the retries over the whole range so that it is not idle between
-        // bursts.
-        let delay = if reason == DeferReason::Pace { min_delay.max(MIN_BACKOFF) + jitter * 2 } else { delay + jitter };
-        self.engine.defer_for(delay, reason)
     }
 }

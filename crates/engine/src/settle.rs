@@ -8,7 +8,6 @@ use belfry_core::observe::TelemetryEvent;
 use belfry_core::policy::ConfiguredProvider;
 use belfry_core::ports::StoreError;
 use belfry_core::ports::deliveries::{ClaimToken, MarkAttemptedRequest, SettleRequest, WriteResult};
-use belfry_domain::funnel::Stages;
 use belfry_domain::outcome::OutcomeKind;
 use belfry_domain::step::{StepError, StepTelemetry, step};
 use belfry_domain::timeline::{ClaimRef, EntryPoint};
@@ -29,33 +28,18 @@ pub(super) struct SettlerLoops {
 }
 
 impl Settler {
-    pub(super) fn new(deps: EngineDeps) -> (Self, SettlerLoops) {
-        let settle_deps = deps.clone();
-        let telemetry = deps.telemetry.clone();
-        let (settles, settle_loop) = Batcher::new(
-            deps.clock.clone(),
-            move |batch: Vec<SettleRequest>| {
-                let store = settle_deps.deliveries.clone();
-                async move { store.settle(batch).await }
-            },
-            move |error| telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "settle", error }),
-        );
-        let mark_deps = deps.clone();
-        let telemetry = deps.telemetry.clone();
-        let (attempt_marks, mark_loop) = Batcher::new(
-            deps.clock.clone(),
-            move |batch| {
-                let store = mark_deps.deliveries.clone();
-                async move { store.mark_attempted(batch).await }
-            },
-            move |error| telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "spend", error }),
-        );
+    pub(super) fn new(deps: &EngineDeps) -> (Self, SettlerLoops) {
+        let store = deps.deliveries.clone();
+        let (settles, settle_loop) = Batcher::new(deps, "settle", move |batch| {
+            let store = store.clone();
+            async move { store.settle(batch).await }
+        });
+        let store = deps.deliveries.clone();
+        let (attempt_marks, mark_loop) = Batcher::new(deps, "spend", move |batch| {
+            let store = store.clone();
+            async move { store.mark_attempted(batch).await }
+        });
         (Self { settles, attempt_marks }, SettlerLoops { settles: settle_loop, attempt_marks: mark_loop })
-    }
-
-    pub(super) async fn mark_attempted(&self, request: MarkAttemptedRequest) -> Option<WriteResult> {
-        // Urgent, because the provider is waiting for this call.
-        self.attempt_marks.write(request, true).await
     }
 }
 
@@ -66,6 +50,7 @@ impl BatchItemResult for WriteResult {
 }
 
 /// A delivery claimed by this worker, with the context needed to compute its transitions.
+#[derive(Clone)]
 pub(super) struct ClaimedDelivery<'a> {
     pub delivery: DeliverySnapshot<'a>,
     pub notification: Option<&'a Notification>,
@@ -76,6 +61,7 @@ pub(super) struct ClaimedDelivery<'a> {
 
 /// This worker's current copy of a delivery. Not a `Cow`, which would make every future that takes it reserve space for
 /// a whole delivery.
+#[derive(Clone)]
 pub(super) enum DeliverySnapshot<'a> {
     Claimed(&'a Delivery),
     Changed(Arc<Delivery>),
@@ -100,28 +86,83 @@ impl DeliverySnapshot<'_> {
     }
 }
 
-/// Result of a settle.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum SettleResult {
-    Done(Arc<Delivery>),
-    /// The claim was lost, or the event causes no transition.
-    NotWritten,
+/// Why an attempt ends before its provider call.
+pub(super) enum NoCall {
+    /// The claim is to be settled with this event instead.
+    Settle(DeliveryEvent),
+    /// The claim is lost or already settled, or the node is shutting down.
+    NothingToSettle,
+}
+
+impl From<DeliveryEvent> for NoCall {
+    fn from(event: DeliveryEvent) -> Self {
+        Self::Settle(event)
+    }
 }
 
 impl EngineState {
-    /// Writes the transition that `event` causes. If the fence rejects the write, the call's outcome is still recorded,
-    /// as a stale outcome.
-    pub(super) async fn settle(&self, mut claimed: ClaimedDelivery<'_>, event: DeliveryEvent) -> SettleResult {
+    /// Durably marks an at-most-once delivery as attempted. The call may be made only if this succeeds.
+    pub(super) async fn mark_attempted(&self, claimed: &mut ClaimedDelivery<'_>) -> Result<(), NoCall> {
+        let request = MarkAttemptedRequest { id: claimed.delivery.id, token: claimed.token, rev: claimed.delivery.rev };
+        // Urgent, because the provider is waiting for this call.
+        match self.settler.attempt_marks.write(request, true).await {
+            Some(WriteResult::Done) => {
+                claimed
+                    .delivery
+                    .update(|delivery| (delivery.marked_attempted, delivery.rev) = (true, delivery.rev + 1));
+                Ok(())
+            }
+            Some(WriteResult::Conflict(stored_delivery)) => {
+                // The delivery was asked to stop (e.g. cancelled) since the claim, so the mark was not written.
+                claimed.delivery = DeliverySnapshot::Changed(stored_delivery.into());
+                Box::pin(self.settle(claimed.clone(), DeliveryEvent::Released)).await;
+                Err(NoCall::NothingToSettle)
+            }
+            Some(WriteResult::Stale | WriteResult::NotFound | WriteResult::Unavailable) | None => {
+                Err(NoCall::NothingToSettle)
+            }
+        }
+    }
+
+    /// Stores a [`DeliveryEvent::TokenChanged`], which keeps the claim.
+    pub(super) async fn record_address_change(
+        &self,
+        claimed: &mut ClaimedDelivery<'_>,
+        event: DeliveryEvent,
+    ) -> Result<(), NoCall> {
+        self.settle_and_update(claimed, event).await?;
+        if claimed.delivery.stop_request.is_some() {
+            // The delivery was asked to stop (e.g. cancelled) since the claim, and no call has been made.
+            self.settle(claimed.clone(), DeliveryEvent::Released).await;
+            return Err(NoCall::NothingToSettle);
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::settle`], for an event that may keep the claim. Updates `claimed` to what was written.
+    pub(super) async fn settle_and_update(
+        &self,
+        claimed: &mut ClaimedDelivery<'_>,
+        event: DeliveryEvent,
+    ) -> Result<(), NoCall> {
+        let delivery = self.settle(claimed.clone(), event).await.ok_or(NoCall::NothingToSettle)?;
+        claimed.delivery = DeliverySnapshot::Changed(delivery);
+        Ok(())
+    }
+
+    /// Writes the transition that `event` causes, and returns the new record. Returns `None` if there is no transition
+    /// or the claim is lost. If the fence rejects the write, the call's outcome is still recorded, as a stale outcome.
+    pub(super) async fn settle(&self, mut claimed: ClaimedDelivery<'_>, event: DeliveryEvent) -> Option<Arc<Delivery>> {
         let is_urgent = claimed.delivery.lane.priority == Priority::High;
         loop {
-            let Some((request, telemetry, reached)) = self.compute_transition(&claimed, event.clone()) else {
-                return SettleResult::NotWritten;
-            };
+            let context = self.step_context(claimed.provider);
+            let transition = step(&claimed.delivery, claimed.class, event.clone(), context).ok()?;
+            let request = SettleRequest::new(transition.next, claimed.token);
             match self.settler.settles.write(request.clone(), is_urgent).await {
                 Some(WriteResult::Done) => {
-                    self.deps.telemetry.count_stages(&request.next, reached, claimed.notification);
-                    self.emit_transition_events(&request.next, telemetry);
-                    return SettleResult::Done(request.next);
+                    self.deps.telemetry.count_stages(&request.next, transition.reached, claimed.notification);
+                    self.emit_transition_events(&request.next, transition.telemetry);
+                    return Some(request.next);
                 }
                 Some(WriteResult::Conflict(stored_delivery)) => {
                     // The delivery was asked to stop (e.g. cancelled) since the claim. Retry on the new record, keeping
@@ -139,20 +180,11 @@ impl EngineState {
                     if let DeliveryEvent::Called { claim, outcome, .. } = event {
                         Box::pin(self.record_stale_outcome(&claimed, claim, outcome)).await;
                     }
-                    return SettleResult::NotWritten;
+                    return None;
                 }
-                Some(WriteResult::NotFound | WriteResult::Unavailable) | None => return SettleResult::NotWritten,
+                Some(WriteResult::NotFound | WriteResult::Unavailable) | None => return None,
             }
         }
-    }
-
-    fn compute_transition(
-        &self,
-        claimed: &ClaimedDelivery<'_>,
-        event: DeliveryEvent,
-    ) -> Option<(SettleRequest, Vec<StepTelemetry>, Stages)> {
-        let transition = step(&claimed.delivery, claimed.class, event, self.step_context(claimed.provider)).ok()?;
-        Some((SettleRequest::new(transition.next, claimed.token), transition.telemetry, transition.reached))
     }
 
     pub(super) fn emit_transition_events(&self, delivery: &Delivery, telemetry: Vec<StepTelemetry>) {

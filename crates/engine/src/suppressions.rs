@@ -130,8 +130,7 @@ impl EngineState {
     /// Stores the suppression for a bounce. Returns the bounce if the store is unavailable.
     pub(super) async fn suppress_bounce(&self, owner: &Owner, bounce: PendingBounce) -> Option<PendingBounce> {
         let PendingBounce { provider, entry, in_spike } = bounce;
-        let emit_event =
-            |event| self.deps.telemetry.record(&TelemetryEvent::Provider { provider: provider.clone(), event });
+        let emit_event = |event| self.emit_provider_event(&provider, event);
         if in_spike {
             emit_event(ProviderEvent::BounceIgnored { reason: BounceIgnoredReason::RejectionSpike });
             self.remove_recent_suppressions(&provider).await;
@@ -192,8 +191,7 @@ impl EngineState {
             }
         }
         if removed_count > 0 {
-            let event = ProviderEvent::BouncesLifted { suppression_count: removed_count };
-            self.deps.telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
+            self.emit_provider_event(provider, ProviderEvent::BouncesLifted { suppression_count: removed_count });
         }
     }
 }

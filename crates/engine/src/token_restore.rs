@@ -13,7 +13,6 @@ use belfry_domain::delivery::State;
 use belfry_domain::{Delivery, DeliveryEvent};
 
 use crate::EngineState;
-use crate::attempt::Attempt;
 use crate::settle::{ApplyEventError, SharedState};
 use crate::tokens::MAX_REMEMBERED_TOKENS;
 
@@ -22,20 +21,19 @@ pub(super) const SCAN_INTERVAL: Duration = Duration::from_secs(60);
 /// Retry delay after a token could not be restored.
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
-impl Attempt<'_> {
+impl EngineState {
     /// Restores the tokens that were quarantined before the rejection spike was detected. Tokens that this process
     /// quarantined are in memory; those from other nodes, or from before a restart, are read from the store.
-    pub(super) async fn restore_quarantined_tokens(&self, delivery: &Delivery) {
-        let (engine, provider) = (self.engine, &delivery.lane.provider);
-        let now = engine.deps.clock.monotonic();
-        let mut dead_tokens = engine.tokens.take_quarantined(provider, now);
+    pub(super) async fn restore_quarantined_tokens(&self, owner: &Owner, delivery: &Delivery) {
+        let provider = &delivery.lane.provider;
+        let now = self.deps.clock.monotonic();
+        let mut dead_tokens = self.tokens.take_quarantined(provider, now);
         if dead_tokens.len() == MAX_REMEMBERED_TOKENS {
             let effect = "after a wave of refusals, older tokens are restored only for tenants that are still sending";
-            engine.deps.telemetry.record(&TelemetryEvent::LimitReached { effect });
+            self.deps.telemetry.record(&TelemetryEvent::LimitReached { effect });
         }
-        let owner = self.owner();
-        if engine.tokens.begin_scan(provider, &owner, now) {
-            match self.load_recent_refusals(&owner, delivery).await {
+        if self.tokens.begin_scan(provider, owner, now) {
+            match self.load_recent_refusals(owner, delivery).await {
                 Ok(stored_tokens) => {
                     let is_new = |dead_token: &DeadToken| {
                         dead_tokens.iter().all(|(_, known_token)| known_token.delivery != dead_token.delivery)
@@ -45,18 +43,18 @@ impl Attempt<'_> {
                 }
                 Err(error) => {
                     // The next refusal retries the scan.
-                    engine.tokens.forget_scan(provider, &owner);
-                    engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "dead", error });
+                    self.tokens.forget_scan(provider, owner);
+                    self.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation: "dead", error });
                 }
             }
         }
-        engine.restore_tokens(provider, dead_tokens).await;
+        self.restore_tokens(provider, dead_tokens).await;
     }
 
     /// Loads the owner's token refusals on this channel that fall within the spike detection window, may be due to
     /// Belfry's configuration, and concern devices that this provider serves.
     async fn load_recent_refusals(&self, owner: &Owner, delivery: &Delivery) -> Result<Vec<DeadToken>, StoreError> {
-        let (deps, policy) = (&self.engine.deps, self.engine.policy());
+        let (deps, policy) = (&self.deps, self.policy());
         let window_ms = i64::try_from(belfry_domain::rejection_spike::RejectionSpikeDetector::WINDOW.as_millis())
             .unwrap_or(i64::MAX);
         let since = belfry_domain::UnixMs(deps.clock.now().0.saturating_sub(window_ms));
@@ -79,9 +77,7 @@ impl Attempt<'_> {
         }
         Ok(dead_tokens)
     }
-}
 
-impl EngineState {
     /// Restores the tokens in three steps. First all devices are reactivated, because a delivery claimed while its
     /// device is quarantined ends as suppressed, and the quarantine may stem from another delivery's refusal. Then each
     /// delivery is requeued, and its dead-token record is removed last, so that the next node can finish after a crash.
@@ -110,8 +106,7 @@ impl EngineState {
             }
         }
         if restored_count > 0 {
-            let event = ProviderEvent::TokensRestored { token_count: restored_count };
-            self.deps.telemetry.record(&TelemetryEvent::Provider { provider: provider.to_owned(), event });
+            self.emit_provider_event(provider, ProviderEvent::TokensRestored { token_count: restored_count });
         }
     }
 

@@ -1,86 +1,106 @@
-//! The checks that can stop an attempt before its call: admission, the provider's circuit and the retry budget.
+//! The first stage of an attempt: waits for its turn, and checks everything that needs no rendered message.
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::delivery::{DeferReason, ParkReason};
 use belfry_domain::{Delivery, DeliveryEvent};
 
 use super::Attempt;
-use crate::consent::BatchConsent;
-use crate::health::CallAllowance;
+use crate::calls::{CallSlot, SlotLimit};
+use crate::consent::{BatchConsent, ConsentLookup};
+use crate::deferrals::STORE_RETRY_DELAY;
+use crate::health::{CallAllowance, OPEN_CIRCUIT_RETRY_DELAY};
+use crate::{claim_durability, collapse, digests, removals, unknown_outcomes};
 
-pub(crate) const OPEN_CIRCUIT_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
-/// Retry delay when suppressions and preferences cannot be read.
-const CONSENT_RETRY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
+/// A delivery that may be sent now, by the provider that it has.
+pub(super) struct Admitted {
+    pub consents: Arc<BatchConsent>,
+    pub admitted_at: MonotonicTime,
+    /// A call slot or, for at-most-once and capped deliveries, a pre-call slot, so that the provider is not idle during
+    /// the store write. There are as many pre-call slots as call slots, which bounds how many deliveries a crash can
+    /// leave marked as attempted without a call.
+    pub slot: CallSlot,
+    /// Held if the call is the trial of an open circuit.
+    _trial_slot: Option<CallSlot>,
+}
 
-impl Attempt<'_> {
-    /// Returns the event to settle if no call should be made now: admission failed, or the delivery is a digest item
-    /// and its digest is sent instead.
-    pub(super) async fn check_admission_and_digest(
-        &self,
+impl Admitted {
+    pub async fn new(
+        attempt: &Attempt<'_>,
         delivery: &Delivery,
-        consents: &BatchConsent,
-    ) -> Option<DeliveryEvent> {
-        let blocking_event =
-            if delivery.merging_into().is_none() { self.check_admission(delivery, consents) } else { None };
-        if blocking_event.is_some() {
-            return blocking_event;
+        consent: ConsentLookup,
+    ) -> Result<Self, DeliveryEvent> {
+        let &Attempt { engine, claim, class, provider, .. } = attempt;
+        attempt.require_provider_in(&attempt.peers)?;
+        // Both waits come before the call slot is taken, so that the provider is not idle during them.
+        if claim.awaits_durability
+            && !class.is_at_most_once()
+            && !Box::pin(claim_durability::wait_until_durable(engine, attempt.lease)).await
+        {
+            return Err(DeliveryEvent::Released);
+        }
+        let consents = consent.await;
+        let may_fail_over =
+            attempt.lane_has_peers && delivery.pending_digest().is_none() && attempt.is_admitted(delivery, &consents);
+        let trial_slot = if may_fail_over { attempt.failover(delivery, &consents).check_before_call()? } else { None };
+
+        let slots = if attempt.writes_before_call() { &engine.pre_call_slots } else { &engine.call_slots };
+        let slot = slots.acquire(&delivery.lane, SlotLimit::Shared(provider.concurrency)).await;
+        if *engine.abort_calls.borrow() {
+            // Shutdown aborted all calls before this attempt got a slot.
+            return Err(DeliveryEvent::Released);
+        }
+
+        let admitted_at = engine.deps.clock.monotonic();
+        if delivery.merging_into().is_none() {
+            check_admission(attempt, delivery, &consents)?;
         }
         if let Some(membership) = delivery.pending_digest() {
-            return Some(Box::pin(self.rejoin_digest_slot(delivery, membership.slot)).await);
+            // Its digest is sent instead.
+            return Err(Box::pin(digests::rejoin_slot(engine, claim, membership.slot)).await);
         }
-        if self.has_version()
-            && let Err(event) = Box::pin(self.check_newer_versions(delivery)).await
-        {
-            return Some(event);
+        if collapse::has_version(claim) {
+            Box::pin(collapse::check_newer_versions(engine, claim, delivery)).await?;
         }
-        if self.may_have_lost_recipient(delivery) { Box::pin(self.check_removals(delivery)).await.err() } else { None }
+        if removals::may_have_lost_recipient(engine, claim) {
+            Box::pin(removals::check(engine, claim)).await?;
+        }
+        Ok(Self { consents, admitted_at, slot, _trial_slot: trial_slot })
     }
+}
 
-    /// Returns the event to settle if the data read with the claim forbids a call now.
-    fn check_admission(&self, delivery: &Delivery, consents: &BatchConsent) -> Option<DeliveryEvent> {
-        let Some(consent) = consents.get(delivery.id) else {
-            let delay = consents.error(delivery.id).and_then(|error| self.engine.yield_if_newer(self.claim, error));
-            return Some(self.engine.defer_for(delay.unwrap_or(CONSENT_RETRY_DELAY), DeferReason::Retry));
-        };
-        match self.admission_verdict(delivery, consent) {
-            AdmissionVerdict::Call if self.is_idempotency_window_over(delivery) => {
-                return Some(DeliveryEvent::Parked(ParkReason::MayHaveArrived));
-            }
-            AdmissionVerdict::Call => {}
-            AdmissionVerdict::Expire if delivery.parks_on_expiry(&self.claim.notification, self.class) => {
-                return Some(DeliveryEvent::Parked(ParkReason::EndpointFailing));
-            }
-            verdict => return Some(DeliveryEvent::Admitted(verdict)),
+/// Checks that the data read with the claim and the provider's circuit allow a call now.
+fn check_admission(attempt: &Attempt<'_>, delivery: &Delivery, consents: &BatchConsent) -> Result<(), DeliveryEvent> {
+    let &Attempt { engine, claim, class, provider, .. } = attempt;
+    let Some(consent) = consents.get(delivery.id) else {
+        let delay = consents.error(delivery.id).and_then(|error| engine.yield_if_newer(claim, error));
+        return Err(engine.defer_for(delay.unwrap_or(STORE_RETRY_DELAY), DeferReason::Retry));
+    };
+    match attempt.admission_verdict(delivery, consent) {
+        AdmissionVerdict::Call => {}
+        AdmissionVerdict::Expire if delivery.parks_on_expiry(&claim.notification, class) => {
+            return Err(DeliveryEvent::Parked(ParkReason::EndpointFailing));
         }
-        if self.claim.may_be_outdated {
-            return Some(self.defer_with_backoff(delivery, std::time::Duration::ZERO, DeferReason::Retry));
-        }
-        let (health, now) = (&self.engine.health, self.engine.deps.clock.monotonic());
-        if let CallAllowance::Blocked { .. } = health.allowance(&delivery.lane.provider, now) {
-            // Claimed before the circuit opened. Defer only briefly: nothing is claimed while the circuit is open
-            // anyway, and it closes early if the provider is reconfigured.
-            return Some(self.engine.defer_for(OPEN_CIRCUIT_RETRY_DELAY, DeferReason::Breaker));
-        }
-        self.retry_after_deferral(delivery)
+        verdict => return Err(DeliveryEvent::Admitted(verdict)),
     }
-
-    /// Returns a deferral if a retry-after delay is still in effect for this address.
-    pub(crate) fn retry_after_deferral(&self, delivery: &Delivery) -> Option<DeliveryEvent> {
-        let now = self.engine.deps.clock.monotonic();
-        let remaining_delay = self.engine.tokens.remaining_delay(&delivery.lane.provider, &delivery.address_hash, now);
-        remaining_delay.map(|delay| self.engine.defer_for(delay, DeferReason::Pace))
+    // Checked now rather than when the retry was planned, because a pause or an outage may have intervened.
+    if delivery.needs_provider_deduplication(class)
+        && unknown_outcomes::idempotency_window_end(provider, &claim.notification, delivery)
+            .is_some_and(|end| engine.deps.clock.now() >= end)
+    {
+        return Err(DeliveryEvent::Parked(ParkReason::MayHaveArrived));
     }
-
-    /// Counts the upcoming call in the retry budget, or returns a deferral if the budget is exhausted. Must run right
-    /// before the call: a delivery deferred for another reason must neither count as traffic nor consume the budget.
-    pub(super) fn charge_retry_budget(&self, delivery: &Delivery) -> Option<DeliveryEvent> {
-        let (health, now) = (&self.engine.health, self.engine.deps.clock.monotonic());
-        if delivery.is_new_to_provider() {
-            health.record_first_attempt(&delivery.lane, now);
-        } else if !self.class.budget_exempt && !health.try_acquire_retry(&delivery.lane, now) {
-            let wait = belfry_domain::retry::backoff(&self.class.retry, 1, None, self.engine.deps.rng.jitter());
-            return Some(self.engine.defer_for(wait.max(std::time::Duration::from_millis(100)), DeferReason::Budget));
-        }
-        None
+    if claim.may_be_outdated {
+        return Err(engine.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Retry));
     }
+    let allowance = engine.health.allowance(&delivery.lane.provider, engine.deps.clock.monotonic());
+    if matches!(allowance, CallAllowance::Blocked { .. }) {
+        // Claimed before the circuit opened. Defer only briefly: nothing is claimed while the circuit is open anyway,
+        // and it closes early if the provider is reconfigured.
+        return Err(engine.defer_for(OPEN_CIRCUIT_RETRY_DELAY, DeferReason::Breaker));
+    }
+    engine.check_retry_after(delivery)
 }

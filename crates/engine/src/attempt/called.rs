@@ -1,10 +1,10 @@
-//! Calls the provider, and turns its outcome into the event to settle.
+//! The last stage of an attempt: calls the provider, tells the circuits and trackers what the call showed, and turns
+//! its outcome into the event to settle.
 
 use std::panic::AssertUnwindSafe;
-use std::sync::Arc;
+use std::time::Duration;
 
-use belfry_core::message::OutgoingMessage;
-use belfry_core::observe::TelemetryEvent;
+use belfry_core::observe::{ProviderEvent, TelemetryEvent};
 use belfry_core::ports::StoreError;
 use belfry_core::ports::provider::CallContext;
 use belfry_core::stored::newer_retry_delay;
@@ -15,153 +15,211 @@ use belfry_domain::timeline::ClaimRef;
 use belfry_domain::{ChannelKind, Delivery, DeliveryEvent, Outcome, Priority, Reason, ReasonCode};
 use futures::FutureExt;
 
-use super::Attempt;
+use super::{Attempt, Prepared};
 use crate::caps::CapReservations;
-use crate::devices::ResolvedDevice;
-use crate::endpoints::ResolvedEndpoint;
-use crate::services::ServiceSlotGuard;
-use crate::settle::ClaimedDelivery;
+use crate::devices::PushCall;
+use crate::endpoints::EndpointLookup;
+use crate::refusals::CallRefusals;
+use crate::services::ServiceCall;
+use crate::{sender_stop, unknown_outcomes};
 
-impl Attempt<'_> {
-    pub(super) async fn call_provider(
-        &self,
-        outgoing: &OutgoingMessage,
-        claimed: &ClaimedDelivery<'_>,
-        (device, service): (Option<&ResolvedDevice>, Option<&ServiceSlotGuard<'_>>),
-        endpoint: Option<&ResolvedEndpoint>,
-        reservations: Option<&CapReservations<'_>>,
-    ) -> DeliveryEvent {
-        let clock = &self.engine.deps.clock;
-        let started_at = clock.monotonic();
-        let (mut call, tracer) =
-            (CallContext::new(self.send_gate(&claimed.delivery)), self.engine.deps.telemetry.tracer());
-        if outgoing.channel == ChannelKind::Webhook {
-            let caller_traceparent = || self.claim.notification.traceparent.clone();
-            call.traceparent =
-                tracer.and_then(|tracer| tracer.call_traceparent(self.claim)).or_else(caller_traceparent);
-            endpoint.iter().for_each(|endpoint| endpoint.add_credentials(&mut call));
+/// A provider call that has ended.
+pub(super) struct Called<'c, 'a> {
+    prepared: &'c mut Prepared<'a>,
+    delivery: &'c Delivery,
+    context: CallContext,
+    /// `None` if shutdown aborted the call before it could have an effect.
+    outcome: Option<Outcome>,
+    duration: Duration,
+}
+
+/// What a call says something about, which decides where it is recorded.
+enum Evidence {
+    /// Nothing, because Belfry itself stopped the call.
+    None(DeliveryEvent),
+    /// One brand's account, which is throttled, revoked or slow. The circuits and delays that tenants share stay as is.
+    BrandAccount(Outcome),
+    /// The provider, the sender and the address.
+    Provider(Outcome),
+}
+
+impl<'c, 'a> Called<'c, 'a> {
+    /// Calls the provider. A panic, or an abort once the call may have had an effect, is an unknown outcome.
+    pub async fn new(prepared: &'c mut Prepared<'a>, delivery: &'c Delivery) -> Self {
+        let &Attempt { engine, claim, provider, .. } = prepared.attempt;
+        prepared.reservations.iter_mut().for_each(CapReservations::mark_call_started);
+        let started_at = engine.deps.clock.monotonic();
+        let mut context = CallContext::new(prepared.send_gate(delivery));
+        if delivery.channel == ChannelKind::Webhook {
+            let traceparent = engine.deps.telemetry.tracer().and_then(|tracer| tracer.call_traceparent(claim));
+            context.traceparent = traceparent.or_else(|| claim.notification.traceparent.clone());
+            prepared.endpoint.iter().for_each(|endpoint| endpoint.add_credentials(&mut context));
         }
-        call.is_high_priority = claimed.delivery.lane.priority == Priority::High;
-        let needs_notification = outgoing.channel == ChannelKind::Inbox || self.provider.adapter.uses_brand_accounts();
-        call.notification = needs_notification.then(|| self.claim.notification.clone().into());
-        let mut abort_calls = self.engine.abort_calls.subscribe();
-        let send_future = AssertUnwindSafe(self.send_with_deadline(outgoing, &call, reservations)).catch_unwind();
-        let outcome = tokio::select! {
-            biased;
-            send_result = send_future => send_result.unwrap_or_else(|_| {
-                self.engine.deps.telemetry.record(&TelemetryEvent::TaskPanicked { task: "attempt" });
-                Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::Panicked) }
-            }),
-            _ = abort_calls.wait_for(|aborted| *aborted) => {
-                if !call.is_committed() {
-                    return DeliveryEvent::Released;
-                }
-                Outcome::Unknown { retry_after: None, reason: Reason::new(ReasonCode::ShutDown) }
+        context.is_high_priority = delivery.lane.priority == Priority::High;
+        let needs_notification = delivery.channel == ChannelKind::Inbox || provider.adapter.uses_brand_accounts();
+        context.notification = needs_notification.then(|| claim.notification.clone().into());
+
+        let call = async {
+            let call = provider.adapter.send(&prepared.outgoing, &context);
+            match &prepared.reservations {
+                Some(reservations) => reservations.abort_at_expiry(call, &context).await,
+                None => call.await,
             }
         };
-        if let Some(stop_request) = call.stop_request.get() {
-            return DeliveryEvent::Admitted(AdmissionVerdict::Stop(stop_request.clone()));
-        }
-        if let Some(event) = self.defer_for_store_error(&call, &outcome, &claimed.delivery) {
-            return event;
-        }
-        let duration = clock.monotonic().saturating_sub(started_at);
-        self.record_unknown_streak(&outcome, outgoing);
-        self.record_for_resends(&outcome, &claimed.delivery, outgoing);
-        if let Some(event) = self.brand_account_event(&call, &outcome, claimed, duration) {
-            return event;
-        }
-        tracer.inspect(|tracer| tracer.record_call(self.claim, duration, &outcome));
-        self.engine.call_slots.record_duration(&claimed.delivery.lane.provider, duration);
-        service.iter().for_each(|service| self.record_receiver_latency(service, duration));
-        let outcome = self.record_refusals(outcome, &claimed.delivery, outgoing);
-        let outcome = self.interpret_outcome(outcome, &claimed.delivery, (&outgoing.address, device)).await;
-        self.record_health(&claimed.delivery.lane.provider, service, &outcome);
-        self.record_sender_stop(outgoing, &outcome).await;
-        self.record_recipient_ids(&call).await;
-        let mut outcome = self.record_endpoint_outcome(outcome, &claimed.delivery, endpoint, &call).await;
-        self.delay_retry_for_receipt(&mut outcome, &claimed.delivery);
-        if self.claim.inputs.as_deref().is_some_and(|inputs| self.engine.deps.renderer.contains_login_code(inputs)) {
-            outcome.redact_long_numbers();
-        }
-        if matches!(&outcome, Outcome::NotAccepted { reason, .. } if reason.code == ReasonCode::LeaseLost) {
-            return DeliveryEvent::Released;
-        }
-        let claim = ClaimRef { worker: self.engine.settings.worker_name.clone(), fence: claimed.token.fence };
-        DeliveryEvent::Called { claim, outcome, duration }
+        let unknown = |code| Outcome::Unknown { retry_after: None, reason: Reason::new(code) };
+        let mut abort_calls = engine.abort_calls.subscribe();
+        let outcome = tokio::select! {
+            biased;
+            result = AssertUnwindSafe(call).catch_unwind() => Some(result.unwrap_or_else(|_| {
+                engine.deps.telemetry.record(&TelemetryEvent::TaskPanicked { task: "attempt" });
+                unknown(ReasonCode::Panicked)
+            })),
+            _ = abort_calls.wait_for(|aborted| *aborted) => context.is_committed().then(|| unknown(ReasonCode::ShutDown)),
+        };
+        let duration = engine.deps.clock.monotonic().saturating_sub(started_at);
+        Self { prepared, delivery, context, outcome, duration }
     }
 
-    /// Returns the event if a brand's account is throttled, revoked or slow. That concerns one customer, so it bypasses
-    /// the circuits and delays that tenants share.
-    fn brand_account_event(
-        &self,
-        call: &CallContext,
-        outcome: &Outcome,
-        claimed: &ClaimedDelivery<'_>,
-        duration: std::time::Duration,
-    ) -> Option<DeliveryEvent> {
-        if !self.provider.adapter.uses_brand_accounts() {
-            return None;
-        }
-        match outcome {
-            Outcome::Throttled { retry_after, scope, .. } if !call.is_committed() => Some(match scope {
-                ThrottleScope::Sender => self.defer_with_backoff(&claimed.delivery, *retry_after, DeferReason::Sender),
-                _ => self.engine.defer_for(*retry_after, DeferReason::Pace),
-            }),
-            Outcome::Throttled { .. }
-            | Outcome::Unknown { reason: Reason { code: ReasonCode::TimedOutAfter, .. }, .. } => {
-                let claim = ClaimRef { worker: self.engine.settings.worker_name.clone(), fence: claimed.token.fence };
-                Some(DeliveryEvent::Called { claim, outcome: outcome.clone(), duration })
+    /// Records what the call showed, and returns the event to settle.
+    pub async fn into_event(mut self) -> DeliveryEvent {
+        let event = match self.take_evidence() {
+            Evidence::None(event) => event,
+            Evidence::BrandAccount(outcome) => {
+                self.refusals().record_streaks(&outcome);
+                self.brand_account_event(outcome)
             }
-            _ => None,
+            Evidence::Provider(outcome) => {
+                self.refusals().record_streaks(&outcome);
+                let outcome = self.record_for_provider(outcome).await;
+                self.provider_event(outcome)
+            }
+        };
+        self.prepared.reservations.iter_mut().for_each(|reservations| reservations.mark_call_ended(&event));
+        self.prepared.attempt.failover(self.delivery, &self.prepared.admitted.consents).after_call(event)
+    }
+
+    fn take_evidence(&mut self) -> Evidence {
+        let Some(outcome) = self.outcome.take() else { return Evidence::None(DeliveryEvent::Released) };
+        let is_throttled_or_slow = matches!(
+            outcome,
+            Outcome::Throttled { .. } | Outcome::Unknown { reason: Reason { code: ReasonCode::TimedOutAfter, .. }, .. }
+        );
+        if let Some(stop_request) = self.context.stop_request.get() {
+            Evidence::None(DeliveryEvent::Admitted(AdmissionVerdict::Stop(stop_request.clone())))
+        } else if let Some(deferral) = self.defer_for_store_error(&outcome) {
+            Evidence::None(deferral)
+        } else if is_throttled_or_slow && self.prepared.attempt.provider.adapter.uses_brand_accounts() {
+            Evidence::BrandAccount(outcome)
+        } else {
+            Evidence::Provider(outcome)
         }
     }
 
     /// Makes the delivery wait if its provider could not use Belfry's own store.
-    fn defer_for_store_error(
-        &self,
-        call: &CallContext,
-        outcome: &Outcome,
-        delivery: &Delivery,
-    ) -> Option<DeliveryEvent> {
-        let error = call.store_error.get()?.clone();
+    fn defer_for_store_error(&self, outcome: &Outcome) -> Option<DeliveryEvent> {
+        let &Attempt { engine, claim, .. } = self.prepared.attempt;
+        let error = self.context.store_error.get()?.clone();
         if matches!(error, StoreError::Newer(_)) {
-            return Some(self.engine.defer_for_newer_version(self.claim, error));
+            return Some(engine.defer_for_newer_version(claim, error));
         }
-        self.engine
-            .deps
-            .telemetry
-            .record(&TelemetryEvent::StoreUnavailable { operation: delivery.channel.name(), error });
-        let is_first_unknown = matches!(outcome, Outcome::Unknown { .. }) && !delivery.this_send_may_have_arrived();
-        (!is_first_unknown)
-            .then(|| self.engine.defer_for(newer_retry_delay(self.claim.token.fence), DeferReason::Retry))
+        let operation = self.delivery.channel.name();
+        engine.deps.telemetry.record(&TelemetryEvent::StoreUnavailable { operation, error });
+        let is_first_unknown =
+            matches!(outcome, Outcome::Unknown { .. }) && !self.delivery.this_send_may_have_arrived();
+        (!is_first_unknown).then(|| engine.defer_for(newer_retry_delay(claim.token.fence), DeferReason::Retry))
     }
 
-    /// Whether this attempt's provider instance is still the configured one. The result of a call that began before a
-    /// reload says nothing about the new instance.
-    pub(crate) fn is_current_provider(&self, provider: &str) -> bool {
-        let configured_adapter = self.engine.policy().providers.get(provider).map(|instance| instance.adapter.clone());
-        configured_adapter.is_some_and(|instance| Arc::ptr_eq(&instance, &self.provider.adapter))
+    /// Updates every circuit and tracker. They can reinterpret the outcome, as when a refusal is the account's fault.
+    async fn record_for_provider(&self, outcome: Outcome) -> Outcome {
+        let Prepared { attempt, outgoing, device, endpoint, service, .. } = &*self.prepared;
+        let &Attempt { engine, claim, class, provider, .. } = *attempt;
+        let delivery = self.delivery;
+        engine.deps.telemetry.tracer().inspect(|tracer| tracer.record_call(claim, self.duration, &outcome));
+        engine.call_slots.record_duration(&delivery.lane.provider, self.duration);
+        if let Some(service) = service {
+            ServiceCall { engine, provider, delivery }.record_latency(service, self.duration);
+        }
+        let mut outcome = self.refusals().record_outcome(outcome);
+        if let Some(device) = device {
+            outcome = device.ignore_stale_rejection(outcome, engine.deps.clock.now());
+        }
+        engine.record_retry_after(delivery, &outcome);
+        // A wrong-app rejection is not reported as a misconfiguration here. It affects only that token, unless most
+        // tokens are rejected, which opens the circuit.
+        if let Outcome::Refused { reason } = &outcome
+            && matches!(reason.code, ReasonCode::SetupRefused | ReasonCode::ThirdPartyRefused)
+        {
+            engine.emit_provider_event(&delivery.lane.provider, ProviderEvent::Misconfigured { reason: reason.code });
+        }
+        if delivery.channel.is_push() {
+            let push =
+                PushCall { engine, claim, provider, delivery, address: &outgoing.address, device: device.as_ref() };
+            outcome = push.record_outcome(outcome, &class.retry).await;
+        }
+        self.record_health(&outcome);
+        sender_stop::record_reported_stop(engine, claim, provider, outgoing, &outcome).await;
+        sender_stop::record_recipient_ids(engine, claim, &self.context).await;
+        let endpoints = EndpointLookup { engine, claim, provider, delivery };
+        endpoints.record_outcome(outcome, endpoint.as_ref(), &self.context).await
     }
 
     /// Records the outcome in the circuit breaker of the provider, or of the upstream service that was called.
-    fn record_health(&self, provider: &str, service: Option<&ServiceSlotGuard<'_>>, outcome: &Outcome) {
-        let (engine, now) = (self.engine, self.engine.deps.clock.monotonic());
+    fn record_health(&self, outcome: &Outcome) {
+        let Attempt { engine, provider, peers, .. } = self.prepared.attempt;
+        let name = &self.delivery.lane.provider;
+        let service = self.prepared.service.as_ref();
+        let now = engine.deps.clock.monotonic();
         if let Some(service) = service {
-            engine.services.record_outcome(provider, service, outcome, now);
+            engine.services.record_outcome(name, service, outcome, now);
         }
-        if !self.is_current_provider(provider) || service.is_some_and(|guard| guard.is_repeated_timeout(outcome)) {
+        if !engine.is_current_provider(name, provider)
+            || service.is_some_and(|guard| guard.is_repeated_timeout(outcome))
+        {
             return;
         }
         let cause = outcome.reason().code;
-        if self.peers.len() > 1 && matches!(cause, ReasonCode::ProviderFailed | ReasonCode::CutAfter) {
-            return engine.on_circuit_change(provider, None, (engine.health.record_failure(provider, now), cause));
+        if peers.len() > 1 && matches!(cause, ReasonCode::ProviderFailed | ReasonCode::CutAfter) {
+            return engine.on_circuit_change(name, None, engine.health.record_failure(name, now), cause);
         }
         let service = service.map(|guard| &guard.service);
-        let update = engine.health.record(provider, service, outcome, now);
+        let update = engine.health.record(name, service, outcome, now);
         for evicted_service in update.evicted_services {
-            engine.emit_circuit_closed(provider, Some(evicted_service));
+            engine.emit_circuit_closed(name, Some(evicted_service));
         }
-        engine.on_circuit_change(provider, service, (update.change, cause));
+        engine.on_circuit_change(name, service, update.change, cause);
+    }
+
+    fn refusals(&self) -> CallRefusals<'_, '_> {
+        let Prepared { attempt: &Attempt { engine, claim, class, provider, .. }, ref outgoing, .. } = *self.prepared;
+        CallRefusals { engine, provider, class, notification: &claim.notification, delivery: self.delivery, outgoing }
+    }
+
+    fn brand_account_event(&self, outcome: Outcome) -> DeliveryEvent {
+        let engine = self.prepared.attempt.engine;
+        match outcome {
+            Outcome::Throttled { retry_after, scope, .. } if !self.context.is_committed() => match scope {
+                ThrottleScope::Sender => engine.defer_with_backoff(self.delivery, retry_after, DeferReason::Sender),
+                _ => engine.defer_for(retry_after, DeferReason::Pace),
+            },
+            outcome => self.called_event(outcome),
+        }
+    }
+
+    fn provider_event(&self, mut outcome: Outcome) -> DeliveryEvent {
+        let &Attempt { engine, claim, provider, .. } = self.prepared.attempt;
+        unknown_outcomes::delay_retry_for_receipt(provider, self.delivery, &mut outcome);
+        if claim.inputs.as_deref().is_some_and(|inputs| engine.deps.renderer.contains_login_code(inputs)) {
+            outcome.redact_long_numbers();
+        }
+        match outcome {
+            Outcome::NotAccepted { reason, .. } if reason.code == ReasonCode::LeaseLost => DeliveryEvent::Released,
+            outcome => self.called_event(outcome),
+        }
+    }
+
+    fn called_event(&self, outcome: Outcome) -> DeliveryEvent {
+        let &Attempt { engine, claim, .. } = self.prepared.attempt;
+        let claim = ClaimRef { worker: engine.settings.worker_name.clone(), fence: claim.token.fence };
+        DeliveryEvent::Called { claim, outcome, duration: self.duration }
     }
 }

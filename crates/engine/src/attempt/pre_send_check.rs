@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use belfry_core::pause_cache::{PauseCache, PauseSnapshot};
 use belfry_core::ports::StoreError;
-use belfry_core::ports::clock::{Clock, MonotonicTime};
+use belfry_core::ports::clock::Clock;
 use belfry_core::ports::provider::LeaseGate;
-use belfry_domain::admission::AdmissionVerdict;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::quiet_hours::QuietHours;
 use belfry_domain::{Delivery, DeliveryEvent, UnixMs};
 
-use crate::attempt::Attempt;
-use crate::caps::CapReservations;
-use crate::consent::BatchConsent;
+use super::{Attempt, Prepared};
+use crate::calls::SlotLimit;
+use crate::endpoints::EndpointLookup;
 use crate::leases::HeldLease;
 use crate::rate_limiter::RatePermit;
+use crate::{collapse, destinations};
 
 /// An attempt that has waited this long since admission checks in the store whether a stop was requested in the
 /// meantime.
@@ -49,45 +49,41 @@ impl LeaseGate for SendGate {
     }
 }
 
-impl Attempt<'_> {
-    /// Decides whether the call may start now. `admitted_at` is when the delivery last passed admission with
-    /// `consents`.
+impl Prepared<'_> {
+    /// Takes the call slot if the attempt has only a pre-call slot, and decides whether the call may start now.
     ///
     /// # Errors
     /// The event to settle instead. Usually the claim is just released; the next claim finds and records the reason.
-    pub(super) async fn pre_send_check(
-        &self,
+    pub async fn pre_send_check(
+        &mut self,
         delivery: &Delivery,
-        (consents, admitted_at): (&BatchConsent, MonotonicTime),
-        reservations: &Option<CapReservations<'_>>,
-        rate_permit: Option<&mut RatePermit>,
+        rate_permit: Option<RatePermit>,
     ) -> Result<(), DeliveryEvent> {
-        let clock = &self.engine.deps.clock;
-        let is_admitted =
-            self.is_still_admitted(delivery, consents, clock.monotonic().saturating_sub(admitted_at)).await;
-        // Pauses are checked again regardless of what was read with the claim.
-        if let Some(deferral) = self.check_pause(delivery) {
-            return Err(deferral);
+        let &Attempt { engine, claim, provider, .. } = self.attempt;
+        if self.attempt.writes_before_call() {
+            self.admitted.slot =
+                engine.call_slots.acquire(&delivery.lane, SlotLimit::Shared(provider.concurrency)).await;
         }
-        let now = clock.monotonic();
-        if !is_admitted || !CapReservations::has_time_for_call(reservations, now) {
+        if destinations::is_outdated(engine, claim, delivery, self.admitted.admitted_at).await {
             return Err(DeliveryEvent::Released);
         }
-        let rate_check = rate_permit.map_or(Ok(()), |permit| permit.consume(now));
-        rate_check.map_err(|retry_at| self.engine.defer_for(retry_at.saturating_sub(now), DeferReason::Pace))
+        EndpointLookup { engine, claim, provider, delivery }.refresh(&mut self.outgoing, &mut self.endpoint).await?;
+        engine.check_retry_after(delivery)?;
+        let is_admitted = self.is_still_admitted(delivery).await;
+        // Pauses are checked again regardless of what was read with the claim.
+        engine.check_pause(&self.attempt.subject(delivery))?;
+        let now = engine.deps.clock.monotonic();
+        if !is_admitted || self.reservations.as_ref().is_some_and(|reservations| !reservations.has_time_for_call(now)) {
+            return Err(DeliveryEvent::Released);
+        }
+        let rate_check = rate_permit.map_or(Ok(()), |mut permit| permit.consume(now));
+        rate_check.map_err(|retry_at| engine.defer_for(retry_at.saturating_sub(now), DeferReason::Pace))
     }
 
-    async fn is_still_admitted(
-        &self,
-        delivery: &Delivery,
-        consents: &BatchConsent,
-        time_since_admission: Duration,
-    ) -> bool {
-        let is_admitted = || {
-            let consent = consents.get(delivery.id);
-            self.lease.allows_call()
-                && consent.is_some_and(|consent| self.admission_verdict(delivery, consent) == AdmissionVerdict::Call)
-        };
+    async fn is_still_admitted(&self, delivery: &Delivery) -> bool {
+        let attempt = self.attempt;
+        let time_since_admission = attempt.engine.deps.clock.monotonic().saturating_sub(self.admitted.admitted_at);
+        let is_admitted = || attempt.lease.allows_call() && attempt.is_admitted(delivery, &self.admitted.consents);
         is_admitted()
             && (time_since_admission < STOP_CHECK_THRESHOLD || !self.is_stop_requested(delivery).await && is_admitted())
     }
@@ -96,12 +92,16 @@ impl Attempt<'_> {
     /// the store does not respond, the state read with the claim applies. A change that only a newer release can read may
     /// be a stop.
     async fn is_stop_requested(&self, delivery: &Delivery) -> bool {
-        if self.has_version()
-            && matches!(Box::pin(self.check_newer_versions(delivery)).await, Err(DeliveryEvent::Admitted(_)))
+        let &Attempt { engine, claim, .. } = self.attempt;
+        if collapse::has_version(claim)
+            && matches!(
+                Box::pin(collapse::check_newer_versions(engine, claim, delivery)).await,
+                Err(DeliveryEvent::Admitted(_))
+            )
         {
             return true;
         }
-        let deliveries = self.engine.deps.deliveries.load(vec![delivery.id]).await;
+        let deliveries = engine.deps.deliveries.load(vec![delivery.id]).await;
         matches!(deliveries, Err(StoreError::Newer(_)))
             || deliveries.is_ok_and(|deliveries| {
                 deliveries.iter().any(|stored| stored.stop_request.is_some() || stored.is_reported_accepted())
@@ -109,19 +109,20 @@ impl Attempt<'_> {
     }
 
     /// Creates the [`SendGate`] for the delivery's call.
-    pub(super) fn send_gate(&self, delivery: &Delivery) -> Arc<dyn LeaseGate> {
-        let policy = self.engine.policy();
+    pub fn send_gate(&self, delivery: &Delivery) -> Arc<dyn LeaseGate> {
+        let &Attempt { engine, lease, .. } = self.attempt;
+        let policy = engine.policy();
         let quiet_hours = policy.admission_rules(&delivery.class).quiet_hours.clone();
         // Take the snapshot before checking it, so that a list loaded in between counts as a change.
-        let checked_pauses = self.engine.current_pauses();
-        let checked_pauses = if self.check_pause(delivery).is_none() { checked_pauses } else { Arc::default() };
+        let checked_pauses = engine.current_pauses();
+        let is_paused = engine.check_pause(&self.attempt.subject(delivery)).is_err();
         Arc::new(SendGate {
-            lease: self.lease.clone(),
-            clock: self.engine.deps.clock.clone(),
+            lease: lease.clone(),
+            clock: engine.deps.clock.clone(),
             expires_at: delivery.expires_at,
-            quiet_hours: quiet_hours.map(|hours| (hours, self.time_zone())),
-            pauses: self.engine.deps.pauses.clone(),
-            checked_pauses,
+            quiet_hours: quiet_hours.map(|hours| (hours, self.attempt.time_zone())),
+            pauses: engine.deps.pauses.clone(),
+            checked_pauses: if is_paused { Arc::default() } else { checked_pauses },
         })
     }
 }
@@ -137,6 +138,7 @@ mod tests {
 
     use super::*;
     use crate::leases::LeaseTable;
+    use belfry_core::ports::clock::MonotonicTime;
     use belfry_core::ports::deliveries::ClaimToken;
     use belfry_core::ports::due::{DueIndex, DueQuery};
     use belfry_core::ports::pauses::{PauseId, PauseRecord, PauseStore, PutPauseResult, WaitingPage};

@@ -6,19 +6,19 @@ mod tracker;
 mod unknowns;
 
 use belfry_core::message::OutgoingMessage;
-use belfry_core::policy::OUTBOX_PROVIDER;
+use belfry_core::policy::{ConfiguredProvider, OUTBOX_PROVIDER};
 use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::failover::FailoverCause;
 use belfry_domain::outcome::ThrottleScope;
 use belfry_domain::refusals::{StreakCall, recheck_delay};
-use belfry_domain::{Delivery, DeliveryEvent, Outcome, Priority};
+use belfry_domain::{Class, Delivery, DeliveryEvent, Notification, Outcome, Priority};
 
 pub(crate) use self::resends::ResendTrial;
 pub(crate) use self::tracker::RefusalTracker;
 use self::tracker::TrackedCall;
-use crate::attempt::Attempt;
-use crate::consent::BatchConsent;
+use crate::EngineState;
+use crate::failover::Failover;
 
 /// Identifies a circuit that covers part of a provider's messages.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,48 +27,62 @@ struct CircuitKey {
     circuit: UpstreamService,
 }
 
-impl Attempt<'_> {
-    fn tracked_call<'d>(&self, delivery: &'d Delivery, outgoing: &OutgoingMessage) -> TrackedCall<'d> {
+/// Checks and updates the sender circuit, streaks and resend gate that apply to one call.
+pub(crate) struct CallRefusals<'e, 'd> {
+    pub engine: &'e EngineState,
+    pub provider: &'d ConfiguredProvider,
+    pub class: &'d Class,
+    pub notification: &'d Notification,
+    pub delivery: &'d Delivery,
+    pub outgoing: &'d OutgoingMessage,
+}
+
+impl CallRefusals<'_, '_> {
+    fn tracked_call(&self) -> TrackedCall<'_> {
         let adapter = &self.provider.adapter;
-        let sender = adapter.sender_circuit(outgoing);
+        let sender = adapter.sender_circuit(self.outgoing);
         TrackedCall {
-            provider: &delivery.lane.provider,
-            account: UpstreamService::account(adapter.service(&outgoing.address)),
-            streak_call: StreakCall::new(delivery, &sender.key),
-            high_priority_tenant: (delivery.lane.priority == Priority::High).then_some(delivery.tenant.as_str()),
+            provider: &self.delivery.lane.provider,
+            account: UpstreamService::account(adapter.service(&self.outgoing.address)),
+            streak_call: StreakCall::new(self.delivery, &sender.key),
+            high_priority_tenant: (self.delivery.lane.priority == Priority::High)
+                .then_some(self.delivery.tenant.as_str()),
             sender,
         }
     }
 
     /// Whether a run of unknown outcomes holds this message. Others are resent, or are too urgent to wait.
     fn is_campaign(&self) -> bool {
-        self.class.is_at_most_once() && self.claim.delivery.lane.priority != Priority::High
+        self.class.is_at_most_once() && self.delivery.lane.priority != Priority::High
     }
 
     /// One tenant's content, or one brand's account, may be what makes the calls fail, so each has its own streak.
-    fn campaign(&self, outgoing: &OutgoingMessage) -> CircuitKey {
+    fn campaign(&self) -> CircuitKey {
         let adapter = &self.provider.adapter;
         let mut circuit = if adapter.uses_brand_accounts() {
-            let key = self.claim.notification.brand.clone().unwrap_or_default();
+            let key = self.notification.brand.clone().unwrap_or_default();
             UpstreamService { key, name: UpstreamService::REQUEST_SENDER, is_well_known: false }
         } else {
-            UpstreamService::account(adapter.service(&outgoing.address))
+            UpstreamService::account(adapter.service(&self.outgoing.address))
         };
-        circuit.key = format!("{} {} {} {}", outgoing.tenant, outgoing.environment, outgoing.class, circuit.key);
-        CircuitKey { provider: self.claim.delivery.lane.provider.clone(), circuit }
+        circuit.key =
+            format!("{} {} {} {}", self.outgoing.tenant, self.outgoing.environment, self.outgoing.class, circuit.key);
+        CircuitKey { provider: self.delivery.lane.provider.clone(), circuit }
     }
 
-    /// Continues or ends the message's run of unknown outcomes. The outbox only simulates them.
-    pub(super) fn record_unknown_streak(&self, outcome: &Outcome, outgoing: &OutgoingMessage) {
+    /// Continues or ends the message's run of unknown outcomes, and updates its resend gate.
+    pub(super) fn record_streaks(&self, outcome: &Outcome) {
         let unknowns = &self.engine.refusals.unknowns;
         match outcome {
             _ if !self.is_campaign() => {}
-            Outcome::Unknown { reason, .. } if self.claim.delivery.lane.provider != OUTBOX_PROVIDER => {
-                unknowns.record(self.campaign(outgoing), reason.code, self.engine.deps.clock.monotonic());
+            // The outbox only simulates unknown outcomes.
+            Outcome::Unknown { reason, .. } if self.delivery.lane.provider != OUTBOX_PROVIDER => {
+                unknowns.record(self.campaign(), reason.code, self.engine.deps.clock.monotonic());
             }
-            Outcome::Accepted { .. } if !unknowns.is_empty() => unknowns.end(&self.campaign(outgoing)),
+            Outcome::Accepted { .. } if !unknowns.is_empty() => unknowns.end(&self.campaign()),
             _ => {}
         }
+        self.record_for_resends(outcome);
     }
 
     /// Checks that no open sender circuit or refusal streak blocks the message. An open circuit may allow it as a
@@ -76,41 +90,37 @@ impl Attempt<'_> {
     ///
     /// # Errors
     /// The event to settle instead: a deferral, with a failover if another provider can take the message.
-    pub(super) fn check_refusals(
-        &self,
-        delivery: &Delivery,
-        outgoing: &OutgoingMessage,
-        consents: &BatchConsent,
-    ) -> Result<(), DeliveryEvent> {
+    pub(super) fn check_circuits(&self, failover: &Failover<'_>) -> Result<(), DeliveryEvent> {
         let (refusals, deps) = (&self.engine.refusals, &self.engine.deps);
         let reason = if self.is_campaign()
             && !refusals.unknowns.is_empty()
-            && !refusals.unknowns.admit(&self.campaign(outgoing), deps.clock.monotonic())
+            && !refusals.unknowns.admit(&self.campaign(), deps.clock.monotonic())
         {
             DeferReason::Breaker
-        } else if refusals.has_refusals(&delivery.lane.provider)
-            && let Err(reason) = refusals.admit(&self.tracked_call(delivery, outgoing), deps.clock.monotonic())
+        } else if refusals.has_refusals(&self.delivery.lane.provider)
+            && let Err(reason) = refusals.admit(&self.tracked_call(), deps.clock.monotonic())
         {
             reason
         } else {
             return Ok(());
         };
-        let delay = recheck_delay(deps.clock.now().since(delivery.created_at), deps.rng.jitter());
+        let delay = recheck_delay(deps.clock.now().since(self.delivery.created_at), deps.rng.jitter());
         let deferral = self.engine.defer_for(delay, reason);
-        Err(self.with_failover(deferral, FailoverCause::CircuitOpen, delivery, consents))
+        Err(failover.with_failover(deferral, FailoverCause::CircuitOpen))
     }
 
     /// Records the outcome of a call. A refusal that turns out to be about the account is returned as a throttle, so
     /// that the message waits or fails over.
-    pub(super) fn record_refusals(&self, outcome: Outcome, delivery: &Delivery, outgoing: &OutgoingMessage) -> Outcome {
-        let (refusals, provider) = (&self.engine.refusals, &delivery.lane.provider);
-        let call = || self.tracked_call(delivery, outgoing);
+    pub(super) fn record_outcome(&self, outcome: Outcome) -> Outcome {
+        let (refusals, provider) = (&self.engine.refusals, &self.delivery.lane.provider);
+        let call = || self.tracked_call();
+        let is_current = || self.engine.is_current_provider(provider, self.provider);
         let now = || self.engine.deps.clock.monotonic();
         match &outcome {
-            Outcome::Accepted { .. } if refusals.has_refusals(provider) && self.is_current_provider(provider) => {
+            Outcome::Accepted { .. } if refusals.has_refusals(provider) && is_current() => {
                 refusals.record_acceptance(&call(), now());
             }
-            Outcome::Throttled { scope: ThrottleScope::Sender, reason, .. } if self.is_current_provider(provider) => {
+            Outcome::Throttled { scope: ThrottleScope::Sender, reason, .. } if is_current() => {
                 refusals.record_sender_error(&call(), reason.code, now());
             }
             // Also counted for a call that began before a reload, so that its message does not fail during a streak.

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use belfry_core::message::OutgoingMessage;
 use belfry_core::observe::{TelemetryEvent, TelemetrySink};
 use belfry_core::policy::{OUTBOX_PROVIDER, Route};
 use belfry_core::ports::provider::UpstreamService;
@@ -12,11 +11,11 @@ use belfry_domain::breaker::CircuitOpenReason;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::failover::FailoverCause;
 use belfry_domain::refusals::{LaterResend, ResendGate, recheck_delay};
-use belfry_domain::{Delivery, DeliveryEvent, Outcome, ReasonCode, UnixMs};
+use belfry_domain::{DeliveryEvent, Outcome, ReasonCode, UnixMs};
 
-use super::CircuitKey;
-use crate::attempt::Attempt;
-use crate::consent::BatchConsent;
+use super::{CallRefusals, CircuitKey};
+use crate::failover::Failover;
+use crate::unknown_outcomes::idempotency_window_end;
 
 /// Addresses can name any number of destinations.
 const MAX_GATES: usize = 4_096;
@@ -181,7 +180,7 @@ fn service_key(provider: &str, service: Option<UpstreamService>) -> CircuitKey {
     CircuitKey { provider: provider.to_owned(), circuit }
 }
 
-impl Attempt<'_> {
+impl<'e> CallRefusals<'e, '_> {
     /// Whether this message's resends can be held. A webhook's schedule already spreads them over days, the inbox is
     /// part of Belfry's own store, and the outbox only simulates failures.
     fn can_hold_resends(&self) -> bool {
@@ -194,42 +193,43 @@ impl Attempt<'_> {
     }
 
     /// A resend that the provider deduplicates does not use `resend_limit`, so it is held only to save its last attempts.
-    fn resend_to_hold(&self, delivery: &Delivery, now: UnixMs) -> Option<LaterResend> {
-        let window_end = self.idempotency_window_end(delivery);
-        let is_deduplicated = window_end.is_some_and(|end| now < end) && !delivery.failed_over_after_unknown_outcome();
-        if is_deduplicated && delivery.attempts < self.class.retry.max_attempts / 2 {
+    fn resend_to_hold(&self, now: UnixMs) -> Option<LaterResend> {
+        let window_end = idempotency_window_end(self.provider, self.notification, self.delivery);
+        let is_deduplicated =
+            window_end.is_some_and(|end| now < end) && !self.delivery.failed_over_after_unknown_outcome();
+        if is_deduplicated && self.delivery.attempts < self.class.retry.max_attempts / 2 {
             return None;
         }
-        delivery.later_resend(window_end).filter(|resend| now < resend.deadline)
+        self.delivery.later_resend(window_end).filter(|resend| now < resend.deadline)
     }
 
-    fn resend_destination(&self, delivery: &Delivery, outgoing: &OutgoingMessage) -> Destination {
-        let (adapter, provider) = (&self.provider.adapter, &delivery.lane.provider);
+    fn resend_destination(&self) -> Destination {
+        let (adapter, provider) = (&self.provider.adapter, &self.delivery.lane.provider);
         let customer = if adapter.uses_brand_accounts() {
-            let brand = self.claim.notification.brand.as_deref().unwrap_or_default();
-            Some(format!("{} {} {brand}", outgoing.tenant, outgoing.environment))
+            let brand = self.notification.brand.as_deref().unwrap_or_default();
+            Some(format!("{} {} {brand}", self.outgoing.tenant, self.outgoing.environment))
         } else {
-            adapter.addresses_fail_separately().then(|| delivery.address_hash.clone())
+            adapter.addresses_fail_separately().then(|| self.delivery.address_hash.clone())
         };
         let customer_key = |key| CircuitKey {
             provider: provider.clone(),
             circuit: UpstreamService { key, name: UpstreamService::REQUEST_SENDER, is_well_known: false },
         };
         Destination {
-            service: service_key(provider, adapter.service(&outgoing.address)),
+            service: service_key(provider, adapter.service(&self.outgoing.address)),
             customer: customer.map(customer_key),
         }
     }
 
     /// Records what a call says about its destination. A success in any class releases the waiting resends.
-    pub(crate) fn record_for_resends(&self, outcome: &Outcome, delivery: &Delivery, outgoing: &OutgoingMessage) {
+    pub(super) fn record_for_resends(&self, outcome: &Outcome) {
         let (gates, clock) = (&self.engine.refusals.resends, &self.engine.deps.clock);
         match outcome {
             Outcome::Unknown { reason, .. } if self.can_hold_resends() => {
-                gates.record_failure(&self.resend_destination(delivery, outgoing), reason.code, clock.now());
+                gates.record_failure(&self.resend_destination(), reason.code, clock.now());
             }
             Outcome::Accepted { .. } if !gates.lock().is_empty() => {
-                gates.record_success(&self.resend_destination(delivery, outgoing), clock.now());
+                gates.record_success(&self.resend_destination(), clock.now());
             }
             _ => {}
         }
@@ -240,19 +240,14 @@ impl Attempt<'_> {
     ///
     /// # Errors
     /// The event to settle instead: a deferral, with a failover if another provider has recovered.
-    pub(crate) fn check_resend(
-        &self,
-        delivery: &Delivery,
-        outgoing: &OutgoingMessage,
-        consents: &BatchConsent,
-    ) -> Result<Option<ResendTrial<'_>>, DeliveryEvent> {
-        if delivery.unknown_outcomes == 0 || !self.can_hold_resends() {
+    pub(crate) fn check_resend(&self, failover: &Failover<'_>) -> Result<Option<ResendTrial<'e>>, DeliveryEvent> {
+        if self.delivery.unknown_outcomes == 0 || !self.can_hold_resends() {
             return Ok(None);
         }
         let (gates, deps) = (&self.engine.refusals.resends, &self.engine.deps);
         let now = deps.clock.now();
-        let Some(resend) = self.resend_to_hold(delivery, now) else { return Ok(None) };
-        match gates.admit(&self.resend_destination(delivery, outgoing), resend, now) {
+        let Some(resend) = self.resend_to_hold(now) else { return Ok(None) };
+        match gates.admit(&self.resend_destination(), resend, now) {
             ResendAdmission::Recovered => return Ok(None),
             ResendAdmission::Trial(trial) => return Ok(Some(trial)),
             ResendAdmission::Wait => {}
@@ -260,8 +255,8 @@ impl Attempt<'_> {
         let recheck_at = now.plus(recheck_delay(now.since(resend.failed_at), deps.rng.jitter()));
         let deferral = DeliveryEvent::Deferred { until: recheck_at.min(resend.deadline), reason: DeferReason::Breaker };
         let has_recovered = |peer: &Route| gates.has_recovered(&service_key(&peer.provider, None), resend);
-        Err(if self.peers.iter().any(has_recovered) {
-            self.with_failover(deferral, FailoverCause::CircuitOpen, delivery, consents)
+        Err(if failover.peers.iter().any(has_recovered) {
+            failover.with_failover(deferral, FailoverCause::CircuitOpen)
         } else {
             deferral
         })

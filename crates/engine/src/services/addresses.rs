@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use belfry_core::ports::provider::UpstreamService;
 use belfry_domain::delivery::DeferReason;
-use belfry_domain::{Delivery, DeliveryEvent, Lane, Outcome, Priority, ReasonCode};
+use belfry_domain::{DeliveryEvent, Lane, Outcome, Priority, ReasonCode};
 
-use super::ServiceSlotGuard;
-use crate::attempt::Attempt;
+use super::{ServiceCall, ServiceSlotGuard};
 use crate::calls::SlotLimit;
 
 /// The call slots held for one address.
@@ -25,20 +24,18 @@ impl ServiceSlotGuard<'_> {
     }
 }
 
-impl Attempt<'_> {
+impl<'e> ServiceCall<'e, '_> {
     /// Acquires the slots for the delivery's address. `service_lane` and `service_limit` are those of its service.
     pub(super) async fn acquire_address_slots(
         &self,
-        delivery: &Delivery,
         service_lane: &Lane,
         service_limit: u16,
-    ) -> Result<AddressSlots<'_>, DeliveryEvent> {
-        let (services, priority) = (&self.engine.services, delivery.lane.priority);
-        let lane = Lane::new(format!("{} {}", service_lane.provider, delivery.address_hash), priority);
+    ) -> Result<AddressSlots<'e>, DeliveryEvent> {
+        let (services, priority) = (&self.engine.services, self.delivery.lane.priority);
+        let lane = Lane::new(format!("{} {}", service_lane.provider, self.delivery.address_hash), priority);
         // The address is busy with an earlier message, which is no failure.
-        let defer = || self.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Pace);
-        let slot =
-            self.wait_for_slot_unless_congested(delivery, &lane, SlotLimit::Exclusive).await.map_err(|_| defer())?;
+        let defer = || self.engine.defer_with_backoff(self.delivery, Duration::ZERO, DeferReason::Pace);
+        let slot = self.wait_for_slot_unless_congested(&lane, SlotLimit::Exclusive).await.map_err(|_| defer())?;
         let was_slow = services.receivers.is_slow(&lane.provider, self.engine.deps.clock.monotonic());
         // Marked as well known, because only the service has to prove that it responds.
         let service =

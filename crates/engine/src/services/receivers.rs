@@ -9,10 +9,9 @@ use std::time::Duration;
 use belfry_core::ports::clock::MonotonicTime;
 use belfry_domain::delivery::DeferReason;
 use belfry_domain::endpoint::EndpointRules;
-use belfry_domain::{Delivery, DeliveryEvent, Lane};
+use belfry_domain::{DeliveryEvent, Lane};
 
-use super::{ServiceSlotGuard, UNRESPONSIVE_TIMEOUT};
-use crate::attempt::Attempt;
+use super::{ServiceCall, ServiceSlotGuard, UNRESPONSIVE_TIMEOUT};
 use crate::calls::{CallSlot, SlotLimit};
 
 /// Concurrent calls to a receiver that has not responded yet, or to any receiver while the others use half of all
@@ -61,8 +60,8 @@ impl ExpiringSet {
     }
 }
 
-impl Attempt<'_> {
-    pub(crate) fn record_receiver_latency(&self, guard: &ServiceSlotGuard<'_>, duration: Duration) {
+impl<'e> ServiceCall<'e, '_> {
+    pub(crate) fn record_latency(&self, guard: &ServiceSlotGuard<'_>, duration: Duration) {
         let address = guard.address.as_ref().map(|address| &address.guard);
         if let Some(receiver) = address.or_else(|| self.provider.adapter.endpoint_rules().map(|_| guard)) {
             let until = (duration > UNRESPONSIVE_TIMEOUT).then(|| self.engine.deps.clock.monotonic() + SLOW_TTL);
@@ -84,17 +83,18 @@ impl Attempt<'_> {
 
     /// Counts the call against all receivers and, if this one is slow, against the slow receivers' shared limit. Defers
     /// instead of waiting if that limit is reached.
-    pub(super) fn acquire_shared_receiver_slots<'s>(
+    pub(super) fn acquire_shared_receiver_slots(
         &self,
-        delivery: &Delivery,
-        mut guard: ServiceSlotGuard<'s>,
-    ) -> Result<ServiceSlotGuard<'s>, DeliveryEvent> {
+        mut guard: ServiceSlotGuard<'e>,
+    ) -> Result<ServiceSlotGuard<'e>, DeliveryEvent> {
         let services = &self.engine.services;
         let is_slow = services.receivers.is_slow(guard.key(), self.engine.deps.clock.monotonic());
         let slow_limit = is_slow.then_some((SLOW_RECEIVERS_KEY, self.provider.concurrency.div_ceil(3)));
         for (key, limit) in slow_limit.into_iter().chain([(ALL_RECEIVERS_KEY, u16::MAX)]) {
-            let slot = services.slots.try_acquire_below(key, delivery.lane.priority, limit);
-            guard.slots.push(slot.ok_or_else(|| self.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Pace))?);
+            let slot = services.slots.try_acquire_below(key, self.delivery.lane.priority, limit);
+            guard.slots.push(
+                slot.ok_or_else(|| self.engine.defer_with_backoff(self.delivery, Duration::ZERO, DeferReason::Pace))?,
+            );
         }
         Ok(guard)
     }
@@ -103,12 +103,11 @@ impl Attempt<'_> {
     /// claim waits for a slow receiver, and at most `limit` for a congested receiver.
     pub(super) async fn wait_for_slot_unless_congested(
         &self,
-        delivery: &Delivery,
         lane: &Lane,
         limit: SlotLimit,
     ) -> Result<CallSlot, DeliveryEvent> {
         let (services, clock) = (&self.engine.services, &self.engine.deps.clock);
-        let pending_slot = self.wait_for_service_slot(delivery, lane, limit);
+        let pending_slot = self.wait_for_service_slot(lane, limit);
         let (ReceiverTracker { slow, congested }, now) = (&services.receivers, clock.monotonic());
         let is_slow = slow.contains(&lane.provider, now);
         if services.slots.waiter_count(lane) < if is_slow { 1 } else { usize::from(limit.count()) } {
@@ -121,6 +120,6 @@ impl Attempt<'_> {
                 () = clock.sleep_until(now + CONGESTION_THRESHOLD) => congested.set(&lane.provider, Some(now + CONGESTED_TTL)),
             }
         }
-        Err(self.defer_with_backoff(delivery, Duration::ZERO, DeferReason::Pace))
+        Err(self.engine.defer_with_backoff(self.delivery, Duration::ZERO, DeferReason::Pace))
     }
 }
