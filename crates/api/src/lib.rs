@@ -12,7 +12,7 @@ mod engagement;
 mod events;
 pub mod handler;
 pub mod health;
-mod html;
+pub mod html;
 pub mod inbox;
 pub mod integrations;
 pub mod key_audit;

@@ -34,6 +34,8 @@ use belfry_api::Deps;
 use belfry_api::handler::Dashboard;
 use belfry_api::problem::Problem;
 
+pub use self::routes::ROUTES;
+
 type AdminExtension = Extension<Arc<Admin>>;
 type JsonResult = Result<Json<serde_json::Value>, Problem>;
 
@@ -41,7 +43,7 @@ type JsonResult = Result<Json<serde_json::Value>, Problem>;
 pub fn router(deps: Deps, admin: Arc<Admin>) -> Router {
     let dashboard = Dashboard {
         admin,
-        routes: &routes::ROUTES,
+        routes: &ROUTES,
         middleware: |api, admin, request, route| Box::pin(session_auth::session_middleware(api, admin, request, route)),
     };
     belfry_api::dashboard_router(deps, dashboard)

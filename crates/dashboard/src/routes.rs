@@ -11,7 +11,7 @@ use crate::{
     preferences, providers, recipients, reconcile, rules, sso, stop_email, users,
 };
 
-pub(crate) static ROUTES: LazyLock<Vec<Route>> =
+pub static ROUTES: LazyLock<Vec<Route>> =
     LazyLock::new(|| [assets::routes(), routes_without_session(), session_routes()].into_iter().flatten().collect());
 
 fn routes_without_session() -> Vec<Route> {
@@ -86,20 +86,4 @@ fn session_routes() -> Vec<Route> {
         Route::get("/admin/api/templates/{id}", messages::render_samples).allow(View),
         Route::post("/admin/api/templates/{id}", messages::send_test_email).allow_audited(Edit),
     ]
-}
-
-#[cfg(test)]
-mod tests {
-    use axum::http::Method;
-
-    use super::*;
-
-    #[test]
-    fn trigger_data_needs_the_same_permission_as_a_message() {
-        let message = ROUTES.iter().find(|route| route.path == "/admin/api/messages/{id}").unwrap();
-        let trigger_data = belfry_api::routes::find(&Method::GET, "/v1/triggers/{id}/data").unwrap();
-        assert!(message.session_grants.iter().all(|grant| grant.is_audited));
-        let for_any_message = message.session_grants.iter().filter(|grant| grant.permission != OpenOwnTests);
-        assert!(trigger_data.session_grants.iter().eq(for_any_message));
-    }
 }

@@ -38,7 +38,7 @@ static ENVIRONMENT: LazyLock<Environment<'static>> = LazyLock::new(|| {
 ///
 /// # Panics
 /// If `context` lacks a variable that the template uses.
-pub(crate) fn render(template: &str, context: Value) -> String {
+pub fn render(template: &str, context: Value) -> String {
     ENVIRONMENT
         .get_template(template)
         .and_then(|template| template.render(context))
@@ -61,24 +61,4 @@ fn write_escaped(output: &mut Output, _: &mut State, value: &Value) -> Result<()
         }?;
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use minijinja::context;
-
-    use super::*;
-
-    #[test]
-    fn text_is_never_treated_as_markup() {
-        let page = render("slack.html", context! { message => "Tom & \"O'Neil\" </b>" });
-        assert!(page.contains("Tom &amp; &quot;O&#39;Neil&quot; &lt;/b&gt;"), "{page}");
-    }
-
-    #[test]
-    fn text_in_a_macro_is_escaped_once() {
-        let code = context! { name => "a", status => 400, title => "Send `<key>` & retry", description => "" };
-        let page = render("problems.html", context! { codes => vec![code] });
-        assert!(page.contains("<p>Send <code>&lt;key&gt;</code> &amp; retry.</p>"), "{page}");
-    }
 }

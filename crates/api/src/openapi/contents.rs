@@ -210,19 +210,3 @@ impl Positions {
         operation.extensions.get_or_insert_default().insert("x-order".into(), json!(count));
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_operation_is_in_a_section() {
-        let document = serde_json::to_value(crate::document()).unwrap();
-        let paths = document["paths"].as_object().unwrap();
-        let operations: Vec<&Value> = paths.values().flat_map(|path| path.as_object().unwrap().values()).collect();
-        for operation in &operations {
-            let is_listed = sections().any(|section| operation["tags"] == json!([section.tag]));
-            assert!(is_listed, "add the tag of {} to GROUPS", operation["operationId"]);
-        }
-    }
-}

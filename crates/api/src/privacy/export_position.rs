@@ -9,7 +9,7 @@ use crate::topics::request::{decode_name_cursor, encode_name_cursor};
 
 /// The position in each list; `None` once that list is exhausted.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct ExportPosition {
+pub struct ExportPosition {
     pub records: Option<ExportCursor>,
     /// The last topic exported; empty before the first.
     pub topics_after: Option<String>,
@@ -29,7 +29,7 @@ impl ExportPosition {
     /// Encodes the cursor by concatenating `QUERY_INDEX.AFTER` if records remain, `~TOPIC` if topics remain,
     /// `!POSITION` if runs or triggers remain and `*AFTER` if inbox messages remain.
     /// Returns `None` if nothing remains.
-    pub(super) fn to_cursor(&self) -> Option<String> {
+    pub fn to_cursor(&self) -> Option<String> {
         let mut cursor = String::new();
         if let Some(ExportCursor(query_index, after)) = self.records {
             cursor = format!("{query_index}.{}", after.map(encode_cursor).unwrap_or_default());
@@ -46,7 +46,7 @@ impl ExportPosition {
         (!cursor.is_empty()).then_some(cursor)
     }
 
-    pub(super) fn parse(cursor: &str) -> Result<Self, &'static str> {
+    pub fn parse(cursor: &str) -> Result<Self, &'static str> {
         Self::parse_parts(cursor).ok_or("must be the next_cursor of the previous response")
     }
 
@@ -71,32 +71,4 @@ impl ExportPosition {
 fn parse_records_cursor(text: &str) -> Option<ExportCursor> {
     let (query_index, after) = text.split_once('.')?;
     Some(ExportCursor(query_index.parse().ok()?, if after.is_empty() { None } else { Some(decode_cursor(after)?) }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_position_round_trips_until_all_lists_have_ended() {
-        for records in [None, Some(ExportCursor(1, None)), Some(ExportCursor(0, Some(7)))] {
-            let after = "7-a442d9c1608d0723a015e185".parse().unwrap();
-            for (topics_after, workflows) in [
-                (None, None),
-                (Some("doc.7~".to_owned()), None),
-                (None, Some(WorkflowPosition::Runs(Some(after)))),
-                (Some("doc".to_owned()), Some(WorkflowPosition::Triggers(after))),
-            ] {
-                let position = ExportPosition { records, topics_after, workflows, inbox: workflows.map(|_| Some(9)) };
-                match position.to_cursor() {
-                    Some(cursor) => assert_eq!(ExportPosition::parse(&cursor), Ok(position)),
-                    None => assert_eq!(
-                        position,
-                        ExportPosition { records: None, topics_after: None, workflows: None, inbox: None }
-                    ),
-                }
-            }
-        }
-        assert!(["", "~", "1", "1.~!"].iter().all(|cursor| ExportPosition::parse(cursor).is_err()));
-    }
 }

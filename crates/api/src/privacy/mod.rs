@@ -1,7 +1,7 @@
 //! Privacy endpoints that export or erase one person's data. Names and addresses are sent in request bodies, never in
 //! URLs.
 
-mod export_position;
+pub mod export_position;
 mod workflows;
 
 use std::collections::BTreeMap;

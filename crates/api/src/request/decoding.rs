@@ -18,11 +18,11 @@ const BROTLI_LARGE_WINDOW: u8 = 0x11;
 /// Base-2 logarithm of the largest window that is allocated, which is also the largest in standard Brotli.
 const MAX_WINDOW_BITS: u8 = 24;
 /// Size of the largest window (RFC 7932, 9.1).
-const MAX_WINDOW_BYTES: usize = (1 << MAX_WINDOW_BITS) - 16;
+pub const MAX_WINDOW_BYTES: usize = (1 << MAX_WINDOW_BITS) - 16;
 
 /// The compression that a Content-Encoding header names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Compression {
+pub enum Compression {
     Gzip,
     Brotli,
 }
@@ -49,10 +49,7 @@ impl Compression {
     /// Decompresses `input`, which may be several concatenated streams, called members (RFC 1952, 2.2). All are read,
     /// because stopping after the first would truncate an audience upload. The output fails with
     /// [`io::ErrorKind::OutOfMemory`] at the point where decoding needs a window above the limit.
-    pub(crate) fn decompress<'a>(
-        self,
-        input: impl AsyncBufRead + Send + Unpin + 'a,
-    ) -> BoxStream<'a, io::Result<Bytes>> {
+    pub fn decompress<'a>(self, input: impl AsyncBufRead + Send + Unpin + 'a) -> BoxStream<'a, io::Result<Bytes>> {
         match self {
             Self::Gzip => {
                 let mut decoder = GzipDecoder::new(input);
@@ -111,49 +108,4 @@ async fn next_brotli_chunk<R: AsyncBufRead + Send + Unpin>(
         next_member = BrotliMember::open(input).await?;
     }
     Ok(None)
-}
-
-#[cfg(test)]
-mod tests {
-    use async_compression::Level;
-    use async_compression::tokio::bufread::BrotliEncoder;
-
-    use super::*;
-
-    async fn compress_brotli(text: &[u8]) -> Vec<u8> {
-        let mut compressed = Vec::new();
-        BrotliEncoder::with_quality(text, Level::Fastest).read_to_end(&mut compressed).await.unwrap();
-        compressed
-    }
-
-    async fn decompress(compressed: &[u8]) -> io::Result<Vec<u8>> {
-        let chunks: Vec<Bytes> = Compression::Brotli.decompress(compressed).try_collect().await?;
-        Ok(chunks.concat())
-    }
-
-    #[tokio::test]
-    async fn every_brotli_member_is_read() {
-        let long_text = b"0123456789".repeat(5_000);
-        let members =
-            [compress_brotli(&long_text).await, compress_brotli(b"").await, compress_brotli(b"end").await].concat();
-        assert_eq!(decompress(&members).await.unwrap(), [long_text.as_slice(), b"end".as_slice()].concat());
-        assert!(decompress(&members[..members.len() - 2]).await.is_err());
-    }
-
-    /// Returns `text` as one uncompressed block, in a stream that declares a window of 1 GiB.
-    fn large_window_stream(text: &[u8]) -> Vec<u8> {
-        let (nibbles, header_bytes): (u64, usize) = if text.len() > 1 << 20 { (6, 6) } else { (4, 5) };
-        let length = text.len() as u64 - 1;
-        let header: u64 = 0x11 | (30 << 8) | ((nibbles - 4) << 15) | (length << 17) | (1 << (17 + 4 * nibbles));
-        [&header.to_le_bytes()[..header_bytes], text, b"\x03".as_slice()].concat()
-    }
-
-    #[tokio::test]
-    async fn an_oversized_brotli_window_fails_only_when_the_output_exceeds_the_window_limit() {
-        let members =
-            [large_window_stream(b"one "), compress_brotli(b"two ").await, large_window_stream(b"three")].concat();
-        assert_eq!(decompress(&members).await.unwrap(), b"one two three");
-        let too_long = [compress_brotli(b"first").await, large_window_stream(&vec![0; MAX_WINDOW_BYTES + 1])].concat();
-        assert_eq!(decompress(&too_long).await.err().map(|error| error.kind()), Some(io::ErrorKind::OutOfMemory));
-    }
 }

@@ -3,7 +3,7 @@
 pub mod auth;
 pub mod body;
 pub mod budget;
-pub(crate) mod decoding;
+pub mod decoding;
 pub mod headers;
 pub(crate) mod precondition;
 pub mod query;

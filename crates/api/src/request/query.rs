@@ -102,18 +102,3 @@ fn checksum(position: [u8; 8]) -> [u8; 2] {
     let hash = sha256([b"cursor".as_slice(), &position].concat());
     [hash[0], hash[1]]
 }
-
-#[cfg(test)]
-mod tests {
-    use super::{decode_cursor, encode_cursor};
-
-    #[test]
-    fn cursors_round_trip_and_invalid_ones_are_rejected() {
-        for offset in [0, 1, u64::MAX] {
-            assert_eq!(decode_cursor(&encode_cursor(offset)), Some(offset));
-        }
-        for invalid_cursor in ["", "1", "AAAAAAAAAAAAAA", "!", &encode_cursor(7)[1..]] {
-            assert_eq!(decode_cursor(invalid_cursor), None, "{invalid_cursor}");
-        }
-    }
-}

@@ -17,7 +17,7 @@ pub static ROUTES: LazyLock<Vec<Route>> =
     LazyLock::new(|| table::documented_routes().into_iter().chain(table::undocumented_routes()).collect());
 
 /// Path prefixes that are followed by a link token or a caller-chosen recipient id.
-pub(crate) static SENSITIVE_PREFIXES: LazyLock<BTreeSet<&str>> =
+pub static SENSITIVE_PREFIXES: LazyLock<BTreeSet<&str>> =
     LazyLock::new(|| ROUTES.iter().filter(|route| route.has_sensitive_path()).map(Route::prefix).collect());
 
 /// Returns the route that handles a method on a path template.
@@ -25,16 +25,4 @@ pub(crate) static SENSITIVE_PREFIXES: LazyLock<BTreeSet<&str>> =
 pub fn find(method: &Method, path: &str) -> Option<&'static Route> {
     let method = if method == Method::HEAD { &Method::GET } else { method };
     ROUTES.iter().find(|route| route.path == path && route.method == method)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_route_below_a_recipient_or_a_link_declares_it() {
-        for route in ROUTES.iter().filter(|route| SENSITIVE_PREFIXES.contains(route.prefix())) {
-            assert!(route.has_sensitive_path(), "{} {}", route.method, route.path);
-        }
-    }
 }

@@ -177,11 +177,11 @@ impl Route {
     }
 
     /// Returns the path up to its first parameter.
-    pub(crate) fn prefix(&self) -> &str {
+    pub fn prefix(&self) -> &str {
         self.path.split_once('{').map_or(&self.path, |(prefix, _)| prefix)
     }
 
-    pub(super) fn has_sensitive_path(&self) -> bool {
+    pub fn has_sensitive_path(&self) -> bool {
         self.has_secret_path || self.region == Region::Recipient
     }
 

@@ -4,7 +4,7 @@
 mod cors;
 pub mod drain;
 pub mod guarded_io;
-pub(crate) mod observe;
+pub mod observe;
 pub(crate) mod slots;
 pub mod startup;
 

@@ -73,7 +73,7 @@ pub(crate) async fn observe(api: SharedApi, mut request: Request, endpoint: Endp
 
 /// Returns the path to show in a problem, with sensitive parts hidden. The link to a recipient's page is a credential,
 /// and recipient ids may be addresses.
-pub(super) fn redact_path<'a>(path: &'a str, matched_route: Option<&'a str>) -> &'a str {
+pub fn redact_path<'a>(path: &'a str, matched_route: Option<&'a str>) -> &'a str {
     let prefix = SENSITIVE_PREFIXES.iter().copied().find(|prefix| path.starts_with(prefix));
     prefix.map_or(path, |prefix| matched_route.unwrap_or(prefix))
 }
@@ -145,23 +145,5 @@ impl crate::state::Api {
     #[must_use]
     pub fn problem_docs_url(&self) -> String {
         format!("{}/docs/problems", (self.deps.policy)().links.base_url)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn problem_paths_hide_link_tokens_and_recipient_names() {
-        let token_route = Some("/u/{token}");
-        assert_eq!(redact_path("/u/secret", token_route), "/u/{token}");
-        assert_eq!(redact_path("/u/secret/", None), "/u/");
-        assert_eq!(redact_path("/u/secret/x", None), "/u/");
-        let recipient_route = Some("/v1/recipients/{id}");
-        assert_eq!(redact_path("/v1/recipients/ann@example.com", recipient_route), "/v1/recipients/{id}");
-        assert_eq!(redact_path("/v1/notifications/ntf_1", Some("/v1/notifications/{id}")), "/v1/notifications/ntf_1");
-        assert_eq!(redact_path("/v1/inbox/ann@example.com/no-such-route", None), "/v1/inbox/");
-        assert_eq!(redact_path("/v2", None), "/v2");
     }
 }

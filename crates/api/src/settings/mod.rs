@@ -3,7 +3,7 @@
 pub(crate) mod alerts;
 mod entry_key;
 mod newer_keys;
-mod outcome;
+pub mod outcome;
 pub(crate) mod providers;
 pub(crate) mod senders;
 pub mod views;

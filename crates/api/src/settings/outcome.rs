@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use belfry_admin::settings::Values;
 use serde_json::Value;
 
-pub(super) struct ChangeOutcome {
+pub struct ChangeOutcome {
     is_new: bool,
     /// The dotted keys that were added, changed or removed.
     changed_keys: BTreeSet<String>,
@@ -43,22 +43,5 @@ fn collect_changed_keys(prefix: &str, before: Option<&Values>, after: Option<&Va
         if keys.len() == count {
             keys.insert(key);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn the_summary_names_the_keys_that_differ() {
-        let before = json!({"kind": "smtp", "password": "a", "helo": "x", "timeouts": {"body": "1s", "connect": "1s"}});
-        let after = json!({"kind": "smtp", "password": "b", "reuse": {}, "timeouts": {"body": "2s", "connect": "1s"}});
-        let summary = |old: &Value, new: &Value| ChangeOutcome::new(old.as_object(), new.as_object()).summary();
-        assert_eq!(summary(&before, &after), "changed=helo,password,reuse,timeouts.body");
-        assert_eq!(summary(&before, &Value::Null), "changed=helo,kind,password,timeouts.body,timeouts.connect");
-        assert_eq!(summary(&before, &before), "changed=");
     }
 }

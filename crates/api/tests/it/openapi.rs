@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use belfry_api::document;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::test_app::*;
 
@@ -120,5 +120,17 @@ fn every_reference_resolves() {
     for reference in text.split("#/components").skip(1) {
         let pointer = reference.split('"').next().unwrap();
         assert!(document["components"].pointer(pointer).is_some(), "{pointer}");
+    }
+}
+
+#[test]
+fn every_operation_is_in_a_section() {
+    let document = serde_json::to_value(document()).unwrap();
+    let paths = document["paths"].as_object().unwrap();
+    let operations: Vec<&Value> = paths.values().flat_map(|path| path.as_object().unwrap().values()).collect();
+    let sections = document["tags"].as_array().unwrap();
+    for operation in &operations {
+        let is_listed = sections.iter().any(|section| operation["tags"] == json!([section["name"]]));
+        assert!(is_listed, "add the tag of {} to GROUPS", operation["operationId"]);
     }
 }

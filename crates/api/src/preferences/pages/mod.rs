@@ -2,10 +2,10 @@
 //! only credential. GET and HEAD change nothing, because mail gateways prefetch links.
 
 mod controls;
-mod form;
+pub mod form;
 mod layout;
-mod topics;
-pub(crate) mod translations;
+pub mod topics;
+pub mod translations;
 mod view;
 
 use axum::extract::{Path, Request, State};
